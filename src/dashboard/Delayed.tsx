@@ -14,6 +14,7 @@ import { Check, Field, type Fields } from "./widgets/Form.tsx"
 import { showError } from "./widgets/notices.tsx"
 import { Pager, Table, usePages } from "./widgets/Table.tsx"
 import { Code, Time } from "./widgets/Text.tsx"
+import { clientText } from "./state/tenants.ts"
 
 const c = texts.columns
 const t = {
@@ -94,7 +95,11 @@ export const Delayed = () => {
             kind: "minor",
             cell: (row) => row.retain ? `${row.qos} · ${texts.topics.isRetained}` : row.qos
           },
-          { title: texts.values.publisher, kind: "minor", cell: (row) => row.publisher }
+          {
+            title: texts.values.publisher,
+            kind: "minor",
+            cell: (row) => clientText({ id: row.publisher, tenant: row.tenant })
+          }
         ]}
         actions={mayChange() && cancelButton}
       />

@@ -10,6 +10,7 @@ import { StateLine } from "./frame/StateLine.tsx"
 import { login } from "./state/api.ts"
 import { route } from "./state/route.ts"
 import { useShared } from "./state/Shared.ts"
+import { useTenantCount } from "./state/tenants.ts"
 import { useKey } from "./state/useKey.ts"
 import { texts } from "./texts.ts"
 import { Dialog } from "./widgets/Dialog.tsx"
@@ -23,6 +24,7 @@ export const Page = () => {
 
 const Frame = ({ user }: { readonly user: Login }) => {
   const { part } = useShared(route)
+  useTenantCount()
   useKey("/", () => document.querySelector<HTMLElement>("input[type=search]")?.focus())
   useLayoutEffect(() => scrollTo(0, 0), [part])
   return (

@@ -23,7 +23,23 @@ export const texts = {
     cluster: "Cluster",
     settings: "Settings",
     changes: "Changes",
-    log: "Log"
+    log: "Log",
+    tenants: "Tenants",
+    usage: "Usage"
+  },
+  tenant: { label: "Tenant", tag: "tenant", none: "none", all: "Any tenant", manage: "Add and manage tenants" },
+  purge: {
+    nothing: "It has no data.",
+    name: "Type the name to confirm",
+    wrongName: "This is not the name.",
+    pending: (nodes: ReadonlyArray<string>) =>
+      `Removed. These nodes still have to delete their part: ${nodes.join(", ")}.`,
+    choose: "Also delete its sessions, devices and messages",
+    user: {
+      verb: "Delete",
+      title: "Delete this user with its data?",
+      effect: "This cannot be undone. History and alerts stay."
+    }
   },
   navigation: {
     menu: "Menu",
@@ -54,7 +70,8 @@ export const texts = {
     unreachable: "The broker does not respond.",
     status: (status: number) => `The request has failed with status ${status}.`,
     noPath: "This name does not fit into the address of a request.",
-    missing: (nodes: ReadonlyArray<string>) => `This list is incomplete. No response from ${nodes.join(", ")}.`,
+    missing: (nodes: ReadonlyArray<string>) =>
+      `This list is incomplete. No response from ${nodes.join(", ") || "a node"}.`,
     notLoaded: "This part could not be loaded. Reload the page, because the broker may have been upgraded.",
     defect: (defect: string) => `This part of the page has failed: ${defect}`
   },

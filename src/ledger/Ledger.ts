@@ -128,7 +128,8 @@ export class Ledger {
     return this.held[resource].of(owner) + amount > this.quotaOf(resource, owner) ? `quotas.${resource}` : undefined
   }
 
-  private defaultOfTenants(quota: Quota): number {
+  /** 0: there is none. */
+  defaultOfTenants(quota: Quota): number {
     const value = this.tenantDefaults[quota]
     return value === "default" ? this.defaults[quota] : value
   }

@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks"
 import { tokenOfPairs } from "../../access/rules/claimPairs.ts"
 import type { AccessResult } from "../../manage/accessRules/api.ts"
 import { InputError } from "../../std/InputError.ts"
-import { ask, mayChange, withQuery } from "../state/api.ts"
+import { ask, isOpen, mayChange, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
@@ -14,6 +14,7 @@ import { Field, type Fields, Form } from "../widgets/Form.tsx"
 import { lock } from "../widgets/Icon.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
+import { TenantField } from "../widgets/Tenant.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { Accounts } from "./Accounts.tsx"
 import { Bans } from "./Bans.tsx"
@@ -29,6 +30,7 @@ const SsoForm = onDemand(async () => (await import("../sso/SsoForm.tsx")).SsoFor
 
 const Access = () => {
   const { parameters } = useShared(route)
+  if (!isOpen("config")) return <Cards />
   if (parameters.has("issuer")) return <IssuerPage />
   return parameters.get("form") === "sso" ? <SsoForm /> : <Cards />
 }
@@ -37,12 +39,12 @@ const Cards = () => (
   <div class="columns">
     <div class="part">
       <Users />
-      <AccessRules />
-      <Tokens />
+      {isOpen("rules/page") && <AccessRules />}
+      {isOpen("config") && <Tokens />}
     </div>
     <div class="part">
-      <AccessTest />
-      <Bans />
+      {isOpen("rules/test") && <AccessTest />}
+      {isOpen("bans") && <Bans />}
       {mayChange() && <Accounts />}
       <Keys />
     </div>
@@ -51,7 +53,7 @@ const Cards = () => (
 
 const t = texts.accessTest
 const c = texts.columns
-const names = ["user_name", "action", "topic", "client_id", "address", "listener"]
+const names = ["user_name", "action", "topic", "client_id", "address", "listener", "tenant"]
 
 /** Asks the broker whether a client may publish or subscribe, and shows the access rule that decides. */
 const AccessTest = () => {
@@ -83,6 +85,7 @@ const AccessTest = () => {
           <Field label={c.client} name="client_id" placeholder="client" />
           <Field label={c.address} name="address" placeholder="127.0.0.1" />
           <Field label={c.listener} name="listener" placeholder="tcp" />
+          <TenantField />
           <ClaimsField />
           <p class="hint" role="status">
             {response && (
@@ -102,5 +105,6 @@ addPart("access", Access, {
   title: texts.parts.access,
   place: ["setUp", 2],
   icon: lock,
-  manual: "docs/concepts/security.md#users-accounts-and-api-keys"
+  manual: "docs/concepts/security.md#users-accounts-and-api-keys",
+  reads: "users"
 })

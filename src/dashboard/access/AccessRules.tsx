@@ -6,6 +6,7 @@ import { shortened, withMarks } from "../format/names.ts"
 import { mayChange, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { Shared, useShared } from "../state/Shared.ts"
+import { hasTenants } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
@@ -84,7 +85,7 @@ const linesOf = (value: unknown): string => valuesOf(value).map(listed).join("\n
 /** Keeps the parts of the rule that the form does not show, such as a QoS or a topic with `eq`. */
 const ruleOf = (field: Fields, former: RuleTable = {}): RuleTable => {
   const rule: Record<string, unknown> = { ...former }
-  for (const key of ["effect", "action", "topics", "user", "client", "address"]) {
+  for (const key of ["effect", "action", "topics", "user", "client", "address", "tenant"]) {
     const lines = field(key).split(/\r?\n/).filter((line) => line !== "")
     const isDefault = key === "action" && former["effect"] !== undefined && former[key] === undefined
     if (lines.join("\n") === (isDefault ? "pubsub" : linesOf(former[key]))) continue
@@ -138,6 +139,9 @@ const RuleFields = ({ others, rule }: { readonly others: ReadonlyArray<KeptRule>
       <Field label={c.user} {...of("user")} placeholder={t.any} />
       <Field label={c.client} {...of("client")} placeholder={t.any} />
       <Field label={c.address} {...of("address")} placeholder={t.any} />
+      {(hasTenants() || rule?.["tenant"] !== undefined) && (
+        <Field label={texts.tenant.label} {...of("tenant")} placeholder={t.any} />
+      )}
       <ClaimsField pairs={pairsOfClaims(rule?.["claims"])} />
       <Field label={t.position} name="before" options={positionsOf(others, rule === undefined)} wide />
     </>

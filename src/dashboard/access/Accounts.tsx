@@ -1,14 +1,16 @@
 // The accounts with which people log in here. Only administrators see them.
 import type { AccountsPage } from "../../manage/accounts/api.ts"
-import { inPath, withQuery } from "../state/api.ts"
+import { inPath, isOpen, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { go } from "../state/route.ts"
+import { tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { accountTexts as t } from "./accountTexts.ts"
 
 const manual = "docs/start/secure.md#add-a-dashboard-account"
@@ -20,26 +22,47 @@ const Password = () => (
 )
 
 const add = (field: Fields) =>
-  change("POST", "accounts", { name: field("name"), password: field("password"), role: field("role") })
+  change("POST", "accounts", {
+    name: field("name"),
+    password: field("password"),
+    role: field("role"),
+    tenant: field("tenant") || undefined
+  })
+
+export const AddAccount = ({ tenant }: { readonly tenant: string | undefined }) => (
+  <Action words={t.add} manual={manual} run={add}>
+    <Field label={c.name} name="name" required wide />
+    <TenantField tenant={tenant} />
+    <Password />
+    <Field label={texts.keys.role} name="role" options={["administrator", "viewer"]} />
+  </Action>
+)
 
 export const Accounts = () => {
-  const pages = usePages()
-  const response = useLive<AccountsPage>(withQuery("accounts", { limit: perPage, after: pages.after }))
-  const adding = (
-    <Action words={t.add} manual={manual} run={add}>
-      <Field label={c.name} name="name" required wide />
-      <Password />
-      <Field label={texts.keys.role} name="role" options={["administrator", "viewer"]} />
-    </Action>
-  )
+  const [tenant, filter] = useTenantFilter()
+  const pages = usePages(tenant)
+  const response = useLive<AccountsPage>(withQuery("accounts", { tenant, limit: perPage, after: pages.after }))
   return (
-    <Card title={t.title} count={response.value?.total} command={ctl("accounts", "list")} tools={adding}>
+    <Card
+      title={t.title}
+      count={response.value?.total}
+      command={ctl("accounts", "list", ...tenantFlag(tenant))}
+      tools={
+        <>
+          {filter}
+          <AddAccount tenant={tenant} />
+        </>
+      }
+    >
       <Table
         response={response}
         rows={response.value?.accounts}
         keyOf={(row) => row.name}
         empty={t.none}
-        columns={[{ title: c.name, cell: (row) => row.name }, { title: texts.keys.role, cell: (row) => row.role }]}
+        columns={[{ title: c.name, cell: (row) => row.name }, tenantColumn(response.value?.accounts, "minor"), {
+          title: texts.keys.role,
+          cell: (row) => row.role
+        }]}
         actions={({ name }) => (
           <>
             <Action
@@ -60,9 +83,11 @@ export const Accounts = () => {
         )}
       />
       <Pager pages={pages} next={response.value?.next} />
-      <p class="inset">
-        <button class="link" onClick={() => go("access", undefined, { form: "sso" })}>{t.sso}</button>
-      </p>
+      {isOpen("config") && (
+        <p class="inset">
+          <button class="link" onClick={() => go("access", undefined, { form: "sso" })}>{t.sso}</button>
+        </p>
+      )}
     </Card>
   )
 }

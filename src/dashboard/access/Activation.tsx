@@ -4,7 +4,7 @@ import type { Activation, Subject } from "../../manage/activation/api.ts"
 import type { ConfigChange, ConfigChanged } from "../../manage/config/api.ts"
 import type { Reloaded } from "../../manage/node/api.ts"
 import { sumOf } from "../../std/collections.ts"
-import { ask, mayChange, messageOf } from "../state/api.ts"
+import { ask, isOpen, mayChange, messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
@@ -60,10 +60,13 @@ const confirm = async (subject: Subject, activation: Activation, next?: () => Pr
 }
 
 /** Runs after a user or an access rule was added. It asks nothing if the broker uses them already. */
-export const offerActivation = async (subject: Subject): Promise<void> => {
+export const offerActivation = async (subject: Subject, tenant?: string): Promise<void> => {
+  if (!isOpen(`activation/${subject}`)) return
   try {
     const activation = await ask<Activation>(`activation/${subject}`)
-    if (!activation.active) await confirm(subject, activation)
+    if (!activation.active && !(tenant !== undefined && activation.active_for_tenants)) {
+      await confirm(subject, activation)
+    }
   } catch (error) {
     throw new Error(t.addedOnly(messageOf(error)), { cause: error })
   }

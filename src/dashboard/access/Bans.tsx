@@ -3,12 +3,14 @@ import type { BansPage } from "../../manage/bans/api.ts"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import { ask, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
+import { clientText } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Action, question } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
 import { Table } from "../widgets/Table.tsx"
+import { TenantField, TenantTag, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name, Time } from "../widgets/Text.tsx"
 
 const t = texts.bans
@@ -23,33 +25,36 @@ export const BanFields = () => (
 )
 
 /** A ban of a user or an address may hit many clients. Then the page asks again, with their number. */
-export const addBan = async (kind: string, value: string, field: Fields): Promise<void> => {
+export const addBan = async (kind: string, value: string, field: Fields, tenant?: string): Promise<void> => {
   const milliseconds = Number(field("minutes")) * 60_000 || null
-  const run = () => change("POST", "bans", { kind, value, reason: field("reason"), milliseconds })
+  const run = () => change("POST", "bans", { kind, value, tenant, reason: field("reason"), milliseconds })
+  const name = kind === "user_name" && tenant !== undefined ? `${tenant}/${value}` : value
   const hit = kind === "client_id"
     ? 0
-    : (await ask<ClientsPage>(withQuery("clients", { [kind]: value, limit: 0 }))).total
+    : (await ask<ClientsPage>(withQuery("clients", { [kind]: name, limit: 0 }))).total
   if (hit === 0) await run()
-  else question.set({ words: t.confirm(hit), subject: value, isDangerous: true, run })
+  else question.set({ words: t.confirm(hit), subject: name, isDangerous: true, run })
 }
 
 export const Bans = () => {
-  const response = useLive<BansPage>(withQuery("bans", { limit }))
+  const [tenant, filter] = useTenantFilter()
+  const response = useLive<BansPage>(withQuery("bans", { tenant, limit }))
   const { bans, total } = response.value ?? {}
   const adding = (
     <Action
       words={t.add}
       manual="docs/operate/limits.md#kick-or-ban-a-client"
       isDangerous
-      run={(field) => addBan(field("kind"), field("value"), field)}
+      run={(field) => addBan(field("kind"), field("value"), field, field("tenant") || undefined)}
     >
       <Field label={t.kind} name="kind" options={t.kinds} />
       <Field label={c.value} name="value" required />
+      <TenantField tenant={tenant} />
       <BanFields />
     </Action>
   )
   return (
-    <Card title={t.title} count={total} command={ctl("bans", "list")} tools={adding}>
+    <Card title={t.title} count={total} command={ctl("bans", "list")} tools={<>{filter}{adding}</>}>
       <Table
         response={response}
         rows={bans}
@@ -62,7 +67,7 @@ export const Bans = () => {
               <>
                 <Name of={row.value} />
                 <span class="count">{t.kinds[row.kind]}</span>
-                {row.tenant !== undefined && <span class="count">{row.tenant}</span>}
+                <TenantTag tenant={row.tenant} />
               </>
             )
           },
@@ -72,7 +77,7 @@ export const Bans = () => {
         actions={({ kind, tenant, value }) => (
           <Action
             words={t.remove}
-            subject={value}
+            subject={clientText({ id: value, tenant })}
             run={() => change("DELETE", withQuery("bans", { kind, value, tenant }))}
           />
         )}

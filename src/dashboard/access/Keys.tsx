@@ -3,41 +3,66 @@ import { useState } from "preact/hooks"
 import type { AddedKey, KeysPage } from "../../manage/keys/api.ts"
 import { removalPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
+import { tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Time } from "../widgets/Text.tsx"
 
 const t = texts.keys
 const c = texts.columns
 const perPage = 20
 
-export const Keys = () => {
-  const pages = usePages()
-  const response = useLive<KeysPage>(withQuery("keys", { limit: perPage, after: pages.after }))
-  const [added, setAdded] = useState<AddedKey>()
+interface AddProps {
+  readonly tenant: string | undefined
+  readonly onAdded: (key: AddedKey) => void
+}
+
+export const AddKey = ({ onAdded, tenant }: AddProps) => {
   const add = async (field: Fields) => {
     const key = { name: field("name"), role: field("role"), milliseconds: Number(field("days")) * 86_400_000 || null }
-    setAdded(await (await change("POST", "keys", key)).json())
+    onAdded(await (await change("POST", "keys", { ...key, tenant: field("tenant") || undefined })).json())
   }
-  const adding = (
+  return (
     <Action words={t.add} manual="docs/reference/http.md#api-keys-and-roles" run={add}>
       <Field label={c.name} name="name" required wide />
+      <TenantField tenant={tenant} />
       <Field label={t.role} name="role" options={["viewer", "publisher", "administrator"]} />
       <Field label={c.expires} name="days" options={t.days} />
     </Action>
   )
+}
+
+export const NewSecret = ({ of }: { readonly of: AddedKey | undefined }) =>
+  of === undefined ? null : (
+    <div class="note good">
+      {t.once}
+      <Command text={`${of.key.name}:${of.secret}`} />
+    </div>
+  )
+
+export const Keys = () => {
+  const [tenant, filter] = useTenantFilter()
+  const pages = usePages(tenant)
+  const response = useLive<KeysPage>(withQuery("keys", { tenant, limit: perPage, after: pages.after }))
+  const [added, setAdded] = useState<AddedKey>()
   return (
-    <Card title={t.title} count={response.value?.total} command={ctl("keys", "list")} tools={adding}>
-      {added && (
-        <div class="note good">
-          {t.once}
-          <Command text={`${added.key.name}:${added.secret}`} />
-        </div>
-      )}
+    <Card
+      title={t.title}
+      count={response.value?.total}
+      command={ctl("keys", "list", ...tenantFlag(tenant))}
+      tools={
+        <>
+          {filter}
+          <AddKey tenant={tenant} onAdded={setAdded} />
+        </>
+      }
+    >
+      <NewSecret of={added} />
       <Table
         response={response}
         rows={response.value?.keys}
@@ -45,6 +70,7 @@ export const Keys = () => {
         empty={t.none}
         columns={[
           { title: c.name, cell: (row) => row.name },
+          tenantColumn(response.value?.keys, "minor"),
           { title: t.role, cell: (row) => [row.role, ...row.topics].join(" · ") },
           {
             title: c.expires,

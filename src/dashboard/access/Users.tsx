@@ -1,15 +1,18 @@
 // The MQTT users in the store of the broker.
 import { useState } from "preact/hooks"
 import type { KeptUser, UsersPage, UserWithPassword } from "../../manage/users/api.ts"
-import { inPath, messageOf, removalPath, withQuery } from "../state/api.ts"
+import { inPath, isOpen, messageOf, removalPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
+import { tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { Action, question } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields, Search, Switch } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
+import { askToPurge } from "../widgets/Purge.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name } from "../widgets/Text.tsx"
 import { InactiveNote, offerActivation, withAccessRules } from "./Activation.tsx"
 
@@ -48,8 +51,9 @@ const showPassword = ({ name, password }: UserWithPassword, next?: () => Promise
 
 const add = (field: Fields) => {
   const [name, password] = [field("name"), field("password")]
-  const options = { superuser: field("superuser") !== "", own_topics: field("own_topics") !== "" }
-  const next = () => offerActivation("users")
+  const tenant = field("tenant") || undefined
+  const options = { tenant, superuser: field("superuser") !== "", own_topics: field("own_topics") !== "" }
+  const next = () => offerActivation("users", tenant)
   const run = async () => {
     if (password !== "") return change("POST", "users", { name, password, ...options }).then(next)
     const { users } = await (await change("POST", "users/generate", { names: [name], ...options })).json()
@@ -67,31 +71,34 @@ const setPassword = async (name: string, field: Fields): Promise<unknown> => {
   return showPassword(user, undefined, error && t.notKicked(error))
 }
 
-export const AddUser = () => (
+export const AddUser = ({ tenant }: { readonly tenant?: string | undefined }) => (
   <Action words={t.add} manual={manual} run={add}>
     <Field label={c.name} name="name" required wide />
+    <TenantField tenant={tenant} />
     <Password />
-    <Check label={t.ownTopics} name="own_topics" />
+    {isOpen("rules", "POST") && <Check label={t.ownTopics} name="own_topics" />}
     <Check label={t.allowAll} name="superuser" />
   </Action>
 )
 
 export const Users = () => {
   const [search, setSearch] = useState("")
-  const pages = usePages(search)
+  const [tenant, filter] = useTenantFilter()
+  const pages = usePages(`${tenant}/${search}`)
   const response = useLive<UsersPage>(
-    withQuery("users", { limit: perPage + 1, after: pages.after, search: search || undefined })
+    withQuery("users", { limit: perPage + 1, after: pages.after, search: search || undefined, tenant })
   )
   const users = response.value?.users
   return (
     <Card
       title={t.title}
       count={response.value?.total}
-      command={ctl("users", "list")}
+      command={ctl("users", "list", ...tenantFlag(tenant))}
       tools={
         <>
           <Search label={t.search} onSearch={setSearch} />
-          <AddUser />
+          {filter}
+          <AddUser tenant={tenant} />
         </>
       }
     >
@@ -116,7 +123,8 @@ export const Users = () => {
                 )}
               </>
             )
-          }
+          },
+          tenantColumn(users, "minor")
         ]}
         actions={(row) => <Actions {...row} />}
       />
@@ -124,6 +132,15 @@ export const Users = () => {
     </Card>
   )
 }
+
+const remove = async (name: string, field: Fields): Promise<unknown> =>
+  field("purge") === ""
+    ? change("DELETE", removalPath("users", name, { kick: String(field("kick") !== "") }))
+    : askToPurge({
+      words: texts.purge.user,
+      previewPath: withQuery("user-removal", { name }),
+      pathOf: (confirm) => withQuery("user-removal", { name, confirm })
+    })
 
 const Actions = ({ client_id, disabled = false, name }: KeptUser) => (
   <>
@@ -154,9 +171,10 @@ const Actions = ({ client_id, disabled = false, name }: KeptUser) => (
       manual={manual}
       subject={name}
       isDangerous
-      run={(field) => change("DELETE", removalPath("users", name, { kick: String(field("kick") !== "") }))}
+      run={(field) => remove(name, field)}
     >
       <Check label={t.kick} name="kick" defaultChecked />
+      <Check label={texts.purge.choose} name="purge" />
     </Action>
   </>
 )

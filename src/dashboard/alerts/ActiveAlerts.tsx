@@ -1,14 +1,17 @@
 // Lists the active alerts, the most severe first. The alerts of one kind are one row, which opens.
 // The rows that leave health ok are folded away.
+import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import type { AlertKinds } from "../../manage/alerts/api.ts"
 import type { Severity } from "../../metrics/AlertKind.ts"
 import type { AlertRow } from "../../metrics/AlertRow.ts"
 import { sumOf } from "../../std/collections.ts"
 import type { ManualSection } from "../manualSections.ts"
+import { isOpen } from "../state/api.ts"
 import { change } from "../state/live.ts"
 import type { PartName } from "../state/parts.ts"
 import { go } from "../state/route.ts"
+import { clientText, tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
@@ -16,7 +19,8 @@ import { Action } from "../widgets/Dialog.tsx"
 import { HelpLink } from "../widgets/HelpLink.tsx"
 import { Alert, Badge, type Tone } from "../widgets/notices.tsx"
 import { MissingNodes } from "../widgets/Table.tsx"
-import { Name, NameLink, Paragraph, Text, Time } from "../widgets/Text.tsx"
+import { ClientLink, TenantTag } from "../widgets/Tenant.tsx"
+import { Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
 import { Silence, useKinds } from "./Silences.tsx"
 import { alertTexts as t } from "./texts.ts"
 import { type ActiveAlert, isQuiet, ofOlderNode, useActiveAlerts } from "./useActiveAlerts.ts"
@@ -48,9 +52,15 @@ const groupsOf = (alerts: ReadonlyArray<ActiveAlert>): ReadonlyArray<Group> =>
     return first === undefined ? [] : [[first, ...rest]]
   })
 
+interface Props {
+  readonly isOnOverview?: boolean
+  readonly tenant?: string | undefined
+  readonly tools?: ComponentChildren
+}
+
 /** The overview has no card while no alert is active. */
-export const ActiveAlerts = ({ isOnOverview = false }) => {
-  const { alerts, error, missing, status, unlisted } = useActiveAlerts()
+export const ActiveAlerts = ({ isOnOverview = false, tenant, tools }: Props) => {
+  const { alerts, error, missing, status, unlisted } = useActiveAlerts(tenant)
   const kinds = useKinds(Boolean(alerts?.length))
   if (isOnOverview && !alerts?.length) return null
   const quiet = alerts?.filter(isQuiet) ?? []
@@ -74,8 +84,8 @@ export const ActiveAlerts = ({ isOnOverview = false }) => {
     <Card
       title={t.active}
       count={loud.length || undefined}
-      command={ctl("alerts", "list")}
-      tools={isOnOverview && <button class="plain" onClick={() => go("alerts")}>{t.all}</button>}
+      command={ctl("alerts", "list", ...tenantFlag(tenant))}
+      tools={isOnOverview ? <button class="plain" onClick={() => go("alerts")}>{t.all}</button> : tools}
     >
       <Alert of={error} />
       <MissingNodes of={missing} />
@@ -103,7 +113,7 @@ interface RowProps {
 const namedSubjects = 3
 
 const Row = ({ namesNodes, of: group, part }: RowProps) => {
-  const [isOpen, setOpen] = useState(false)
+  const [isExpanded, setExpanded] = useState(false)
   const [first] = group
   const isSingle = group.length === 1
   const subjects = [...new Set(group.map(({ subject }) => subject))]
@@ -117,7 +127,7 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
       {isSingle ? <One of={first} namesNodes={namesNodes} /> : (
         <>
           <div class="row">
-            <button class="link opener" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+            <button class="link opener" aria-expanded={isExpanded} onClick={() => setExpanded(!isExpanded)}>
               {t.several(group.length)}
             </button>
             <span>
@@ -126,10 +136,10 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
             </span>
             <Extent of={group} />
           </div>
-          {!isOpen && <Paragraph of={`${first.subject}: ${first.message}`} most={480} />}
+          {!isExpanded && <Paragraph of={`${first.subject}: ${first.message}`} most={480} />}
         </>
       )}
-      {!isSingle && isOpen && (
+      {!isSingle && isExpanded && (
         <ul class="scroll" tabIndex={0} aria-label={first.title}>
           {group.map((one) => (
             <li key={one.id}>
@@ -154,14 +164,15 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
 }
 
 /** The subject, and a link to the events of the client. */
-export const Subject = ({ of: { client_id, subject } }: { readonly of: AlertRow }) => (
+export const Subject = ({ of: { client_id, subject, tenant } }: { readonly of: AlertRow }) => (
   <>
-    {client_id !== subject && (
+    {subject !== client_id && subject !== clientText({ id: client_id ?? "", tenant }) && (
       <b>
         <Name of={subject} />
       </b>
     )}
-    {client_id && <NameLink of={client_id} open={() => go("clients", client_id)} />}
+    {client_id && <ClientLink id={client_id} tenant={tenant} />}
+    {client_id && <TenantTag tenant={tenant} />}
   </>
 )
 
@@ -201,14 +212,16 @@ const Actions = ({ of: group }: { readonly of: Group }) => {
   const isSingle = group.length === 1
   return (
     <>
-      {needs_acknowledgement && (
+      {needs_acknowledgement && isOpen("alerts/acknowledge", "POST") && (
         <Action
           words={isSingle ? t.acknowledge : t.acknowledgeAll(group.length)}
           subject={isSingle ? `${subject}: ${message}` : title}
           run={() => change("POST", "alerts/acknowledge", { alerts: group.map(({ count, id }) => ({ id, count })) })}
         />
       )}
-      {!silenced && kind !== ofOlderNode && <Silence kind={kind} subject={isSingle ? subject : undefined} />}
+      {!silenced && kind !== ofOlderNode && isOpen("alerts/silences", "POST") && (
+        <Silence kind={kind} subject={isSingle ? subject : undefined} />
+      )}
     </>
   )
 }

@@ -3,16 +3,18 @@ import { useState } from "preact/hooks"
 import type { AlertHistory } from "../../manage/alerts/api.ts"
 import { ListOrForm } from "../forms/ListOrForm.tsx"
 import { WithBasis } from "../forms/basis.tsx"
-import { withQuery } from "../state/api.ts"
+import { isOpen, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
+import { tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Search } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
 import { ActiveAlerts, SeverityBadge, Subject } from "./ActiveAlerts.tsx"
 import { ChannelForm, Channels, HeartbeatForm } from "./Channels.tsx"
@@ -23,7 +25,7 @@ const t = alertTexts.history
 const limit = 20
 
 const Alerts = () =>
-  useShared(route).parameters.get("form") === "heartbeat"
+  useShared(route).parameters.get("form") === "heartbeat" && isOpen("config")
     ? (
       <WithBasis>
         <HeartbeatForm />
@@ -31,29 +33,41 @@ const Alerts = () =>
     )
     : (
       <ListOrForm kind="channels" form={ChannelForm}>
-        <ActiveAlerts />
-        <Channels />
-        <Silences />
-        <History />
+        <Cards />
       </ListOrForm>
     )
 
-const History = () => {
+const Cards = () => {
+  const [tenant, filter] = useTenantFilter()
+  return (
+    <>
+      <ActiveAlerts tenant={tenant} tools={filter} />
+      {isOpen("channels") && <Channels />}
+      {isOpen("alerts/silences") && <Silences />}
+      <History tenant={tenant} />
+    </>
+  )
+}
+
+const History = ({ tenant }: { readonly tenant: string | undefined }) => {
   const [search, setSearch] = useState("")
-  const pages = usePages(search)
+  const pages = usePages(`${tenant}/${search}`)
   const response = useLive<AlertHistory>(
-    withQuery("alerts/history", { search: search || undefined, limit, after: pages.after })
+    withQuery("alerts/history", { search: search || undefined, tenant, limit, after: pages.after })
   )
   const { alerts, next, total } = response.value ?? {}
   return (
-    <Card title={t.title} count={total} command={ctl("alerts", "history", ...search ? [`--search=${search}`] : [])}>
+    <Card
+      title={t.title}
+      count={total}
+      command={ctl("alerts", "history", ...tenantFlag(tenant), ...search ? [`--search=${search}`] : [])}
+    >
       <Search label={t.search} onSearch={setSearch} />
       <Table
         stacks
         response={response}
         rows={alerts}
-        keyOf={(row) =>
-          row.id}
+        keyOf={(row) => row.id}
         empty={search ? t.noMatch : t.none}
         columns={[
           {
@@ -78,8 +92,7 @@ const History = () => {
           {
             title: texts.columns.node,
             kind: "extra",
-            cell: (row) =>
-              row.node
+            cell: (row) => row.node
           },
           { title: t.began, cell: (row) => <Time at={row.started_at} /> },
           {
@@ -106,5 +119,6 @@ addPart("alerts", Alerts, {
   title: texts.parts.alerts,
   place: ["top", 2],
   icon: "M4 17h16l-2-3v-4a6 6 0 0 0-12 0v4zM10 20h4",
-  manual: "docs/guides/alerts.md"
+  manual: "docs/guides/alerts.md",
+  reads: "alerts"
 })

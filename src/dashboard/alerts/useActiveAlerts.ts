@@ -4,7 +4,9 @@ import type { ActiveAlerts } from "../../manage/alerts/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
 import type { Attention, Concern } from "../../manage/overview/api.ts"
 import type { HealthState } from "../../metrics/AlertRow.ts"
+import { isOpen } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
+import { inTenant } from "../state/tenants.ts"
 import { alertTexts } from "./texts.ts"
 
 export type ActiveAlert = ActiveAlerts["alerts"][number]
@@ -38,8 +40,8 @@ export const isQuiet = ({ severity, silenced }: ActiveAlert): boolean =>
 /** The broker lists silenced alerts last, but a critical one is the reason for failing health. */
 const urgencyOf = ({ severity }: ActiveAlert): number => Number(severity === "critical")
 
-export const useActiveAlerts = () => {
-  const { error, value } = useLive<ActiveAlerts>("alerts")
+export const useActiveAlerts = (tenant?: string) => {
+  const { error, value } = useLive<ActiveAlerts>(inTenant("alerts", tenant))
   const { error: statusError, value: status } = useLive<JointStatus>("status")
   const withoutAlerts = value?.missing ?? []
   const older = status?.nodes?.filter((one) => withoutAlerts.some(({ node }) => node === one.node)) ?? []
@@ -53,7 +55,9 @@ export const useActiveAlerts = () => {
   const isFailing = value?.health === "failing" || status?.health.ok === false ||
     older.some(({ store }) => store.failure !== "")
   const isOk = value?.health === "ok" && concerns.length + missing.length === 0
-  const health: HealthState | undefined = value && status && (isFailing ? "failing" : isOk ? "ok" : "degraded")
+  const health: HealthState | undefined = value && (status || !isOpen("status"))
+    ? (isFailing ? "failing" : isOk ? "ok" : "degraded")
+    : undefined
   return {
     status,
     error: error ?? statusError,

@@ -7,8 +7,9 @@ import type { TraceLine } from "../../trace/TraceQueue.ts"
 import { addBan, BanFields } from "../access/Bans.tsx"
 import { bytesText, numberText, protocolText, spanText } from "../format/numbers.ts"
 import { Queue } from "../queues/Queue.tsx"
-import { inPath, login, mayChange, withQuery } from "../state/api.ts"
+import { inPath, isOpen, login, mayChange, withQuery } from "../state/api.ts"
 import { change, useLive, useResponses } from "../state/live.ts"
+import { type ClientName, clientText, inTenant, tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Properties } from "../widgets/Card.tsx"
 import { CopyCommand, ctl } from "../widgets/Copy.tsx"
@@ -31,15 +32,23 @@ const toneOf = ({ event, reason }: ClientEvent): Tone => {
   return event.endsWith("_denied") || event === "messages_dropped" ? "warn" : "idle"
 }
 
-export const ClientDetails = ({ id }: { readonly id: string }) => {
-  const path = `clients/${inPath(id)}`
+export const ClientDetails = ({ id, tenant }: ClientName) => {
+  const pathIn = (list: string, rest = "") => inTenant(`${list}/${inPath(id)}${rest}`, tenant)
+  const path = pathIn("clients")
+  const subject = clientText({ id, tenant })
   const { error, status, value: client } = useLive<Details>(path)
-  const { value: device, ...ofDevice } = useLive<DeviceRow>(`devices/${inPath(id)}`)
-  const ofClient = useLive<Events>(`${path}/events`).value?.events
+  const { value: device, ...ofDevice } = useLive<DeviceRow>(pathIn("devices"))
+  const ofClient = useLive<Events>(pathIn("clients", "/events")).value?.events
   const ofAddress = useLive<Events>(`addresses/${inPath(id)}/events`).value?.events ?? []
   const [isWatched, setWatched] = useState(false)
-  const isAddress = (client ?? device) === undefined && ofClient?.length === 0 && ofAddress.length > 0
+  const isAddress = tenant === undefined && (client ?? device) === undefined && ofClient?.length === 0 &&
+    ofAddress.length > 0
   const events = [...isAddress ? ofAddress : ofClient ?? []].sort((one, other) => one.until - other.until).reverse()
+  // The user name of a tenant's client is TENANT/NAME, also if it comes from a certificate.
+  const owner = tenant ?? login.value?.tenant
+  const loginName = owner === undefined
+    ? client?.connection?.certificate_name ?? device?.user_name ?? id
+    : device?.user_name ?? `${owner}/${id}`
   const state = client?.connected ? t.connected : client ? t.away : status ? t.gone : texts.page.loading
   return (
     <>
@@ -50,34 +59,43 @@ export const ClientDetails = ({ id }: { readonly id: string }) => {
             : <Badge tone={client?.connected ? "good" : "idle"}>{isAddress ? c.address : state}</Badge>}
         </span>
         {device && <EditDevice device={device} />}
-        <button aria-pressed={isWatched} onClick={() => setWatched(!isWatched)}>{t.watch}</button>
-        {client?.connected && <Action words={t.kick} subject={id} isDangerous run={() => change("DELETE", path)} />}
+        {isOpen("trace") && <button aria-pressed={isWatched} onClick={() => setWatched(!isWatched)}>{t.watch}</button>}
+        {client?.connected && (
+          <Action
+            words={t.kick}
+            subject={subject}
+            isDangerous
+            run={() => change("DELETE", path)}
+          />
+        )}
         {client?.connected === false && (
           <Action
             words={t.end(client.session.owed)}
-            subject={id}
+            subject={subject}
             isDangerous
-            run={() => change("DELETE", `sessions/${inPath(id)}`)}
+            run={() => change("DELETE", pathIn("sessions"))}
           />
         )}
-        <Action
-          words={isAddress ? t.banAddress : t.ban}
-          manual="docs/operate/limits.md#kick-or-ban-a-client"
-          subject={id}
-          isDangerous
-          run={(field) => addBan(isAddress ? "address" : "client_id", id, field)}
-        >
-          <BanFields />
-        </Action>
-        {(device ?? client) && <RemoveDevice id={id} />}
+        {isOpen("bans", "POST") && (
+          <Action
+            words={isAddress ? t.banAddress : t.ban}
+            manual="docs/operate/limits.md#kick-or-ban-a-client"
+            subject={subject}
+            isDangerous
+            run={(field) => addBan(isAddress ? "address" : "client_id", id, field, tenant)}
+          >
+            <BanFields />
+          </Action>
+        )}
+        {(device ?? client) && <RemoveDevice id={id} tenant={tenant} />}
       </div>
       <Alert of={status === 404 ? (ofDevice.status === 404 ? undefined : ofDevice.error) : error} />
-      {isWatched && <Trace of={isAddress ? { address: id } : { client: id }} />}
+      {isWatched && <Trace of={isAddress ? { address: id } : { client: id, tenant }} />}
       {device && <DeviceSummary device={device} hasSession={client !== undefined} />}
       {client && <Connection client={client} />}
       <div class="row bar">
         <h3>{t.events}</h3>
-        <CopyCommand text={ctl("events", ...isAddress ? ["--address"] : [], "--", id)} />
+        <CopyCommand text={ctl("events", ...isAddress ? ["--address"] : tenantFlag(tenant), "--", id)} />
       </div>
       {events.length === 0 ? <p class="empty">{ofClient && t.noEvents}</p> : (
         <ol class="events scroll" tabIndex={0}>
@@ -100,8 +118,12 @@ export const ClientDetails = ({ id }: { readonly id: string }) => {
         </ol>
       )}
       {client && <Session client={client} />}
-      <LastValues id={id} topics={[...new Set([device?.last_topic ?? [], client?.published_to ?? []].flat())].sort()} />
-      {device && <Credentials name={client?.connection?.certificate_name ?? device.user_name ?? id} />}
+      <LastValues
+        id={id}
+        tenant={tenant}
+        topics={[...new Set([device?.last_topic ?? [], client?.published_to ?? []].flat())].sort()}
+      />
+      {device && <Credentials name={loginName} />}
     </>
   )
 }
@@ -129,7 +151,7 @@ const Connection = (
 )
 
 const Session = (
-  { client: { client_id, in_flight, queue, session, subscriptions } }: { readonly client: Details }
+  { client: { client_id, in_flight, queue, session, subscriptions, tenant } }: { readonly client: Details }
 ) => {
   const waiting = [...in_flight.messages.flatMap(({ message }) => message ?? []), ...queue.messages]
   const { error, suggestions } = useNearMisses(subscriptions.map(({ topic_filter }) => topic_filter))
@@ -163,7 +185,7 @@ const Session = (
       {mayChange() && session.owed > 0 && (
         <>
           <h3>{t.next}</h3>
-          <Queue of="sessions" name={client_id} />
+          <Queue of="sessions" name={client_id} tenant={tenant} />
         </>
       )}
       {!mayChange() && waiting.length > 0 && (
@@ -189,7 +211,11 @@ const Session = (
 const keptPackets = 100
 
 /** The packets that a client sends and gets at this moment, the latest first. */
-const Trace = ({ of }: { readonly of: { readonly client: string } | { readonly address: string } }) => {
+const Trace = (
+  { of }: {
+    readonly of: { readonly client: string; readonly tenant: string | undefined } | { readonly address: string }
+  }
+) => {
   const [lines, setLines] = useState<ReadonlyArray<TraceLine>>([])
   const [error, setError] = useState<string>()
   const path = withQuery("trace", { ...of, payload: login.value?.payloads ? "text" : "size" })

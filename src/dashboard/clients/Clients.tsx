@@ -6,18 +6,20 @@ import type { Attention } from "../../manage/overview/api.ts"
 import type { SessionsPage } from "../../manage/sessions/api.ts"
 import { OrWatchForm, Watches } from "../../manage/watches/Watches.tsx"
 import { counted, protocolText } from "../format/numbers.ts"
-import { fitsInPath, withQuery } from "../state/api.ts"
+import { fitsInPath, isOpen, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
-import { go, route } from "../state/route.ts"
+import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
+import { clientKey, clientText, goToClient, keyOfClientRow } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card, Details } from "../widgets/Card.tsx"
 import { ctl, curl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
-import { Name, NameLink, Text, Time } from "../widgets/Text.tsx"
+import { ClientLink, tenantColumn, useTenantFilter } from "../widgets/Tenant.tsx"
+import { Name, Text, Time } from "../widgets/Text.tsx"
 import { DeleteSessions } from "./DeleteSessions.tsx"
 import type { DeviceFilter } from "./DeviceList.tsx"
 
@@ -28,25 +30,28 @@ const t = texts.clients
 const c = texts.columns
 const limit = 50
 
-const ClientLink = ({ id }: { readonly id: string }) => <NameLink of={id} open={() => go("clients", id)} />
-
 const views = [["devices", t.all], ["connected", t.connected], ["away", t.away], ["refused", t.refused]] as const
 
 /** The alerts name the addresses. The events of an address name all its refused clients. */
-const Refused = ({ find }: { readonly find: string }) => {
+const Refused = ({ find, tenant }: Pick<ListProps, "find" | "tenant">) => {
   const response = useLive<Attention>("attention")
   return (
     <Table
       stacks
       response={response}
-      rows={response.value?.concerns.filter(({ client_id, kind, message, subject }) =>
-        kind === "refused" && [subject, client_id, message].some((text) => text?.includes(find))
+      rows={response.value?.concerns.filter(({ client_id, kind, message, subject, ...row }) =>
+        kind === "refused" && (tenant === undefined || row.tenant === tenant) &&
+        [subject, client_id, message].some((text) => text?.includes(find))
       )}
       keyOf={(row) => `${row.node} ${row.subject}`}
       empty={find ? t.noMatch : t.noneRefused}
       columns={[
         { title: c.address, cell: (row) => <ClientLink id={row.subject} /> },
-        { title: t.lastClient, cell: (row) => row.client_id ? <ClientLink id={row.client_id} /> : "–" },
+        {
+          title: t.lastClient,
+          cell: (row) => row.client_id ? <ClientLink id={row.client_id} tenant={row.tenant} /> : "–"
+        },
+        tenantColumn(response.value?.concerns.filter(({ kind }) => kind === "refused")),
         { title: c.reason, cell: (row) => <Text of={row.message} most={480} /> }
       ]}
     />
@@ -56,20 +61,21 @@ const Refused = ({ find }: { readonly find: string }) => {
 interface ListProps {
   readonly isAway: boolean
   readonly find: string
+  readonly tenant: string | undefined
   readonly sorting: Sorting
   readonly setSorting: (sorting: Sorting) => void
   readonly current: string | undefined
   readonly noMatch: ComponentChildren
 }
 
-const pathOf = ({ find, isAway, sorting }: Pick<ListProps, "find" | "isAway" | "sorting">): string =>
+const pathOf = ({ find, isAway, sorting, tenant }: Pick<ListProps, "find" | "isAway" | "sorting" | "tenant">): string =>
   isAway
-    ? withQuery("sessions", { connected: "false", sort: "owed", order: "desc", prefix: find, limit })
-    : withQuery("clients", { ...sorting, find: find || undefined, rates: "true", limit })
+    ? withQuery("sessions", { connected: "false", sort: "owed", order: "desc", prefix: find, tenant, limit })
+    : withQuery("clients", { ...sorting, find: find || undefined, rates: "true", tenant, limit })
 
 /** These lists also have the clients that are no devices, and those of nodes with an earlier release. */
-const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting }: ListProps) => {
-  const list = pathOf({ find, isAway, sorting })
+const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting, tenant }: ListProps) => {
+  const list = pathOf({ find, isAway, sorting, tenant })
   const pages = usePages(list)
   const response = useLive<Partial<ClientsPage & SessionsPage>>(pages.after ? `${list}&after=${pages.after}` : list)
   const { clients, next, sessions, total } = response.value ?? {}
@@ -77,18 +83,19 @@ const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting }: Lis
     <>
       <div class="row bar">
         <span class="quiet">{total !== undefined && counted(total, isAway ? "offline session" : "connection")}</span>
-        {isAway && (total ?? 0) > 0 && <DeleteSessions prefix={find} />}
+        {isAway && (total ?? 0) > 0 && <DeleteSessions prefix={find} tenant={tenant} />}
       </div>
       {isAway
         ? (
           <Table
             response={response}
             rows={sessions}
-            keyOf={(row) => row.client_id}
+            keyOf={keyOfClientRow}
             current={current}
             empty={find ? noMatch : t.noneAway}
             columns={[
-              { title: c.client, cell: (row) => <ClientLink id={row.client_id} /> },
+              { title: c.client, cell: (row) => <ClientLink id={row.client_id} tenant={row.tenant} /> },
+              tenantColumn(sessions),
               { title: c.user, kind: "minor", cell: (row) => <Name of={row.user_name ?? "–"} /> },
               { title: c.waiting, kind: "number", cell: (row) => row.owed },
               {
@@ -103,13 +110,18 @@ const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting }: Lis
           <Table
             response={response}
             rows={clients}
-            keyOf={(row) => row.client_id}
+            keyOf={keyOfClientRow}
             current={current}
             empty={find ? noMatch : t.none}
             sorting={sorting}
             onSort={setSorting}
             columns={[
-              { title: c.client, sort: "client_id", cell: (row) => <ClientLink id={row.client_id} /> },
+              {
+                title: c.client,
+                sort: "client_id",
+                cell: (row) => <ClientLink id={row.client_id} tenant={row.tenant} />
+              },
+              tenantColumn(clients),
               { title: c.user, kind: "minor", cell: (row) => <Name of={row.user_name ?? "–"} /> },
               { title: c.address, kind: "extra", cell: (row) => row.peer },
               clients?.[0]?.node !== undefined &&
@@ -135,7 +147,9 @@ const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting }: Lis
 }
 
 const Clients = () => {
-  const { subject } = useShared(route)
+  const { parameters, subject } = useShared(route)
+  const open = subject === undefined ? undefined : { id: subject, tenant: parameters.get("tenant") ?? undefined }
+  const [tenant, tenantFilter] = useTenantFilter()
   const [find, setFind] = useState("")
   const [view, setView] = useState<(typeof views)[number][0]>("devices")
   const [sorting, setSorting] = useState<Sorting>({ sort: "client_id", order: "asc" })
@@ -144,19 +158,19 @@ const Clients = () => {
   const noMatch = (
     <>
       {t.noMatch}{" "}
-      <button class="link" onClick={() => go("clients", find)}>
+      <button class="link" onClick={() => goToClient({ id: find, tenant })}>
         {t.showEvents} <Name of={find} />
       </button>
     </>
   )
-  const shared = { find, noMatch, current: subject }
+  const shared = { find, tenant, noMatch, current: open && clientKey(open) }
   const flags = (all: object) => Object.entries(all).flatMap(([name, value]) => value ? [`--${name}=${value}`] : [])
   const commands = {
-    devices: ctl("devices", "list", ...flags({ ...filter, search: find })),
+    devices: ctl("devices", "list", ...flags({ ...filter, search: find, tenant })),
     connected: find || sorting.sort === "rate"
-      ? curl(pathOf({ find, isAway, sorting }))
-      : ctl("clients", "list", ...flags(sorting)),
-    away: ctl("sessions", "list", ...flags({ connected: "false", sort: "owed", order: "desc", prefix: find })),
+      ? curl(pathOf({ find, isAway, sorting, tenant }))
+      : ctl("clients", "list", ...flags({ ...sorting, tenant })),
+    away: ctl("sessions", "list", ...flags({ connected: "false", sort: "owed", order: "desc", prefix: find, tenant })),
     refused: ctl("attention")
   }
   return (
@@ -164,18 +178,27 @@ const Clients = () => {
       <Card
         title={t.devices}
         command={commands[view]}
-        tools={<Switch options={views} chosen={view} choose={setView} />}
+        tools={
+          <>
+            {tenantFilter}
+            <Switch
+              options={views.filter(([one]) => one !== "refused" || isOpen("attention"))}
+              chosen={view}
+              choose={setView}
+            />
+          </>
+        }
       >
         <Search label={view === "devices" ? t.searchDevices : isAway ? t.searchAway : t.search} onSearch={setFind} />
         {view === "devices"
           ? <DeviceList {...shared} filter={filter} setFilter={setFilter} />
           : view === "refused"
-          ? <Refused find={find} />
+          ? <Refused find={find} tenant={tenant} />
           : <ClientList key={view} {...shared} isAway={isAway} sorting={sorting} setSorting={setSorting} />}
       </Card>
-      {subject !== undefined && (
-        <Details key={subject} name={subject}>
-          {fitsInPath(subject) ? <ClientDetails id={subject} /> : <p class="note">{texts.page.noPath}</p>}
+      {open && (
+        <Details key={clientKey(open)} name={clientText(open)}>
+          {fitsInPath(open.id) ? <ClientDetails {...open} /> : <p class="note">{texts.page.noPath}</p>}
         </Details>
       )}
     </div>
@@ -185,7 +208,7 @@ const Clients = () => {
 const Page = () => (
   <OrWatchForm>
     <Clients />
-    <Watches />
+    {isOpen("watches") && <Watches />}
   </OrWatchForm>
 )
 
@@ -193,5 +216,6 @@ addPart("clients", Page, {
   title: t.devices,
   place: ["traffic", 1],
   icon: "M7 7h10v10H7zM10 3v4M14 3v4M10 17v4M14 17v4M3 10h4M3 14h4M17 10h4M17 14h4",
-  manual: "docs/guides/devices.md"
+  manual: "docs/guides/devices.md",
+  reads: "devices"
 })

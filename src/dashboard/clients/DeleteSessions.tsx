@@ -2,8 +2,10 @@
 import type { SessionsDeleted } from "../../manage/sessions/api.ts"
 import { mayChange, withQuery } from "../state/api.ts"
 import { change } from "../state/live.ts"
+import { texts } from "../texts.ts"
 import { question } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
+import { TenantField } from "../widgets/Tenant.tsx"
 import { deletionTexts as t } from "./texts.ts"
 
 const secondsPerDay = 86_400
@@ -20,7 +22,8 @@ const count = async (field: Fields): Promise<void> => {
     connected: "false",
     offline_for_seconds: Number(field("days")) * secondsPerDay || undefined,
     user_name: field("user") || undefined,
-    prefix: field("prefix") || undefined
+    prefix: field("prefix") || undefined,
+    tenant: field("tenant") || undefined
   }
   const { messages, sessions } = await remove({ ...filter, dry_run: "true" })
   if (sessions === 0) throw new Error(t.noMatch)
@@ -31,7 +34,9 @@ const count = async (field: Fields): Promise<void> => {
   })
 }
 
-export const DeleteSessions = ({ prefix }: { readonly prefix: string }) => {
+export const DeleteSessions = (
+  { prefix, tenant }: { readonly prefix: string; readonly tenant: string | undefined }
+) => {
   const ask = () =>
     question.set({
       words: t.choose,
@@ -42,6 +47,7 @@ export const DeleteSessions = ({ prefix }: { readonly prefix: string }) => {
           <Field label={t.days} name="days" type="number" defaultValue="7" required />
           <Field label={t.user} name="user" />
           <Field label={t.prefix} name="prefix" defaultValue={prefix} />
+          <TenantField tenant={tenant} placeholder={texts.tenant.all} />
         </>
       )
     })

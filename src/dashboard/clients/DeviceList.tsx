@@ -1,18 +1,18 @@
 // The devices that the broker knows, connected or not, with their filters and their export.
 import type { ComponentChildren } from "preact"
-import { useState } from "preact/hooks"
-import type { Missing } from "../../manage/combining.ts"
 import type { DeviceRow, DevicesPage } from "../../manage/devices/api.ts"
+import { AddUser } from "../access/Users.tsx"
 import { AddDevice, ImportDevices } from "../onboarding/NewDevices.tsx"
-import { request, withQuery } from "../state/api.ts"
+import { isOpen, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { go } from "../state/route.ts"
+import { goToClient, keyOfClientRow } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Age } from "../topics/Age.tsx"
+import { ExportCsv } from "../widgets/ExportCsv.tsx"
 import { plainText } from "../widgets/Form.tsx"
-import { Badge, showError } from "../widgets/notices.tsx"
-import { save } from "../widgets/Payload.tsx"
+import { Badge } from "../widgets/notices.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
+import { tenantColumn } from "../widgets/Tenant.tsx"
 import { Name, NameLink } from "../widgets/Text.tsx"
 import { deviceTexts as t } from "./texts.ts"
 
@@ -35,35 +35,20 @@ export const Tags = ({ of }: { readonly of: ReadonlyArray<string> }) => (
 
 export type DeviceFilter = Sorting & { readonly state?: string | undefined; readonly tag?: string | undefined }
 
-const saveAll = async (find: string, { state, tag }: DeviceFilter): Promise<void> => {
-  // Excel expects semicolons in countries with a decimal comma.
-  const separator = (1.5).toLocaleString().includes(",") ? "semicolon" : "comma"
-  const query = { state, tag, search: find || undefined, bom: "true", separator }
-  const response = await request("GET", withQuery("api/v1/devices/export/csv", query))
-  save("devices.csv", new Uint8Array(await response.arrayBuffer()))
-  const missing: ReadonlyArray<Missing> = JSON.parse(response.headers.get("emqttd-missing") ?? "[]")
-  if (missing.length > 0) throw new Error(texts.page.missing(missing.map(({ node }) => node)))
-}
-
 interface Props {
   readonly find: string
+  readonly tenant: string | undefined
   readonly filter: DeviceFilter
   readonly setFilter: (filter: DeviceFilter) => void
   readonly current: string | undefined
   readonly noMatch: ComponentChildren
 }
 
-export const DeviceList = ({ current, filter, find, noMatch, setFilter }: Props) => {
-  const list = withQuery("devices", { ...filter, search: find || undefined })
+export const DeviceList = ({ current, filter, find, noMatch, setFilter, tenant }: Props) => {
+  const list = withQuery("devices", { ...filter, search: find || undefined, tenant })
   const pages = usePages(list)
   const response = useLive<DevicesPage>(`${list}&limit=50${pages.after ? `&after=${pages.after}` : ""}`)
   const { devices, next, total } = response.value ?? {}
-  const [isSaving, setSaving] = useState(false)
-  const saveList = () => {
-    if (isSaving) return
-    setSaving(true)
-    void saveAll(find, filter).catch(showError).finally(() => setSaving(false))
-  }
   return (
     <>
       <div class="row bar filters">
@@ -87,25 +72,37 @@ export const DeviceList = ({ current, filter, find, noMatch, setFilter }: Props)
         <datalist id="tags">
           {[...new Set(devices?.flatMap(({ tags }) => tags))].map((tag) => <option key={tag} value={tag} />)}
         </datalist>
-        <button aria-disabled={isSaving} onClick={saveList}>{t.export}</button>
-        <ImportDevices />
-        <AddDevice />
+        <ExportCsv
+          verb={t.export}
+          path="devices/export/csv"
+          query={{ state: filter.state, tag: filter.tag, search: find || undefined, tenant }}
+          file="devices.csv"
+        />
+        {/* The import knows no tenants. */}
+        {tenant === undefined && isOpen("devices/import", "POST")
+          ? (
+            <>
+              <ImportDevices />
+              <AddDevice />
+            </>
+          )
+          : <AddUser tenant={tenant} />}
       </div>
       <Table
         response={response}
         rows={devices}
-        keyOf={(row) => row.client_id}
+        keyOf={keyOfClientRow}
         current={current}
-        empty={find ? noMatch : filter.state || filter.tag ? t.noMatch : t.none}
+        empty={find ? noMatch : filter.state || filter.tag || tenant ? t.noMatch : t.none}
         sorting={filter}
         onSort={(sorting) => setFilter({ ...filter, ...sorting })}
         columns={[
           {
             title: t.device,
             sort: "name",
-            cell: ({ client_id, display_name, tags }) => (
+            cell: ({ client_id, display_name, tags, tenant }) => (
               <>
-                <NameLink of={display_name || client_id} open={() => go("clients", client_id)} />
+                <NameLink of={display_name || client_id} open={() => goToClient({ id: client_id, tenant })} />
                 <Tags of={tags} />
                 {display_name && display_name !== client_id && (
                   <div class="quiet">
@@ -115,6 +112,7 @@ export const DeviceList = ({ current, filter, find, noMatch, setFilter }: Props)
               </>
             )
           },
+          tenantColumn(devices),
           { title: c.state, cell: (row) => <StateBadge of={row.state} /> },
           { title: c.user, kind: "minor", cell: (row) => <Name of={row.user_name ?? "–"} /> },
           { title: c.address, kind: "extra", cell: (row) => row.address ?? "–" },

@@ -3,8 +3,9 @@ import type { ClientCertificatesPage } from "../../manage/certificates/api.ts"
 import type { DeviceRow } from "../../manage/devices/api.ts"
 import type { UsersPage } from "../../manage/users/api.ts"
 import { bytesText, protocolText } from "../format/numbers.ts"
-import { inPath, login, mayChange, withQuery } from "../state/api.ts"
+import { inPath, isOpen, login, mayChange, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
+import { type ClientName, clientText, inTenant } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Age } from "../topics/Age.tsx"
 import { TopicLink } from "../topics/TopicLink.tsx"
@@ -25,9 +26,9 @@ interface Props {
   readonly device: DeviceRow
 }
 
-export const EditDevice = ({ device: { client_id, display_name, note, tags } }: Props) => {
+export const EditDevice = ({ device: { client_id, display_name, note, tags, tenant } }: Props) => {
   const run = (field: Fields) =>
-    change("PUT", `devices/${inPath(client_id)}`, {
+    change("PUT", inTenant(`devices/${inPath(client_id)}`, tenant), {
       display_name: field("name").trim(),
       tags: field("tags").split(",").map((tag) => tag.trim()).filter((tag) => tag !== ""),
       note: field("note")
@@ -39,7 +40,8 @@ export const EditDevice = ({ device: { client_id, display_name, note, tags } }: 
       <Field label={t.note} name="note" type="lines" defaultValue={note} wide />
     </>
   )
-  const ask = () => question.set({ words: t.edit, subject: client_id, manual: "docs/guides/devices.md", run, children })
+  const subject = clientText({ id: client_id, tenant })
+  const ask = () => question.set({ words: t.edit, subject, manual: "docs/guides/devices.md", run, children })
   return mayChange() ? <button onClick={ask}>{t.open}</button> : null
 }
 
@@ -91,7 +93,7 @@ export const Credentials = ({ name }: { readonly name: string }) => {
       <h3>{t.credentials}</h3>
       <Alert of={users.error ?? issued.error} />
       <Table
-        rows={users.value && issued.value ? rows : undefined}
+        rows={users.value && (issued.value || !isOpen("certificates/clients")) ? rows : undefined}
         keyOf={(row) => row.what}
         empty={t.noCredentials(name)}
         columns={[{ title: c.name, cell: (row) => row.what }, { title: c.state, cell: (row) => row.state }]}
@@ -103,8 +105,8 @@ export const Credentials = ({ name }: { readonly name: string }) => {
 /** Each value is one more request of the page's stream. */
 const maxValues = 8
 
-const LastValue = ({ id, topic }: { readonly id: string; readonly topic: string }) => {
-  const value = useValues(topic, false).values.find(({ publisher }) => publisher === id)
+const LastValue = ({ id, tenant, topic }: ClientName & { readonly topic: string }) => {
+  const value = useValues(topic, false).values.find((one) => one.publisher === id && one.tenant === tenant)
   if (value === undefined) return null
   const { at, content, payload_bytes: size, start } = value
   return (
@@ -119,7 +121,7 @@ const LastValue = ({ id, topic }: { readonly id: string; readonly topic: string 
   )
 }
 
-export const LastValues = ({ id, topics }: { readonly id: string; readonly topics: ReadonlyArray<string> }) =>
+export const LastValues = ({ id, tenant, topics }: ClientName & { readonly topics: ReadonlyArray<string> }) =>
   topics.length === 0 ? null : (
     <>
       <h3>{texts.client.published}</h3>
@@ -127,7 +129,7 @@ export const LastValues = ({ id, topics }: { readonly id: string; readonly topic
         {topics.map((topic, index) => (
           <li key={topic}>
             <TopicLink topic={topic} />
-            {login.value?.payloads && index < maxValues && <LastValue id={id} topic={topic} />}
+            {login.value?.payloads && index < maxValues && <LastValue id={id} tenant={tenant} topic={topic} />}
           </li>
         ))}
       </ul>

@@ -1,8 +1,9 @@
 // Removes a device. The dialog shows a dry run for the present choices, and the broker revokes only what it has shown.
 import { useEffect, useState } from "preact/hooks"
 import type { DeviceRemoval } from "../../manage/devices/removal/api.ts"
-import { inPath, messageOf, send } from "../state/api.ts"
+import { inPath, isOpen, messageOf, send } from "../state/api.ts"
 import { change } from "../state/live.ts"
+import { type ClientName, clientText } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Action, question } from "../widgets/Dialog.tsx"
 import type { Fields } from "../widgets/Form.tsx"
@@ -37,12 +38,14 @@ const Outcome = ({ of }: { readonly of: DeviceRemoval }) => (
   </>
 )
 
-const Preview = ({ path }: { readonly path: string }) => {
+const Preview = ({ path, tenant }: { readonly path: string; readonly tenant: string | undefined }) => {
   const [chosen, setChosen] = useState<ReadonlyArray<Choice>>([])
   const [shown, setShown] = useState<
     { readonly query: string; readonly removal?: DeviceRemoval; readonly error?: string }
   >()
-  const query = String(new URLSearchParams(chosen.map((one) => [...one])))
+  const query = String(
+    new URLSearchParams([...chosen.map((one) => [...one]), ...tenant === undefined ? [] : [["tenant", tenant]]])
+  )
   useEffect(() => {
     let isWanted = true
     send<DeviceRemoval>("DELETE", `${path}?dry_run=true&${query}`, {})
@@ -72,7 +75,7 @@ const Preview = ({ path }: { readonly path: string }) => {
   return (
     <div class="removal" aria-busy={shown?.query !== query}>
       {check(t.retained, "retained")}
-      {check(t.ban, "ban")}
+      {isOpen("bans", "POST") && check(t.ban, "ban")}
       {[...revocable].sort().map((name) => check(t.revoke(name), "revoke", name))}
       {removal ? <Outcome of={removal} /> : shown ? <Alert of={shown.error} /> : <p>{texts.page.loading}</p>}
       {removal && shown.query === query && <input type="hidden" name="query" value={`plan=${removal.plan}&${query}`} />}
@@ -80,7 +83,8 @@ const Preview = ({ path }: { readonly path: string }) => {
   )
 }
 
-export const RemoveDevice = ({ id }: { readonly id: string }) => {
+export const RemoveDevice = ({ id, tenant }: ClientName) => {
+  const subject = clientText({ id, tenant })
   const path = `devices/${inPath(id)}`
   const run = async (field: Fields) => {
     if (field("query") === "") throw new Error(t.notShown)
@@ -91,11 +95,11 @@ export const RemoveDevice = ({ id }: { readonly id: string }) => {
         <Warnings of={removal} />
       </div>
     )
-    question.set({ words: t.partly, subject: id, isQuiet: true, manual, children, run: () => {} })
+    question.set({ words: t.partly, subject, isQuiet: true, manual, children, run: () => {} })
   }
   return (
-    <Action words={t.ask} subject={id} manual={manual} isDangerous isQuiet run={run}>
-      <Preview path={path} />
+    <Action words={t.ask} subject={subject} manual={manual} isDangerous isQuiet run={run}>
+      <Preview path={path} tenant={tenant} />
     </Action>
   )
 }

@@ -1,6 +1,6 @@
 // Switches a part between its list and the form for one of its rows, as the address says.
 import type { ComponentChildren, FunctionComponent } from "preact"
-import { mayChange } from "../state/api.ts"
+import { isOpen, mayUse } from "../state/api.ts"
 import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -23,7 +23,7 @@ interface Props {
 
 export const ListOrForm = ({ children, ...props }: Props) => {
   const { parameters, subject } = useShared(route)
-  if (subject === undefined && parameters.get("form") !== "new") return <>{children}</>
+  if (!isOpen("config") || (subject === undefined && parameters.get("form") !== "new")) return <>{children}</>
   return (
     <WithBasis key={String(parameters)}>
       <KnownForm {...props} name={subject} />
@@ -52,7 +52,7 @@ interface LinkProps {
 export const AddButton = (
   { isMinor, parameters, verb }: LinkProps & { readonly verb: string; readonly isMinor?: boolean }
 ) =>
-  !mayChange() ? null : (
+  !mayUse("PATCH", "config") ? null : (
     <button
       class={isMinor ? undefined : "primary"}
       onClick={() => go(route.value.part, undefined, { ...parameters, form: "new" })}

@@ -16,8 +16,8 @@ export const discardFrame = (): void => render(null, frame)
 question.listeners.add(() => login.value === null && question.set(undefined))
 
 /** A link names no person, so any administrator may go on after it. */
-const mayContinue = ({ name, role }: Login): boolean =>
-  role === owner?.role && (name === owner.name || owner.name === "login link")
+const mayContinue = ({ name, role, tenant }: Login): boolean =>
+  role === owner?.role && tenant === owner.tenant && (name === owner.name || owner.name === "login link")
 
 interface Props {
   readonly user: Login

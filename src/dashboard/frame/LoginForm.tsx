@@ -71,6 +71,7 @@ const LocalLogin = () => {
       </Form>
       <button onClick={() => setUsesKey(!usesKey)}>{usesKey ? t.useAccount : t.useKey}</button>
       <p>{t.noAccount}</p>
+      <p>{t.withShell}</p>
       <Command text="emqttd ctl accounts add NAME" />
       <Command text="emqttd ctl accounts password NAME" />
       <p>{t.byLink}</p>

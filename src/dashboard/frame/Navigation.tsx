@@ -5,6 +5,7 @@ import { isLoginByProxy, login, logOut } from "../state/api.ts"
 import { type Group, groups, partsIn } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
+import { useHasTenants } from "../state/tenants.ts"
 import { isDark, switchTheme } from "../state/theme.ts"
 import { useKey } from "../state/useKey.ts"
 import { texts } from "../texts.ts"
@@ -30,6 +31,7 @@ export const MenuButton = () => (
 )
 
 export const Navigation = () => {
+  useHasTenants()
   useKey("Escape", () => isMenuOpen.set(false))
   return (
     <nav class={useShared(isMenuOpen) ? "open" : undefined} aria-label={texts.page.parts}>
@@ -38,7 +40,7 @@ export const Navigation = () => {
         <Entries group="top" />
         <AlertCount />
       </div>
-      {groups.map((group) => (
+      {groups.filter((group) => partsIn(group).length > 0).map((group) => (
         <div key={group} class="entries" role="group" aria-label={t[group]}>
           <p aria-hidden>{t[group]}</p>
           <Entries group={group} />

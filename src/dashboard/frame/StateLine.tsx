@@ -1,9 +1,10 @@
-// The first line of the page. It names the broker and says in words whether it works.
+// The first line of the page. It names the broker or the tenant, and says in words whether it works.
 import { useEffect } from "preact/hooks"
 import type { HealthState } from "../../metrics/AlertRow.ts"
 import { isQuiet, useActiveAlerts } from "../alerts/useActiveAlerts.ts"
 import { withMarks } from "../format/names.ts"
 import { spanText } from "../format/numbers.ts"
+import { login } from "../state/api.ts"
 import { outage } from "../state/live.ts"
 import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
@@ -30,16 +31,17 @@ export const StateLine = () => {
   const [tone, words] = stateOf(health, error)
   const reason = error ?? alerts?.find((one) => !isQuiet(one))?.title ??
     (missing.length > 0 && t.missing(missing.length))
+  const name = login.value?.tenant ?? status?.node ?? "emqttd"
   useEffect(() => {
     // A hidden tab gets no updates, so the title does not show the state.
-    document.title = withMarks(status?.node ?? "emqttd")
-  }, [status?.node])
+    document.title = withMarks(name)
+  }, [name])
   return (
     <header class="top">
       <div class="state">
         <MenuButton />
         <h1>
-          <Name of={status?.node ?? "emqttd"} />
+          <Name of={name} />
         </h1>
         <p aria-live="polite">
           <button class="link health" onClick={() => go("alerts")}>

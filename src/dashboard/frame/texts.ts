@@ -8,7 +8,10 @@ export const loginTexts = {
   otherAccount: "Log in as somebody else",
   otherTab: "This login has not begun in this tab. Try again.",
   useLocal: "Use a local account",
-  onlyLink: "On the broker's machine, this command prints a link that logs you in.",
-  noAccount: "No account, or password forgotten? Run one of these on the broker's machine.",
+  onlyLink:
+    "If you cannot log in, ask an administrator. With a shell on the broker's machine, this command prints a link that logs you in.",
+  noAccount:
+    "No account, or password forgotten? Ask an administrator. If you log in at a proxy or in Home Assistant, open the dashboard from there.",
+  withShell: "With a shell on the broker's machine, you can run one of these.",
   byLink: "This one prints a link that logs you in."
 } as const

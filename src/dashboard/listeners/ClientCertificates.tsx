@@ -15,6 +15,7 @@ import { Field, type Fields } from "../widgets/Form.tsx"
 import { Alert, Badge } from "../widgets/notices.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Time } from "../widgets/Text.tsx"
 import { issueClient } from "./issueClient.ts"
 
@@ -44,14 +45,15 @@ const Issued = ({ of }: { readonly of: ClientCertificateIssued }) => (
 )
 
 export const ClientCertificates = () => {
-  const pages = usePages()
-  const path = withQuery("certificates/clients", { limit: perPage, after: pages.after })
+  const [tenant, filter] = useTenantFilter()
+  const pages = usePages(tenant)
+  const path = withQuery("certificates/clients", { tenant, limit: perPage, after: pages.after })
   const response = useLive<ClientCertificatesPage>(path)
   const [issued, setIssued] = useState<ClientCertificateIssued>()
   const [warning, setWarning] = useState<string>()
   const issue = async (field: Fields) => {
     const wanted = { name: field("name"), key_type: field("key_type"), days: Number(field("days")) }
-    setIssued(await issueClient(wanted))
+    setIssued(await issueClient({ ...wanted, tenant: field("tenant") || undefined }))
   }
   const revoke = async (serial: string) => {
     const result = await change("POST", "certificates/clients/revoke", { serial })
@@ -62,12 +64,18 @@ export const ClientCertificates = () => {
   const issuing = (
     <Action words={t.issue} manual="docs/guides/mutual-tls.md#issue-a-client-certificate" run={issue}>
       <Field label={c.name} name="name" required wide />
+      <TenantField tenant={tenant} />
       <Field label={texts.files.keyType} name="key_type" options={texts.files.keyTypes} />
       <Field label={c.expires} name="days" options={t.days} defaultValue="1825" />
     </Action>
   )
   return (
-    <Card title={t.title} count={response.value?.total} command={ctl("certificates", "list")} tools={issuing}>
+    <Card
+      title={t.title}
+      count={response.value?.total}
+      command={ctl("certificates", "list")}
+      tools={<>{filter}{issuing}</>}
+    >
       {issued && <Issued of={issued} />}
       <Alert of={warning} />
       <Table
@@ -78,6 +86,7 @@ export const ClientCertificates = () => {
         empty={t.none}
         columns={[
           { title: c.name, cell: (row) => row.name },
+          tenantColumn(response.value?.certificates, "minor"),
           { title: t.serial, kind: "minor", cell: (row) => row.serial },
           { title: c.expires, cell: (row) => <Time at={row.expires_at} /> },
           {

@@ -4,6 +4,7 @@ import type { QueueDeletion, QueuedMessage, QueuePage } from "../../manage/queue
 import { counted } from "../../std/text.ts"
 import { inPath, withQuery } from "../state/api.ts"
 import { change } from "../state/live.ts"
+import { clientText, tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { CopyCommand, ctl } from "../widgets/Copy.tsx"
 import { Action, question } from "../widgets/Dialog.tsx"
@@ -34,7 +35,11 @@ const t = {
 type Choice = { readonly id: string } | { readonly filter: string } | { readonly all: "true" }
 
 /** Returns the number of messages, which is never 0. A long queue takes several requests. */
-const remove = async (path: string, choice: Choice, dry_run: "true" | "false"): Promise<number> => {
+const remove = async (
+  path: string,
+  choice: Choice & Pick<Props, "tenant">,
+  dry_run: "true" | "false"
+): Promise<number> => {
   let [messages, inFlight] = [0, 0]
   let after: string | undefined
   do {
@@ -52,24 +57,26 @@ interface Props {
   readonly of: "sessions" | "groups"
   /** The client id, or the filter of the group. */
   readonly name: string
+  readonly tenant?: string | undefined
 }
 
-export const Queue = ({ name, of }: Props) => {
+export const Queue = ({ name, of, tenant }: Props) => {
+  const subject = clientText({ id: name, tenant })
   const path = `queues/${of}/${inPath(name)}`
   const [filter, setFilter] = useState("")
   const [edition, setEdition] = useState({})
   const pages = usePages(`${path} ${filter}`)
-  const pathAfter = (after?: string) => withQuery(path, { filter: filter || undefined, limit: 20, after })
+  const pathAfter = (after?: string) => withQuery(path, { filter: filter || undefined, tenant, limit: 20, after })
   const response = useMessages<QueuePage>(pathAfter, pages, edition)
   const refresh = () => {
     pages.turn([])
     setEdition({})
   }
   const askToDelete = async () => {
-    const choice: Choice = filter === "" ? { all: "true" } : { filter }
+    const choice = filter === "" ? { all: "true", tenant } as const : { filter, tenant }
     question.set({
       words: t.many(await remove(path, choice, "true")),
-      subject: filter === "" ? name : `${name} · ${filter}`,
+      subject: filter === "" ? subject : `${subject} · ${filter}`,
       isDangerous: true,
       run: () => remove(path, choice, "false").finally(refresh)
     })
@@ -79,7 +86,7 @@ export const Queue = ({ name, of }: Props) => {
       words={t.one}
       subject={topic}
       isDangerous
-      run={() => remove(path, { id }, "false").finally(() => setEdition({}))}
+      run={() => remove(path, { id, tenant }, "false").finally(() => setEdition({}))}
     />
   )
   return (
@@ -89,7 +96,9 @@ export const Queue = ({ name, of }: Props) => {
         <span>
           <button onClick={refresh}>{t.refresh}</button>
         </span>
-        <CopyCommand text={ctl("queues", "show", ...of === "groups" ? [`--group=${name}`] : ["--", name])} />
+        <CopyCommand
+          text={ctl("queues", "show", ...tenantFlag(tenant), ...of === "groups" ? [`--group=${name}`] : ["--", name])}
+        />
         <button onClick={() => askToDelete().catch(showError)}>{filter === "" ? t.deleteAll : t.deleteMatching}</button>
       </div>
       <MessageTable

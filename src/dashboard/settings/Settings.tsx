@@ -134,6 +134,11 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
           </button>
         ))}
       </div>
+      {/tenant/i.test(search) && (
+        <p class="inset">
+          <button class="link" onClick={() => go("tenants")}>{texts.tenant.manage}</button>
+        </p>
+      )}
       <Table
         stacks
         rows={rows}

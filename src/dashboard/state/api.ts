@@ -30,6 +30,21 @@ const keptToken = (): string => unstoredToken ?? tryOr(() => localStorage.getIte
 /** Only hides buttons. The broker checks each request itself. */
 export const mayChange = (): boolean => login.value?.role === "administrator"
 
+/**
+ * Whether the broker opens an endpoint to this login. `path` is below /api/v1/. The operator has all of them.
+ * The page leaves out what needs a closed one.
+ */
+export const isOpen = (path: string, method = "GET"): boolean => {
+  const wanted = `${method} /api/v1/${path.split("?")[0]}`.split("/")
+  return login.value?.endpoints?.some((endpoint) => {
+    const parts = endpoint.split("/")
+    return parts.length === wanted.length && parts.every((part, at) => part.startsWith(":") || part === wanted[at])
+  }) ?? true
+}
+
+/** Whether this login may send a request that changes something. */
+export const mayUse = (method: string, path: string): boolean => mayChange() && isOpen(path, method)
+
 export const messageOf = (error: unknown): string =>
   typeof error === "object" && error !== null && "message" in error ? String(error.message) : String(error)
 

@@ -4,7 +4,7 @@
 import { useLayoutEffect, useState } from "preact/hooks"
 import type { LiveEvent } from "../../web/dashboard/liveResponses.ts"
 import { texts } from "../texts.ts"
-import { messageOf, request, withQuery } from "./api.ts"
+import { isOpen, messageOf, request, withQuery } from "./api.ts"
 import { Shared } from "./Shared.ts"
 
 export interface Fetched<A> {
@@ -85,9 +85,10 @@ async function* eventsOf({ body }: Response): AsyncIterable<LiveEvent> {
   }
 }
 
-/** Calls the function for each new response. `path` is below /api/v1/. */
+/** Calls the function for each new response. `path` is below /api/v1/. A closed endpoint never responds. */
 export const useResponses = <A>(path: string, onResponse: (response: Fetched<A>) => void): void =>
   useLayoutEffect(() => {
+    if (!isOpen(path)) return
     if (path.length > longestPath) return onResponse({ error: texts.page.noPath })
     const listener: Listener = (response) => onResponse(response as Fetched<A>)
     listeners.set(listener, path)

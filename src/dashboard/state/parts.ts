@@ -2,6 +2,7 @@
 import type { FunctionComponent } from "preact"
 import type { ManualSection } from "../manualSections.ts"
 import type { texts } from "../texts.ts"
+import { isOpen } from "./api.ts"
 
 /** The parts to which others link. */
 export type PartName = keyof typeof texts.parts
@@ -16,6 +17,10 @@ interface Declaration {
   /** The path for widgets/Icon.tsx. */
   readonly icon: string
   readonly manual: ManualSection
+  /** The endpoint without which the part has no use. A part that names none needs the status of the broker. */
+  readonly reads?: string
+  /** False leaves the part out of the navigation. Links still open it. */
+  readonly isListed?: () => boolean
 }
 
 export interface Part extends Declaration {
@@ -29,8 +34,12 @@ const parts = new Map<string, Part>()
 export const addPart = (name: string, View: FunctionComponent, declaration: Declaration): void =>
   void parts.set(name, { name, View, ...declaration })
 
-/** An unknown name leads to the overview. */
-export const partOf = (name: string): Part => (parts.get(name) ?? parts.get("overview")) as Part
+const isOpenPart = (part: Part | undefined): boolean => part !== undefined && isOpen(part.reads ?? "status")
+
+/** An unknown or closed part leads to the overview, or to the devices if that is closed too. */
+export const partOf = (name: string): Part =>
+  [name, "overview", "clients"].map((one) => parts.get(one)).find(isOpenPart) as Part
 
 export const partsIn = (group: Group): ReadonlyArray<Part> =>
-  [...parts.values()].filter(({ place }) => place[0] === group).sort((one, other) => one.place[1] - other.place[1])
+  [...parts.values()].filter((part) => part.place[0] === group && isOpenPart(part) && part.isListed?.() !== false)
+    .sort((one, other) => one.place[1] - other.place[1])

@@ -3,7 +3,7 @@
 import { useMemo, useState } from "preact/hooks"
 import type { JointStatus } from "../../manage/node/api.ts"
 import { contentOf } from "../format/payload.ts"
-import { mayChange } from "../state/api.ts"
+import { isOpen, login, mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
 import { useShared } from "../state/Shared.ts"
@@ -136,7 +136,9 @@ const TestClient = () => {
 }
 
 const Connect = ({ last }: { readonly last: Identity | undefined }) => {
-  const listeners = useLive<JointStatus>("status").value?.listeners.filter(({ state }) => state === "running") ?? []
+  const running = useLive<JointStatus>("status").value?.listeners.filter(({ state }) => state === "running") ?? []
+  const { paths = {}, tenant } = login.value ?? {}
+  const listeners = isOpen("status") ? running.map(({ name }) => name) : Object.keys(paths)
   const connect = (field: Fields) =>
     new TestConnection(
       { clientId: field("id"), userName: field("user"), listener: field("listener") },
@@ -144,13 +146,18 @@ const Connect = ({ last }: { readonly last: Identity | undefined }) => {
     ).accepted
   return (
     <Form manual={manual} verb={t.connect} isDisabled={listeners.length === 0} run={connect}>
-      <Field label={c.user} name="user" defaultValue={last?.userName} placeholder={t.anonymous} />
+      <Field
+        label={c.user}
+        name="user"
+        defaultValue={last?.userName}
+        placeholder={tenant === undefined ? t.anonymous : `${tenant}/…`}
+      />
       <Field label={c.password} name="password" type="password" autocomplete="new-password" />
       <Field label={c.client} name="id" defaultValue={last?.clientId ?? ownId} required />
       <Field
         label={c.listener}
         name="listener"
-        options={listeners.map(({ name }) => name)}
+        options={listeners}
         defaultValue={last?.listener}
       />
       <p class="quiet hint">{t.rights}</p>
@@ -252,6 +259,7 @@ const Content = ({ of: { payload, properties, qos, topic } }: { readonly of: Rec
 
 addPart("try", TestClient, {
   title: texts.parts.try,
+  reads: "topics/tree",
   place: ["traffic", 4],
   icon: "M21 3 3 10l7 4 4 7zM21 3 10 14",
   manual

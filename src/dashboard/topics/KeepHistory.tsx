@@ -2,7 +2,7 @@
 import type { ListedStream } from "../../manage/streams/api.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { matches } from "../../mqtt/Topic.ts"
-import { mayChange } from "../state/api.ts"
+import { mayUse } from "../state/api.ts"
 import { goToNew } from "../state/route.ts"
 import { texts } from "../texts.ts"
 
@@ -16,4 +16,6 @@ const filterFor = (topic: string): string =>
   sparkplugTopic(topic)?.birthTopic.replace(/(spBv1\.0\/[^/]+)\/[ND]BIRTH\//, "$1/+/") ?? topic
 
 export const KeepHistory = ({ topic }: { readonly topic: string }) =>
-  mayChange() ? <button onClick={() => goToNew("streams", filterFor(topic))}>{texts.values.keepHistory}</button> : null
+  mayUse("PATCH", "config")
+    ? <button onClick={() => goToNew("streams", filterFor(topic))}>{texts.values.keepHistory}</button>
+    : null

@@ -1,5 +1,5 @@
 // The retained messages that match a filter. The page counts them before it deletes any.
-import { useState } from "preact/hooks"
+import { useEffect, useState } from "preact/hooks"
 import type { RetainedDeleted, RetainedPage } from "../../manage/retained/api.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
 import { mayChange, withQuery } from "../state/api.ts"
@@ -32,7 +32,11 @@ export const Retained = ({ current, filter }: { readonly filter: string; readonl
   const pages = usePages(JSON.stringify([filter, sorting]))
   const response = useLive<RetainedPage>(withQuery("retained", { filter, ...sorting, limit: 50, after: pages.after }))
   // The ages grow even if the list stays the same.
-  useLive("status")
+  const [, render] = useState({})
+  useEffect(() => {
+    const timer = setInterval(() => render({}), 1_000)
+    return () => clearInterval(timer)
+  }, [])
   const { next, retained, total = 0 } = response.value ?? {}
   return (
     <>

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks"
 import type { NewMessage, PublishedMessage } from "../../manage/messages/api.ts"
 import type { ListedStream } from "../../manage/streams/api.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
-import { mayChange } from "../state/api.ts"
+import { isOpen, mayChange, mayUse } from "../state/api.ts"
 import { change } from "../state/live.ts"
 import { goToNew } from "../state/route.ts"
 import { texts } from "../texts.ts"
@@ -34,12 +34,12 @@ export const TopicPanel = ({ streams, topic }: Props) => {
         <div class="row topic-actions">
           <button aria-expanded={isPublishing} onClick={() => setPublishing(!isPublishing)}>{t.publish.open}</button>
           {isUnkept && <KeepHistory topic={topic} />}
-          <button onClick={() => goToNew("rules", topic)}>{t.toDatabase}</button>
+          {isOpen("message-rules") && <button onClick={() => goToNew("rules", topic)}>{t.toDatabase}</button>}
         </div>
       )}
       {isPublishing && <PublishForm topic={topic} latest={followed.values[0]} />}
       <Values topic={topic} followed={followed} stream={stream?.name} />
-      {isUnkept && <footer>{t.noStream} {mayChange() ? t.addsStream : t.othersAddStream}</footer>}
+      {isUnkept && <footer>{t.noStream} {mayUse("PATCH", "config") ? t.addsStream : t.othersAddStream}</footer>}
     </>
   )
 }

@@ -75,5 +75,6 @@ addPart("topics", Topics, {
   title: texts.parts.topics,
   place: ["traffic", 2],
   icon: "M4 4h7v4H4zM13 10h7v4h-7zM13 17h7v4h-7zM7.5 8v11H13M7.5 12H13",
-  manual: "docs/guides/dashboard.md#browse-all-topics-and-messages"
+  manual: "docs/guides/dashboard.md#browse-all-topics-and-messages",
+  reads: "topics/tree"
 })

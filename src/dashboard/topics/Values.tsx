@@ -5,13 +5,13 @@ import { chartedNumber, chartedState } from "../../manage/topicTree/chartedNumbe
 import { firstError } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type Content, differences, toBase64 } from "../format/payload.ts"
 import { inPath, withQuery } from "../state/api.ts"
-import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Properties } from "../widgets/Card.tsx"
 import { Alert, tell } from "../widgets/notices.tsx"
 import { Json, Payload, Preview, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Name, NameLink, Time } from "../widgets/Text.tsx"
+import { ClientLink, TenantTag } from "../widgets/Tenant.tsx"
+import { Name, Time } from "../widgets/Text.tsx"
 import { chart, type ChartedField, chartedFields, isCharted, maxFields, removeFromChart } from "./address.ts"
 import { Age } from "./Age.tsx"
 import { fieldAt } from "./fields.ts"
@@ -21,12 +21,24 @@ const t = texts.values
 const c = texts.columns
 const maxChanges = 8
 
-const lineOf = (topic: string, { at, content, payload_bytes, publisher, qos, retain, start }: Value): string => {
+const lineOf = (
+  topic: string,
+  { at, content, payload_bytes, publisher, qos, retain, start, tenant }: Value
+): string => {
   const body = content.kind === "binary" || content.kind === "image" || content.kind === "sparkplug"
     ? { payload: toBase64(start), payload_encoding: "base64" }
     : { payload: content.text, payload_encoding: "text" }
   return `${
-    JSON.stringify({ topic, time: at, publisher, qos, retain, ...body, truncated: start.length < payload_bytes })
+    JSON.stringify({
+      topic,
+      time: at,
+      publisher,
+      tenant,
+      qos,
+      retain,
+      ...body,
+      truncated: start.length < payload_bytes
+    })
   }\n`
 }
 
@@ -76,7 +88,12 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
           ],
           [
             t.publisher,
-            value.publisher && <NameLink of={value.publisher} open={() => go("clients", value.publisher)} />
+            value.publisher && (
+              <>
+                <ClientLink id={value.publisher} tenant={value.tenant} />
+                <TenantTag tenant={value.tenant} />
+              </>
+            )
           ],
           [c.qos, value.retain ? `${value.qos} · ${texts.topics.isRetained}` : value.qos],
           [t.stream, stream && <StoredMessages stream={stream} topic={topic} />]

@@ -5,6 +5,7 @@ import { bytesText } from "../format/numbers.ts"
 import { fromBase64 } from "../format/payload.ts"
 import { ask, messageOf } from "../state/api.ts"
 import type { Fetched } from "../state/live.ts"
+import { clientText } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Payload } from "./Payload.tsx"
 import { type Column, Pager, type Pages, Table } from "./Table.tsx"
@@ -19,6 +20,7 @@ interface ShownMessage {
   readonly payload_bytes?: number
   readonly qos: number
   readonly publisher: string
+  readonly tenant?: string | undefined
 }
 
 interface MessagePage<Row> {
@@ -86,7 +88,11 @@ export const MessageTable = <Row extends ShownMessage>({ pages, qosOf, timeOf, .
         { title: c.topic, cell: (row) => row.topic },
         { title: texts.values.publish.payload, cell: (row) => <PayloadCell of={row} /> },
         { title: c.qos, cell: qosOf ?? ((row) => row.qos) },
-        { title: texts.values.publisher, kind: "minor", cell: (row) => row.publisher || "–" }
+        {
+          title: texts.values.publisher,
+          kind: "minor",
+          cell: (row) => row.publisher ? clientText({ id: row.publisher, tenant: row.tenant }) : "–"
+        }
       ]}
     />
     <Pager pages={pages} next={table.response.value?.next} />

@@ -4,7 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../errors.ts"
-import { pageFields, pageQuery, paging } from "../pages.ts"
+import { pageFields, pageQuery, paging, tenantQuery } from "../pages.ts"
 
 export const Ban = Schema.Struct({
   kind: Schema.Literals(["client_id", "user_name", "address"]),
@@ -19,7 +19,11 @@ export const Ban = Schema.Struct({
   until: Schema.NullOr(Schema.Finite)
 })
 
-const BansQuery = Schema.Struct({ ...pageQuery, sort: Schema.optional(Schema.Literals(["since", "value"])) })
+const BansQuery = Schema.Struct({
+  ...pageQuery,
+  ...tenantQuery,
+  sort: Schema.optional(Schema.Literals(["since", "value"]))
+})
 
 export const BansPage = Schema.Struct({ ...pageFields, bans: Schema.Array(Ban) })
 
@@ -44,7 +48,8 @@ export const BansApi = group("bans", {
 }, [
   HttpApiEndpoint.get("list", "/", { query: BansQuery.fields, success: BansPage, error: Invalid }).pipe(declared({
     summary: "List the bans",
-    description: `The oldest ban comes first by default. The name of a ban is its value. ${paging}`,
+    description:
+      `The oldest ban comes first by default. The name of a ban is its value. tenant selects the bans of its client ids and users. ${paging}`,
     combining: alone
   })),
   HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }).pipe(declared({

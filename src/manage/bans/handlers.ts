@@ -19,7 +19,7 @@ export const handlers: Handlers<typeof BansApi> = (node) => ({
       nameOf: banKey,
       searchedOf: (ban) => shownBan(ban).value,
       keyOf: (ban) => query.sort === "value" ? ban.value : ban.since,
-      matches: isInForce,
+      matches: (ban) => isInForce(ban) && (query.tenant === undefined || isOfTenant(ban, query.tenant)),
       rowOf: asListed
     }))
   },
@@ -29,6 +29,9 @@ export const handlers: Handlers<typeof BansApi> = (node) => ({
 })
 
 const isInForce = ({ until }: Ban): boolean => Date.now() < until
+
+const isOfTenant = (ban: Ban, tenant: string): boolean =>
+  ban.kind === "user_name" ? ban.value.startsWith(qualifiedUserName(tenant, "")) : shownBan(ban).tenant === tenant
 
 export const bansInForce = ({ services }: ManagedNode): ReadonlyArray<ListedBan> =>
   [...services.bans.list.values()].filter(isInForce).map(asListed)

@@ -7,7 +7,7 @@ import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, Missing, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { pageFields, pageQuery, paging } from "../pages.ts"
+import { pageFields, pageQuery, paging, tenantQuery } from "../pages.ts"
 import { caEndpoints } from "./caApi.ts"
 
 /** Host names and IP addresses. A name may begin with "*.". */
@@ -132,6 +132,7 @@ export const CertificatesApi = group("certificates", {
     query: {
       ...pageQuery,
       ...ClientSelection.fields,
+      ...tenantQuery,
       old_ca: Schema.optional(Schema.Literals(["true", "false"])),
       sort: Schema.optional(Schema.Literals(["name", "expires_at"]))
     },

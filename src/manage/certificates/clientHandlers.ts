@@ -57,7 +57,7 @@ export const clientHandlers = (node: ManagedNode): ClientHandlers => {
         nameOf: ({ name, serial }) => `${name} ${serial}`,
         keyOf: query.sort === "expires_at" ? ({ expires_at }) => expires_at : undefined,
         matches: (one) =>
-          isSelected(one) &&
+          isSelected(one) && (query.tenant === undefined || listed(one).tenant === query.tenant) &&
           (oldIssuer === undefined || (oldIssuer(one) !== undefined && needsSuccessor(node, one, now))),
         rowOf: (one) => ({ ...listed(one), last_used_at: records.uses.find(one.serial)?.last_at ?? null })
       }))

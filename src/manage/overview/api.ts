@@ -60,6 +60,8 @@ export const Concern = Schema.Struct({
   since: Schema.NullOr(Schema.Finite),
   /** The events of this client have the details. */
   client_id: Schema.optional(Schema.String),
+  /** The tenant of that client. */
+  tenant: Schema.optional(Schema.String),
   /** These fields are those of the alert. Members of earlier releases omit them. */
   alert_id: Schema.optional(Schema.String),
   alert_kind: Schema.optional(Schema.String),

@@ -19,17 +19,19 @@ export const concernsOf = (node: ManagedNode): ReadonlyArray<Concern> => {
   const ofAlerts = node.services.log.alerts.active
     .toSorted((one, other) => rankOf(other) - rankOf(one) || other.count - one.count)
     .flatMap((alert): ReadonlyArray<ConcernOfAlert> => {
-      const { advice, client_id, id, kind, manual, message, severity, silenced, started_at, subject } = alertRow(
-        node,
-        alert
-      )
+      const { advice, client_id, id, kind, manual, message, severity, silenced, started_at, subject, tenant } =
+        alertRow(
+          node,
+          alert
+        )
       const released = {
         node: nodeName(node),
         kind: alert.kind.concern,
         subject,
         message,
         since: started_at,
-        client_id
+        client_id,
+        ...tenant !== undefined && { tenant }
       }
       return silenced ? [] : [[alert, { ...released, alert_id: id, alert_kind: kind, severity, advice, manual }]]
     })

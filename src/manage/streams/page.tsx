@@ -10,7 +10,7 @@ import { AddButton, type FormProps, ListOrForm } from "../../dashboard/forms/Lis
 import { useEntrance } from "../../dashboard/listeners/useEntrance.ts"
 import { PartFigures } from "../../dashboard/overview/Figures.tsx"
 import { WaitingGroups } from "../../dashboard/queues/WaitingGroups.tsx"
-import { inPath, login } from "../../dashboard/state/api.ts"
+import { inPath, isOpen, login } from "../../dashboard/state/api.ts"
 import { useLive } from "../../dashboard/state/live.ts"
 import { addPart } from "../../dashboard/state/parts.ts"
 import { go, route } from "../../dashboard/state/route.ts"
@@ -96,7 +96,9 @@ const List = () => {
           actions={(row) => (
             <>
               {login.value?.payloads && <button class="plain" onClick={() => setOpen(row.name)}>{t.messages}</button>}
-              <button class="plain" onClick={() => go("streams", row.name)}>{texts.parts.settings}</button>
+              {isOpen("config") && (
+                <button class="plain" onClick={() => go("streams", row.name)}>{texts.parts.settings}</button>
+              )}
               {exportLinks(row)}
             </>
           )}
@@ -107,7 +109,7 @@ const List = () => {
           <StreamMessages name={open} />
         </Details>
       )}
-      <PartFigures kind="stream" of={streams} />
+      {isOpen("load") && <PartFigures kind="stream" of={streams} />}
     </>
   )
 }
@@ -145,5 +147,6 @@ addPart("streams", Streams, {
   title: texts.parts.streams,
   place: ["traffic", 3],
   icon: "M3 8l9-4 9 4-9 4zM3 12l9 4 9-4M3 16l9 4 9-4",
-  manual: "docs/guides/history.md"
+  manual: "docs/guides/history.md",
+  reads: "streams"
 })

@@ -17,6 +17,16 @@ export const ListedTenant = Schema.Struct({
 })
 export type ListedTenant = typeof ListedTenant.Type
 
+const ShownTenant = Schema.Struct({
+  ...ListedTenant.fields,
+  /** What the settings give a tenant without a quota of its own. */
+  default_quotas: ListedTenant.fields.quotas
+})
+export type ShownTenant = typeof ShownTenant.Type
+
+const TenantsPage = Schema.Struct({ ...pageFields, tenants: Schema.Array(ListedTenant) })
+export type TenantsPage = typeof TenantsPage.Type
+
 /** Null restores the default of a quota. */
 const QuotaChanges = Schema.Record(Schema.String, Schema.NullOr(Schema.Finite))
 export type QuotaChanges = typeof QuotaChanges.Type
@@ -30,7 +40,7 @@ export const TenantsApi = group("tenants", {
 }, [
   HttpApiEndpoint.get("list", "/", {
     query: TenantsQuery.fields,
-    success: Schema.Struct({ ...pageFields, tenants: Schema.Array(ListedTenant) }),
+    success: TenantsPage,
     error: Invalid
   }).pipe(declared({
     summary: "List the tenants",
@@ -47,10 +57,10 @@ export const TenantsApi = group("tenants", {
     description: "Its topics are below tenants/NAME/. warnings names other clients that can reach these topics.",
     combining: alone
   })),
-  HttpApiEndpoint.get("show", "/:name", { params: changeByName.params, success: ListedTenant, error: NotFound })
+  HttpApiEndpoint.get("show", "/:name", { params: changeByName.params, success: ShownTenant, error: NotFound })
     .pipe(declared({
       summary: "Show a tenant",
-      description: "quotas has only those that are set for this tenant.",
+      description: "quotas has only those that are set for this tenant. default_quotas apply to the others.",
       combining: alone
     })),
   HttpApiEndpoint.patch("change", "/:name", {

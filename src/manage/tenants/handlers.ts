@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import type { Tenant, TenantQuotas } from "../../access/tenants/Tenant.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
+import { quotaNames } from "../../config/sections/quotas.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
 import { refuse, Refused } from "../errors.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
@@ -22,7 +23,8 @@ export const handlers: Handlers<typeof TenantsApi> = (node) => ({
     }))
   },
   add: ({ payload: { name, quotas = {} } }) => addTenant(node, name, quotas),
-  show: ({ params: { name } }) => Effect.map(findTenant(node, name), asListed),
+  show: ({ params: { name } }) =>
+    Effect.map(findTenant(node, name), (tenant) => ({ ...asListed(tenant), default_quotas: defaultQuotas(node) })),
   change: ({ params: { name }, payload: { quotas = {}, suspended } }) => changeTenant(node, name, quotas, suspended)
 })
 
@@ -37,6 +39,9 @@ const asListed = ({ createdAt, isSuspended, name, quotas }: Tenant): ListedTenan
   suspended: isSuspended,
   quotas: definedIn(quotas)
 })
+
+const defaultQuotas = ({ services: { ledger } }: ManagedNode): Record<string, number> =>
+  Object.fromEntries(quotaNames.map((quota) => [quota, ledger.defaultOfTenants(quota)]))
 
 const definedIn = (quotas: TenantQuotas | QuotaChanges): Record<string, number> =>
   Object.fromEntries(

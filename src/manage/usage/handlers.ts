@@ -101,7 +101,7 @@ const readPage = Effect.fnUntraced(function* (
     yield* Effect.yieldNow
   }
   const complete = missing.length === 0
-  return { usage, next, complete, missing: complete ? undefined : isOperator ? missing : missingForTenants }
+  return { usage, next, complete, ...!complete && { missing: isOperator ? missing : missingForTenants } }
 })
 
 const rowOf = ({ builtIn: { tenants } }: ManagedNode, day: Day, key: TenantKey, sums: DailyUsage) => ({

@@ -1,0 +1,103 @@
+// Shows and asks for the tenant of a row. None of this appears on a broker without tenants, or for a tenant's login.
+import { useEffect, useId, useState } from "preact/hooks"
+import type { TenantsPage } from "../../manage/tenants/api.ts"
+import { ask, isOpen, withQuery } from "../state/api.ts"
+import { route } from "../state/route.ts"
+import { type ClientName, goToClient, useHasTenants } from "../state/tenants.ts"
+import { texts } from "../texts.ts"
+import { plainText } from "./Form.tsx"
+import { showError } from "./notices.tsx"
+import type { Column } from "./Table.tsx"
+import { Name, NameLink } from "./Text.tsx"
+
+const t = texts.tenant
+
+interface OfTenant {
+  readonly tenant?: string | undefined
+}
+
+/** The column is "minor" where each name begins with its tenant. */
+export const tenantColumn = <Row extends OfTenant>(
+  rows: ReadonlyArray<Row> = [],
+  kind?: "minor"
+): Column<Row> | false =>
+  isOpen("tenants") && rows.some(({ tenant }) => tenant !== undefined) &&
+  { title: t.label, ...kind && { kind }, cell: ({ tenant }) => <Name of={tenant ?? "–"} /> }
+
+export const TenantTag = ({ tenant }: OfTenant) =>
+  tenant === undefined || !isOpen("tenants") ? null : (
+    <span class="count">
+      {t.tag} <Name of={tenant} />
+    </span>
+  )
+
+export const ClientLink = (client: ClientName) => <NameLink of={client.id} open={() => goToClient(client)} />
+
+interface InputProps {
+  readonly id?: string
+  readonly initial: string | undefined
+  readonly placeholder: string
+  readonly choose?: (name: string) => void
+}
+
+/** There may be thousands of tenants, so the broker suggests some for what is typed. */
+const TenantInput = ({ choose, initial = "", ...rest }: InputProps) => {
+  const list = useId()
+  const [text, setText] = useState(initial)
+  const [names, setNames] = useState<ReadonlyArray<string>>([])
+  const [isUsed, setUsed] = useState(false)
+  useEffect(() => {
+    if (!isUsed) return
+    let isWanted = true
+    const suggest = ({ tenants }: TenantsPage) => {
+      if (!isWanted) return
+      setNames(tenants.map(({ name }) => name))
+      if (text === "" || tenants.some(({ name }) => name === text)) choose?.(text)
+    }
+    const path = withQuery("tenants", { search: text, limit: 20 })
+    const timer = setTimeout(() => ask<TenantsPage>(path).then(suggest, showError), 150)
+    return () => {
+      isWanted = false
+      clearTimeout(timer)
+    }
+  }, [text, isUsed])
+  return (
+    <>
+      <input
+        {...plainText}
+        {...rest}
+        name="tenant"
+        aria-label={t.label}
+        list={list}
+        value={text}
+        onFocus={() => setUsed(true)}
+        onInput={(event) => setText(event.currentTarget.value)}
+        onChange={(event) => choose?.(event.currentTarget.value)}
+      />
+      <datalist id={list}>{names.map((name) => <option key={name} value={name} />)}</datalist>
+    </>
+  )
+}
+
+/** The field "tenant" of a form. */
+export const TenantField = ({ placeholder = t.none, tenant }: OfTenant & { readonly placeholder?: string }) => {
+  const id = useId()
+  return !useHasTenants() ? null : (
+    <div class="field">
+      <label for={id}>{t.label}</label>
+      <TenantInput id={id} initial={tenant} placeholder={placeholder} />
+    </div>
+  )
+}
+
+/** Returns the tenant to which a list is narrowed, and the field for it. A link can set it with the parameter `of`. */
+export const useTenantFilter = () => {
+  const [name, setName] = useState(route.value.parameters.get("of") ?? "")
+  const hasField = useHasTenants() || (name !== "" && isOpen("tenants"))
+  const field = hasField && (
+    <span class="tenant-filter">
+      <TenantInput initial={name} placeholder={t.all} choose={setName} />
+    </span>
+  )
+  return [hasField && name !== "" ? name : undefined, field] as const
+}
