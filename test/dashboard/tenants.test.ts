@@ -25,7 +25,7 @@ describe("tenants in the dashboard", patient, () => {
 
   const rows = (card: string) => ui.region(card).locator("tbody tr")
   const tenantsWith = async (list: string) =>
-    (await broker.api("GET", `${list}?search=dev1`))[list].map(({ tenant }) => tenant ?? "")
+    (await broker.api("GET", list))[list].filter((row) => row.client_id === "dev1").map(({ tenant }) => tenant ?? "")
 
   it("shows nothing of tenants until the operator adds the first one", async () => {
     await ui.open("Access")
