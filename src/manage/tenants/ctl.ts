@@ -7,7 +7,7 @@ import { printNotice } from "../../terminal/printNotice.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import { confirmRemoval, removalFlags } from "../removal/ctlConfirm.ts"
-import type { ListedTenant } from "./api.ts"
+import type { ListedTenant, ShownTenant } from "./api.ts"
 import { isTenantQuota, quotaUnits, unknownQuota } from "./quotaUnits.ts"
 
 const name = namedArgument("name", "The name of the tenant")
@@ -40,18 +40,24 @@ const readQuotas = Effect.fnUntraced(function* (texts: ReadonlyArray<string>) {
 
 const stateOf = ({ suspended }: ListedTenant): string => suspended ? "suspended" : "active"
 
-const quotasOf = ({ quotas }: ListedTenant): string =>
-  Object.entries(quotas).map(([name, value]) =>
-    `${plain(name)}=${isTenantQuota(name) ? codecs[quotaUnits[name]].write(value) : value}`
-  ).join(" ") || "default"
+const quotasText = (quotas: ReadonlyArray<readonly [string, number]>): string =>
+  quotas.map(([name, value]) => `${plain(name)}=${isTenantQuota(name) ? codecs[quotaUnits[name]].write(value) : value}`)
+    .join(" ")
 
-const tenantLines = (tenant: ListedTenant): ReadonlyArray<string> =>
+const quotasOf = ({ quotas }: ListedTenant): string => quotasText(Object.entries(quotas)) || "default"
+
+/** Lists the defaults that limit this tenant. */
+const defaultsOf = ({ default_quotas, quotas }: ShownTenant): string =>
+  quotasText(Object.entries(default_quotas).filter(([name, value]) => value > 0 && !(name in quotas))) || "no quotas"
+
+const tenantLines = (tenant: ListedTenant | ShownTenant): ReadonlyArray<string> =>
   aligned([
     ["name", plain(tenant.name)],
     ["state", stateOf(tenant)],
     ["topics", `${plain(tenant.mountpoint)}#`],
     ["created", new Date(tenant.created_at).toISOString()],
-    ["quotas", quotasOf(tenant)]
+    ["quotas", quotasOf(tenant)],
+    ..."default_quotas" in tenant ? [["defaults", defaultsOf(tenant)]] : []
   ])
 
 const list = Command.make(
