@@ -226,7 +226,7 @@ describe("the building", () => {
       )
     )
     const shared =
-      /^(?:std\/(?:backoff|BoundedMap|collections|errors|InputError|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/(?:onboarding\/importFiles|topicTree\/chartedNumber|streams\/fieldTable)\.ts|platform\/(?:addresses|plainLetters|spreadsheetText)\.ts|access\/rules\/claimPairs\.ts|config\/listenerTypes\.ts|listener\/certificates\/newSerial\.ts)/
+      /^(?:std\/(?:backoff|BoundedMap|collections|errors|InputError|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/(?:onboarding\/importFiles|removal\/items|tenants\/quotaUnits|topicTree\/chartedNumber|streams\/fieldTable)\.ts|platform\/(?:addresses|plainLetters|spreadsheetText)\.ts|access\/rules\/claimPairs\.ts|config\/listenerTypes\.ts|listener\/certificates\/newSerial\.ts)/
     assert.isNotEmpty(crossing)
     assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
   })
