@@ -292,7 +292,7 @@ const startStreams = Effect.fnUntraced(function* (
   const limits = { ledger, memoryLimit: queueMemory(settings), removals, tenants }
   const streams = new Streams({ ...clocks, ...limits, node: settings.node.name, router, journal, engine, log, fork })
   tenants.changed.listen(({ before }) => before && streams.ofTenants.follow(keyOfTenant(before)))
-  removals.learned.listen(() => streams.topics.forget())
+  removals.learned.listen((of) => of === "tenant" && streams.topics.forget())
   return streams
 })
 

@@ -2,6 +2,7 @@
 // No password and no token gets into the log.
 import { clientsLockedOut } from "../access/alerts.ts"
 import type { Subject } from "../access/rules/Rule.ts"
+import { hasToken } from "../access/tokens/hasToken.ts"
 import { sessionIdOfClaim, tenantOfSession } from "../config/sessionIds.ts"
 import { isTenant, ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
@@ -62,10 +63,7 @@ const refused = (
 
 /** Some clients send a token as their user name. It must not get into a log or a trace, whether it is valid or not. */
 export const shownName = (userName: string | undefined): string | undefined =>
-  userName !== undefined && hasToken.test(userName) ? "(a token)" : userName
-
-/** The second form finds a token after "Bearer ", in quotes, or with a line break. */
-const hasToken = /^ey[\w-]*\.[\w-]*\.[\w-]*$|(?<![\w-])eyJ[\w-]{8,}\.eyJ/
+  userName !== undefined && hasToken(userName) ? "(a token)" : userName
 
 /** `claimed` is the user name that the client or its certificate gives. */
 const authenticated = (connection: Logged, claimed: string | undefined): void => {

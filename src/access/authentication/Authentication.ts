@@ -217,8 +217,9 @@ export class Authentication {
   }
 
   private await(first: Asked, credentials: Credentials, done: (verdict: Verdict) => void): Verdict | Awaited {
-    const { counters, fork, maxWaiting, onOverload, timeoutMillis } = this.options
-    if ((this.waitingFor.get(credentials.clientId) ?? 0) >= waitingPerClientId) {
+    const { counters, fork, guard, maxWaiting, onOverload, timeoutMillis } = this.options
+    const client = guard.waitingKeyOf(credentials)
+    if (client !== undefined && (this.waitingFor.get(client) ?? 0) >= waitingPerClientId) {
       counters.authentications_busy_total++
       return this.conclude(credentials, atOwnLimit("others with this client id wait already"))
     }
@@ -253,15 +254,16 @@ export class Authentication {
 
   /** Lets a client wait for the result of an inquiry. */
   private attend(inquiry: Inquiry, credentials: Credentials, done: (verdict: Verdict) => void): Awaited {
-    const { clientId } = credentials
+    const client = this.options.guard.waitingKeyOf(credentials)
     const { forgotten } = this
     this.withdraw(inquiry)
-    increment(this.waitingFor, clientId)
+    if (client !== undefined) increment(this.waitingFor, client)
     const leave = (): void => {
       inquiry.done = undefined
-      const left = (this.waitingFor.get(clientId) ?? 1) - 1
-      if (left === 0) this.waitingFor.delete(clientId)
-      else this.waitingFor.set(clientId, left)
+      if (client === undefined) return
+      const left = (this.waitingFor.get(client) ?? 1) - 1
+      if (left === 0) this.waitingFor.delete(client)
+      else this.waitingFor.set(client, left)
     }
     const respond = inquiry.done = (verdict: Verdict): void => {
       leave()

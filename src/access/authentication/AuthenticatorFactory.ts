@@ -6,11 +6,10 @@ import type { KnownRules } from "../rules/FetchedRules.ts"
 import type { KeptKeys } from "../tokens/KeptKeys.ts"
 import type { UserDatabase } from "../users/UserDatabase.ts"
 import type { Authenticator } from "./Authenticator.ts"
+import type { TenantClaims } from "./FailureGuard.ts"
 import type { PasswordChecks } from "./passwords/PasswordChecks.ts"
 
-export interface AuthenticatorParts extends BackendHost {
-  /** Returns the tenant that a user name such as "acme/dev1" claims, if there is such a tenant. */
-  readonly claimedTenant?: (userName: string | undefined) => string | undefined
+export interface AuthenticatorParts extends BackendHost, TenantClaims {
   /** The users in the node's own store. */
   readonly users: Pick<UserDatabase, "find"> & Partial<Pick<UserDatabase, "hasChosenPasswords">>
   /** All work on passwords that takes much CPU goes through this. */

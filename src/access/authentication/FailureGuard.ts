@@ -5,6 +5,7 @@
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import { networkKey } from "../../platform/addresses.ts"
 import { evictOldest } from "../../std/BoundedMap.ts"
+import { hasToken } from "../tokens/hasToken.ts"
 import type { Credentials } from "./Authenticator.ts"
 
 export type FailureLimits = Pick<
@@ -20,7 +21,7 @@ interface Failures {
   pausedUntil: number
 }
 
-type Guesser = Pick<Credentials, "address" | "clientId"> & Partial<Pick<Credentials, "userName">>
+type Guesser = Pick<Credentials, "address" | "clientId"> & Partial<Pick<Credentials, "password" | "userName">>
 
 type Named = "address" | "client_id"
 
@@ -28,6 +29,13 @@ type Named = "address" | "client_id"
 export interface Pause {
   readonly by: Named
   readonly key: string
+}
+
+export interface TenantClaims {
+  /** True if clients of different tenants may have the same client id. */
+  readonly sharesClientIds?: () => boolean
+  /** Returns the tenant that a user name such as "acme/dev1" claims, if there is such a tenant. */
+  readonly claimedTenant?: (userName: string | undefined) => string | undefined
 }
 
 const guessLength = 8
@@ -64,18 +72,28 @@ export class FailureGuard {
   private readonly addresses = new FailureTable()
   private readonly clientIds = new FailureTable()
   private limits: FailureLimits
-  private readonly tenantOf: (userName: string | undefined) => string | undefined
+  private readonly tenants: TenantClaims
 
-  /** `tenantOf` returns the tenant that a user name claims. Each tenant has its own client ids. */
-  constructor(limits: FailureLimits, tenantOf: FailureGuard["tenantOf"] = () => undefined) {
+  constructor(limits: FailureLimits, tenants: TenantClaims = {}) {
     this.limits = limits
-    this.tenantOf = tenantOf
+    this.tenants = tenants
   }
 
-  /** No client id has U+0000. */
-  private keyOf({ clientId, userName }: Guesser): string {
-    const tenant = this.tenantOf(userName)
+  /**
+   * Each tenant has its own client ids. A token shows its tenant only once it is verified, and nobody can guess one.
+   * So it counts for no client id. No client id has U+0000.
+   */
+  private keyOf({ clientId, password, userName }: Guesser): string | undefined {
+    if (this.tenants.sharesClientIds?.() !== true) return clientId
+    if (password !== undefined && hasToken(Buffer.from(password).toString("latin1"))) return undefined
+    const tenant = this.tenants.claimedTenant?.(userName)
     return tenant === undefined ? clientId : `${tenant}\0${clientId}`
+  }
+
+  /** Equal for the logins of one client. Undefined if nothing tells it from the clients of other tenants. */
+  waitingKeyOf(guesser: Guesser): string | undefined {
+    if (this.tenants.sharesClientIds?.() !== true) return guesser.clientId
+    return this.keyOf(guesser) === undefined ? undefined : `${guesser.clientId}\0${guesser.userName ?? ""}`
   }
 
   change(limits: FailureLimits): void {
@@ -91,9 +109,8 @@ export class FailureGuard {
     if (this.size === 0) return undefined
     const { address } = guesser
     if (this.limits.failuresPerAddress > 0 && this.addresses.isPaused(networkKey(address), now)) return "address"
-    return this.limits.failuresPerClientId > 0 && this.clientIds.isPaused(this.keyOf(guesser), now)
-      ? "client_id"
-      : undefined
+    const key = this.limits.failuresPerClientId > 0 ? this.keyOf(guesser) : undefined
+    return key !== undefined && this.clientIds.isPaused(key, now) ? "client_id" : undefined
   }
 
   /** Records a failed guess (its `credentialsKey`) and returns the pauses that begin with it. */
@@ -106,10 +123,10 @@ export class FailureGuard {
     if (
       limits.failuresPerAddress > 0 && this.addresses.add(network, short, now, limits.failuresPerAddress, limits)
     ) pauses.push({ by: "address", key: network })
-    if (
-      limits.failuresPerClientId > 0 &&
-      this.clientIds.add(this.keyOf(guesser), short, now, limits.failuresPerClientId, limits)
-    ) pauses.push({ by: "client_id", key: clientId })
+    const key = limits.failuresPerClientId > 0 ? this.keyOf(guesser) : undefined
+    if (key !== undefined && this.clientIds.add(key, short, now, limits.failuresPerClientId, limits)) {
+      pauses.push({ by: "client_id", key: clientId })
+    }
     return pauses
   }
 
@@ -118,6 +135,7 @@ export class FailureGuard {
    * address.
    */
   succeeded(credentials: Credentials): void {
-    if (this.clientIds.entries.size > 0) this.clientIds.entries.delete(this.keyOf(credentials))
+    const key = this.clientIds.entries.size > 0 ? this.keyOf(credentials) : undefined
+    if (key !== undefined) this.clientIds.entries.delete(key)
   }
 }

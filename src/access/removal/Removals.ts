@@ -52,7 +52,7 @@ export const hasEnded = (tenants: Tenants, key: string | undefined): boolean => 
 
 export class Removals {
   /** This node has learned of a removal. */
-  readonly learned = new Signal()
+  readonly learned = new Signal<[of: Removal["of"]]>()
   readonly users: UserRemovals
   private readonly parts: RemovalsParts
   private readonly known = { tenant: new Map<string, Removal>(), user: new Map<string, Removal>() }
@@ -128,7 +128,7 @@ export class Removals {
     // oxlint-disable-next-line no-restricted-properties -- The conversions of the clock ignore up to a second.
     const cutoff = clock.now() - Math.max(0, Date.now() - removedAt)
     this.put({ of, name, removed_at: removedAt, cutoff, done: false })
-    this.learned.emit()
+    this.learned.emit(of)
   }
 
   private put(removal: Removal): void {

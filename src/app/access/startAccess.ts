@@ -66,9 +66,9 @@ export const startAccess = Effect.fn("startAccess")(function* (
   const { tenants, tokenKeys, users } = builtIn
   yield* Effect.addFinalizer(() => Effect.sync(() => tokenKeys.save()))
   // If users are found by their client id, the user name is any text, and must not give a guesser further attempts.
-  const claimedTenant = (userName: string | undefined) =>
-    tenants.size === 0 || builtIn.settings().auth_users.key === "client_id" ? undefined : tenants.claimedBy(userName)
-  const parts = { log, counters, now, onOverload, tokenKeys, users, claimedTenant }
+  const sharesClientIds = () => tenants.size > 0 && builtIn.settings().auth_users.key !== "client_id"
+  const claimedTenant = (userName: string | undefined) => sharesClientIds() ? tenants.claimedBy(userName) : undefined
+  const parts = { log, counters, now, onOverload, tokenKeys, users, claimedTenant, sharesClientIds }
   const authentication = yield* startAuthentication(settings, parts)
   const systemTime = () => foundation.scheduler.clock.toSystemTime(now())
   authentication.inForce.tenantGate = new TenantGate({ tenants, users, settings: builtIn.settings, log, systemTime })

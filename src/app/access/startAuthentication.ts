@@ -27,7 +27,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
     capacity: hashCapacity(settings.node.workers),
     onOverload: services.onOverload
   })
-  const guard = new FailureGuard(settings.authentication, services.claimedTenant)
+  const guard = new FailureGuard(settings.authentication, services)
   const load = { waiting: 0 }
   const parts: AuthenticatorParts = { ...services, passwords, first: (yield* ProgramParts).authenticator }
   const { counters, log, now, onOverload } = services

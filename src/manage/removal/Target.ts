@@ -1,14 +1,7 @@
 // Decides what belongs to a removal. The preview and the purge ask the same questions, so they find the same things.
 import { hasEnded, type Published, type Removal } from "../../access/removal/Removals.ts"
 import { sessionIdOf, tenantOfSession } from "../../config/sessionIds.ts"
-import {
-  isTenantKey,
-  shortUserName,
-  type TenantKey,
-  tenantMountpoint,
-  tenantNameOf,
-  tenantOfTopic
-} from "../../config/tenantNames.ts"
+import { isTenantKey, type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
 import { messageOwner, tenantOfOwner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
@@ -46,7 +39,7 @@ export class Target {
     this.users = new Map(users.map((user) => [user.name, user]))
     this.namesAreClientIds = node.currentSettings.auth_users.key === "client_id"
     for (const user of this.namesAreClientIds ? users : []) {
-      this.clients.set(sessionIdOf(shortUserName(user.name, user.tenant), user.tenant), user)
+      this.clients.set(sessionIdOf(user.name, user.tenant), user)
     }
   }
 

@@ -4,7 +4,7 @@ import { generatePassword } from "../../access/authentication/passwords/generate
 import { makeUser, type NewPassword, userError } from "../../access/users/makeUser.ts"
 import { nameError } from "../../access/users/nameError.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
-import { isRestricted, type User } from "../../access/users/User.ts"
+import { isRestricted, isStoredLogin, type User } from "../../access/users/User.ts"
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
 import { InputError } from "../../std/InputError.ts"
@@ -290,8 +290,8 @@ const disconnectUser = (node: ManagedNode, scope: Scope, name: string): number =
   const byClientId = node.builtIn.settings().auth_users.key === "client_id"
   return disconnectClients(
     node,
-    ({ clientId, subject }) =>
-      scope.includes(subject.tenant) &&
-      (byClientId && subject.tenant === undefined ? clientId : subject.userName) === name
+    ({ clientId, subject: { by = "", tenant, userName } }) =>
+      scope.includes(tenant) &&
+      (byClientId && (tenant === undefined || isStoredLogin(by)) ? clientId : userName) === name
   )
 }

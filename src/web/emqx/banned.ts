@@ -30,6 +30,7 @@ const timeText = (at: number): string => new Date(Math.round(at / 1_000) * 1_000
 const asEmqx = (ban: Ban) => ({
   as: emqxKindOf(ban),
   who: ban.value,
+  ...ban.tenant !== undefined && { tenant: ban.tenant },
   by: ban.by,
   reason: ban.reason,
   at: timeText(ban.since),
@@ -64,7 +65,7 @@ export const bannedRoutes = (node: ManagedNode): EmqxRoutes => ({
       const since = at === null ? undefined : yield* timeIn("at", at)
       const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
       const value = banValue(kind, who)
-      const known = bansInForce(node).find((one) => one.kind === kind && one.value === value)
+      const known = bansInForce(node).find((one) => one.kind === kind && one.value === value && !one.tenant)
       if (known !== undefined) {
         const message = `There is a ban of ${as} ${who} already.`
         // EMQX responds with 400 here, unlike for users.
@@ -76,9 +77,10 @@ export const bannedRoutes = (node: ManagedNode): EmqxRoutes => ({
     })
   },
   "/banned/*/*": {
-    DELETE: Effect.fnUntraced(function* ({ names: [as = "", who = ""] }) {
+    DELETE: Effect.fnUntraced(function* ({ names: [as = "", who = ""], query }) {
       const kind = yield* kindOf(as)
-      if (!(yield* removeBan(node, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
+      const tenant = yield* textParameter(query, "tenant")
+      if (!(yield* removeBan(node, kind, who, tenant))) return yield* notFound(`There is no ban of ${as} ${who}.`)
       return noContent()
     })
   }
