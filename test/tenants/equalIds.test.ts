@@ -11,7 +11,7 @@ describe("devices with one client id", () => {
     const limits = `authentication.links = ["jwt"]\nauthentication.failures_per_client_id = 2\n`
     const node = await startWith(limits + provider.toml(`claim_tenant = "org"`))
     for (const jti of ["1", "2", "3"]) {
-      const token = await stranger.token({ org: "acme", jti })
+      const token = await provider.token({ org: "acme", jti }, stranger.first)
       assert.notTypeOf(await placeOf(node, { clientId: "dev1", ...as("x", token) }), "string")
     }
     const token = await provider.token({ org: "beta" })

@@ -40,6 +40,12 @@ export interface TenantClaims {
 
 const guessLength = 8
 
+/** A shorter password, such as "eyes.wide.shut", has the form of a token by chance. */
+const shortestToken = 64
+
+const isToken = (password: Uint8Array): boolean =>
+  password.length >= shortestToken && hasToken(Buffer.from(password).toString("latin1"))
+
 class FailureTable {
   readonly entries = new Map<string, Failures>()
 
@@ -85,7 +91,7 @@ export class FailureGuard {
    */
   private keyOf({ clientId, password, userName }: Guesser): string | undefined {
     if (this.tenants.sharesClientIds?.() !== true) return clientId
-    if (password !== undefined && hasToken(Buffer.from(password).toString("latin1"))) return undefined
+    if (password !== undefined && isToken(password)) return undefined
     const tenant = this.tenants.claimedTenant?.(userName)
     return tenant === undefined ? clientId : `${tenant}\0${clientId}`
   }
