@@ -136,6 +136,28 @@ describe("a join", () => {
   const keysOf = ({ broker }: ClusteredBroker) =>
     [...broker.builtIn.keys.all()].map(({ name, role }) => `${name} ${role}`).sort().join()
 
+  it("with a merge removes no tenant of the cluster", async () => {
+    const [a, trial] = [await start("a@t"), await start("f@t", "alone")]
+    for (const name of ["acme", "beta"]) {
+      await post(a, "tenants/", { name })
+      await post(a, "users/generate", { names: ["dev"], tenant: name })
+    }
+    for (const name of ["acme", "beta", "own"]) {
+      await post(trial, "tenants/", { name })
+      await adminCall(trial, "DELETE", `/api/v1/tenants/${name}?confirm=${name}@1`)
+      if (name !== "acme") await post(trial, "tenants/", { name })
+    }
+    await prepare(trial, true)
+    const f = await start("f@t")
+    assert.strictEqual(await link(f, a), "")
+    const tenantsOf = ({ broker }: ClusteredBroker) =>
+      ["acme", "beta", "own"].map((name) => broker.builtIn.tenants.keyOf(name)).join()
+    await until("they agree", () => tenantsOf(a) === tenantsOf(f))
+    assert.strictEqual(tenantsOf(a), "acme@1,beta@1,own@2")
+    await until("both have the users", () => [a, f].every(({ broker }) => broker.builtIn.users.size === 2))
+    assert.isFalse(f.broker.builtIn.removals.hasTenants)
+  })
+
   it("is refused in both directions, and works after the archive, which keeps sessions and can be imported", async () => {
     const a = await withRate(await start("a@t"), 100)
     await addKey(a, "ours")

@@ -47,7 +47,8 @@ interface RemovalsParts {
 export const hasEnded = (tenants: Tenants, key: string | undefined): boolean => {
   if (key === undefined) return false
   const at = key.lastIndexOf("@")
-  return (tenants.recordOf(key.slice(0, at))?.generation ?? 0) > Number(key.slice(at + 1))
+  const record = tenants.recordOf(key.slice(0, at))
+  return record?.removedAt !== undefined && record.generation > Number(key.slice(at + 1))
 }
 
 export class Removals {
@@ -69,6 +70,9 @@ export class Removals {
   /** Call it after the records were read. */
   begin(): void {
     const { tenants, users } = this.parts
+    // A node gives up its markers when it joins another cluster.
+    for (const name of this.known.tenant.keys()) this.follow("tenant", name, tenants.recordOf(name)?.removedAt)
+    for (const name of this.known.user.keys()) this.follow("user", name, users.find(name)?.removed_at)
     for (const { name, removedAt } of tenants.records()) this.follow("tenant", name, removedAt)
     for (const { name, removed_at } of users.all()) this.follow("user", name, removed_at)
     tenants.changed.listen(({ name }) => this.follow("tenant", name, tenants.recordOf(name)?.removedAt))

@@ -2,6 +2,7 @@
 import { Schema } from "effect"
 import type { Quota } from "../../config/sections/quotas.ts"
 import { isTenantKey, isTenantName, type TenantKey, tenantKey } from "../../config/tenantNames.ts"
+import type { RecordRow } from "../../store/Engine.ts"
 import { jsonCodec, mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 
 export type TenantQuota = Quota | "history_bytes"
@@ -47,13 +48,22 @@ const Stored = Schema.Struct({
   isRemoved: "removed"
 }))
 
+const codec = jsonCodec<Tenant>(Stored)
+
+/** A removal from outside the cluster must not end the cluster's tenant of that name. */
+const withoutRemoval = (row: RecordRow): ReadonlyArray<RecordRow> => {
+  const tenant = codec.decode(row.key, row.value)
+  if (tenant === undefined) return [row]
+  return tenant.isRemoved === true ? [] : [{ ...row, value: codec.encode({ ...tenant, removedAt: undefined }) }]
+}
+
 export const tenantKind: RecordKind<Tenant> = {
   name: "tenant",
   title: "tenants",
   since: "0.4.0",
-  codec: jsonCodec<Tenant>(Stored),
+  codec,
   limit: ({ tenants }) => tenants.maxTenants,
-  join: mergeByKey,
+  join: { ...mergeByKey, kept: (rows, merge) => mergeByKey.kept(rows, merge).flatMap(withoutRemoval) },
   deletion: "permanent",
   damage: "lock",
   backup: "whole",

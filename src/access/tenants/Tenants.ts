@@ -12,8 +12,11 @@ export interface TenantChange {
   readonly after: Tenant | undefined
 }
 
-const rankOf = ({ generation, isAutomatic, isRemoved }: Tenant): number =>
-  3 * generation + (isRemoved === true ? 0 : isAutomatic === true ? 1 : 2)
+/** A later generation without a removal has come with a merge, and loses against every record of the cluster. */
+const rankOf = ({ generation, isAutomatic, isRemoved, removedAt }: Tenant): number =>
+  generation > 1 && removedAt === undefined
+    ? 0
+    : 3 * generation + (isRemoved === true ? 0 : isAutomatic === true ? 1 : 2)
 
 export class Tenants extends ReplicatedRecords<Tenant> {
   /** Called after each change, wherever it came from. The records that the start reads are no change. */
