@@ -10,7 +10,7 @@ import { silenceKind } from "../alerts/Silence.ts"
 import { ownRules } from "../devices/removal/planCredentials.ts"
 import { Author } from "../Principal.ts"
 import { logChange } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type ManagedNode, selectInSlices } from "../server/ManagedNode.ts"
 import { atMost } from "../server/pageResponse.ts"
 import type { Item } from "./items.ts"
 import { tenantIn } from "./policies.ts"
@@ -20,16 +20,6 @@ export interface NamedChange {
   /** Makes the change at once, and returns its entry for the audit log if it has one. */
   readonly apply: () => Effect.Effect<void> | undefined
 }
-
-const select = <A>(node: ManagedNode, all: Iterable<A>, isWanted: (one: A) => boolean) =>
-  runInSlices(node, function* () {
-    const found: Array<A> = []
-    for (const one of all) {
-      if (isWanted(one)) found.push(one)
-      yield 1
-    }
-    return found
-  })
 
 const userNamesIn = (who: Who): ReadonlyArray<string> =>
   who._tag === "And"
@@ -64,7 +54,7 @@ const ruleChanges = (node: ManagedNode, own: Omit<Parameters<typeof ownRules>[1]
 const banChanges = Effect.fnUntraced(function* (node: ManagedNode, isOwn: (userName: string) => boolean) {
   const [{ bans }, by] = [node.services, yield* Author]
   const all = atMost(bans.list.size, bans.list.values())
-  const found = yield* select(node, all, (ban) => ban.kind === "user_name" && isOwn(ban.value))
+  const found = yield* selectInSlices(node, all, (ban) => ban.kind === "user_name" && isOwn(ban.value))
   return found.map(({ kind, value }): NamedChange => ({
     item: "bans",
     apply: () => void bans.remove(kind, value, by)
@@ -98,7 +88,7 @@ export const namingTenant = Effect.fnUntraced(function* (node: ManagedNode, key:
 export const namingUser = Effect.fnUntraced(
   function* (node: ManagedNode, name: string, tenant: TenantKey | undefined, hasOperatorRecords: boolean) {
     const { builtIn: { clientCertificates, users }, services: { scheduler: { clock } } } = node
-    const issued = yield* select(
+    const issued = yield* selectInSlices(
       node,
       atMost(clientCertificates.size, clientCertificates.values()),
       (one) => one.revoked_at === null && tenantIn(one) === tenant && one.name === name

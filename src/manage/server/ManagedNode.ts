@@ -183,3 +183,13 @@ export const oncePerNode = <A extends object>(make: (node: ManagedNode) => A): (
     return state
   }
 }
+
+export const selectInSlices = <A>(node: ManagedNode, all: Iterable<A>, isWanted: (one: A) => boolean) =>
+  runInSlices(node, function* () {
+    const found: Array<A> = []
+    for (const one of all) {
+      if (isWanted(one)) found.push(one)
+      yield 1
+    }
+    return found
+  })

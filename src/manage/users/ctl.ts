@@ -5,6 +5,7 @@ import { Command } from "effect/cli"
 import { nameError } from "../../access/users/nameError.ts"
 import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { isDotName } from "../../platform/isDotName.ts"
+import { hasPerson } from "../../terminal/askLine.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { choiceFlag, namedArgument, numberFlag, onlyTenant, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
@@ -210,7 +211,8 @@ const remove = Command.make(
           : api.users.remove({ params: { name }, query })
       )
       yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
-      yield* reportLeftovers(name)
+      // The search reads all sessions and retained messages, which a script must not pay for each user.
+      if (hasPerson()) yield* reportLeftovers(name)
     })
 ).pipe(
   Command.withDescription(

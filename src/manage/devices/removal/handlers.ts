@@ -27,7 +27,7 @@ import {
   logChange,
   requireWritable
 } from "../../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../../server/ManagedNode.ts"
+import { type ManagedNode, selectInSlices } from "../../server/ManagedNode.ts"
 import { jsonOf, requestOf, whyRefused } from "../../server/OtherNodes.ts"
 import { atMost } from "../../server/pageResponse.ts"
 import type { DeviceRemovalApi, DeviceTraces, RemovalItem, RemovalQuery, RemovalStep } from "./api.ts"
@@ -95,16 +95,6 @@ const describeTraces = (all: ReadonlyArray<DeviceTraces>, hasRecord = false): Re
   }
   return items
 }
-
-const selectInSlices = <A>(node: ManagedNode, all: Iterable<A>, isWanted: (one: A) => boolean) =>
-  runInSlices(node, function* () {
-    const found: Array<A> = []
-    for (const one of all) {
-      if (isWanted(one)) found.push(one)
-      yield 1
-    }
-    return found
-  })
 
 const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: string, query: RemovalQuery) {
   const [isDryRun, deletesRetained] = [query.dry_run === "true", query.retained === "true"]
