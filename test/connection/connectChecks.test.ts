@@ -135,6 +135,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
       tenantGate: scene.isSuspended &&
         {
           isInUse: scene.banned.length === 0,
+          needsPlugin: () => false,
           identify: (login) => login,
           afterPlugins: (subject) => subject,
           refusalAt: () => suspended

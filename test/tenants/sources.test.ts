@@ -187,6 +187,11 @@ it("a plugin names the tenant, and its failure lets nobody in", async () => {
   assert.strictEqual(await placeOverHttp(node, "x", await provider.token({ sub: "silent" })), 403)
   for (const name of ["throws", "silent", "missing", "unknown"]) assert.strictEqual(await place(name), 0x87, name)
   assert.strictEqual(await placeOf(node, {}), 0x87)
+  const ban = { kind: "user_name", value: "ann", reason: "", milliseconds: null }
+  await done(node, "POST", "/bans/", ban)
+  assert.strictEqual(await place("ann"), "tenants/acme/ acme/ann")
+  await done(node, "POST", "/bans/", { ...ban, tenant: "acme" })
+  assert.strictEqual(await place("ann"), 0x8a)
 })
 
 it("the library's authenticate names the tenant, and a look-up without a result refuses the client", async () => {

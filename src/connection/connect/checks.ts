@@ -196,13 +196,17 @@ function checkControlCharacters({ clientId, connect: { will }, connection }: Con
     : undefined
 }
 
-/** Before the login, nobody knows whose client id it is if there are tenants. */
+/** If there are tenants, nobody knows whose names these are before the login, or before the plugin that names one. */
 function checkBans(
-  { allowed, clientId, connection: { services, socket }, tenant, userName }: ConnectAttempt
+  { allowed, clientId, connection: { services, socket }, listener, tenant, userName }: ConnectAttempt
 ): CheckResult {
-  const isKnown = allowed !== undefined || services.authentication.tenantGate?.isInUse !== true
+  const { tenantGate } = services.authentication
+  const isKnown = tenantGate?.isInUse !== true ||
+    (allowed !== undefined && !tenantGate.needsPlugin({ listener: listener.name, tenant }))
   const address = socket.remoteAddress
-  return services.bans.refusal({ clientId: isKnown ? clientId : undefined, userName, tenant, address })
+  return services.bans.refusal(
+    isKnown ? { clientId, userName, tenant, address } : { clientId: undefined, userName: undefined, address }
+  )
 }
 
 /** [MQTT-3.1.4-2] [MQTT5-3.1.4-2] The client gets only the reason code and its name. The log has the details. */
