@@ -4,7 +4,7 @@ import { clientsLockedOut } from "../access/alerts.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import { hasToken } from "../access/tokens/hasToken.ts"
 import { sessionIdOfClaim, tenantOfSession } from "../config/sessionIds.ts"
-import { isTenant, ownerOf } from "../ledger/Owner.ts"
+import { isTenant, type Owner, ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
 import { setupProblem, strangersCauseIt } from "../metrics/generalAlerts.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
@@ -86,9 +86,11 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
   }))
 }
 
+const hasLogin = (owner: Owner): boolean => owner.startsWith("user ") || isTenant(owner)
+
 const warnIfUnverified = ({ services: { log }, sessionId, subject }: Logged, claimed: string): void => {
   const owner = ownerOf(subject)
-  if (owner.startsWith("user ") || isTenant(owner)) return
+  if (hasLogin(owner)) return
   log.about(claimed, "warning", "quotas of a user not applied: no authenticator has verified its name", {
     client_id: sessionId,
     user_name: claimed,
@@ -188,7 +190,7 @@ const longestRecordedName = 256
 
 /** Records the end of a connection without CONNACK. `attempt` is null if no CONNECT was read. */
 const notAccepted = (
-  { remoteAddress: peer, services: { log: { history }, tenants } }: Logged,
+  { remoteAddress: peer, services: { log: { history }, tenants }, subject }: Logged,
   ending: Ending,
   attempt: ConnectAttempt | null
 ): void => {
@@ -210,9 +212,13 @@ const notAccepted = (
     history.recordByAddress("", address, { event: "refused", peer, reason: ending.reason, mayBeProbe: true })
   } else {
     const { blame = attempt === null ? "nobody" : "client", cause, reason } = ending
-    history.recordByAddress(claimedId, address, { event: "refused", peer, userName, reason, cause, blame, login })
+    const info = { event: "refused", peer, userName, reason, cause, blame, login } as const
+    const isLoggedIn = ending.because === atQuota && hasLogin(ownerOf(subject))
+    history.recordByAddress(claimedId, address, isLoggedIn ? { ...info, isLoggedIn } : info)
   }
 }
+
+const { because: atQuota } = endedFor(ReasonCode.QuotaExceeded, "")
 
 const goneEarly = "the client or the network closed the connection before the broker accepted the client"
 

@@ -125,7 +125,16 @@ export class Ledger {
   /** Returns the name of the quota that `amount` more would exceed, for the log. */
   exceededQuota(resource: Resource & Quota, owner: Owner, amount: number): string | undefined {
     if (amount <= 0 || !this.hasQuota[resource]) return undefined
-    return this.held[resource].of(owner) + amount > this.quotaOf(resource, owner) ? `quotas.${resource}` : undefined
+    return this.held[resource].of(owner) + amount > this.quotaOf(resource, owner)
+      ? this.nameOf(resource, owner)
+      : undefined
+  }
+
+  /** Says where the operator can change the quota of this owner. */
+  nameOf(quota: Quota, owner: Owner): string {
+    if (!isTenant(owner)) return `quotas.${quota}`
+    if (this.tenants.get(owner)?.[quota] !== undefined) return `tenant quota ${quota}`
+    return this.tenantDefaults[quota] === "default" ? `quotas.${quota}` : `tenant_quotas.${quota}`
   }
 
   /** 0: there is none. */

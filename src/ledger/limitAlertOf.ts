@@ -6,7 +6,10 @@ import { clientLimit, harmlessLimit, tenantQuota } from "../metrics/generalAlert
 import { isPrivate } from "../platform/addresses.ts"
 import { isTenant, type Owner, shownOwner } from "./Owner.ts"
 
-const isTenantQuota = (owner: Owner, limit: string): boolean => isTenant(owner) && limit.startsWith("quotas.")
+/** The names of `Ledger.nameOf`. */
+const quotaName = /^(?:quotas\.|tenant_quotas\.|tenant quota )/
+
+const isTenantQuota = (owner: Owner, limit: string): boolean => isTenant(owner) && quotaName.test(limit)
 
 export const limitAlertOf = (owner: Owner, limit: string): AlertKind =>
   quotaAlertOr(

@@ -49,6 +49,8 @@ export interface EventInfo {
   readonly mayBeProbe?: boolean
   /** Of a refusal. The default is "client". */
   readonly blame?: Blame | undefined
+  /** True if a limit has refused a client whose login was verified. */
+  readonly isLoggedIn?: boolean
   /** Equal for refused CONNECTs with the same address, user name and password. It reveals none of them. */
   readonly login?: string | undefined
   /** True if the connection has ended before its CONNACK. */

@@ -193,8 +193,10 @@ export class Retainer extends MailboxActor<Message> {
     if (message.payloadLength === 0) return undefined
     const { ledger, promised: { bytes, memory, messages }, settings } = this
     const [owner, size] = [messageOwner(message), retainedSize(message)]
-    if (messages.of(owner) >= ledger.quotaOf("retained_messages", owner)) return "quotas.retained_messages"
-    if (bytes.of(owner) + size > ledger.quotaOf("retained_bytes", owner)) return "quotas.retained_bytes"
+    if (messages.of(owner) >= ledger.quotaOf("retained_messages", owner)) {
+      return ledger.nameOf("retained_messages", owner)
+    }
+    if (bytes.of(owner) + size > ledger.quotaOf("retained_bytes", owner)) return ledger.nameOf("retained_bytes", owner)
     if (!messages.admits(owner, 1, settings.maxMessages)) return "retain.max_messages"
     if (!bytes.admits(owner, size, settings.maxTotalBytes)) return "retain.max_total"
     if (!memory.admits(owner, retainedMemory(message), (settings.maxMemoryBytes ?? Infinity) / 4)) return memoryLimit

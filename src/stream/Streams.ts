@@ -47,7 +47,7 @@ export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
   readonly log: EventLog
   readonly ledger: Ledger
   readonly tenants: StreamTenants
-  readonly removals: Pick<Removals, "covers" | "hasTenants">
+  readonly removals: Pick<Removals, "hasTenants" | "hides">
   /** `queue.max_memory` in bytes. */
   readonly memoryLimit: number
   /** Runs the work in the background, at most until the broker ends. Returns a function that cancels it. */
@@ -77,7 +77,7 @@ export class Streams {
     const { engine, fork, journal, log, node, now, steadyNow } = options
     const blocks = new BlockStore(journal, engine)
     this.options = options
-    const isRemoved = options.removals.covers
+    const isRemoved = options.removals.hides
     this.parts = { journal, blocks, log, now, steadyNow, isRemoved, onHurry: (one) => this.ofTenants.hurry(one) }
     this.ofTenants = new TenantStreams(this.parts, options.tenants, (name) => this.streamOf(name))
     const segments = new SegmentReader(journal, blocks)

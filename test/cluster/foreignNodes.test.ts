@@ -158,6 +158,22 @@ describe("a join", () => {
     assert.isFalse(f.broker.builtIn.removals.hasTenants)
   })
 
+  it("keeps the sessions of a user whose name the cluster has removed before", async () => {
+    const [a, trial] = [await start("a@t"), await start("f@t", "alone")]
+    const durable = { clientId: "own", clean: false, properties: { sessionExpiryInterval: 1_000 } }
+    await patch(trial, { set: { "authentication.links": ["users"] } })
+    await post(trial, "users/", { name: "own", password: "secret" })
+    await (await trial.connect(5, { ...durable, username: "own", password: Buffer.from("secret") })).disconnect()
+    await adminCall(a, "DELETE", "/api/v1/user-removal?name=own&confirm=own")
+    await prepare(trial, true)
+    await start("f@t")
+    const f = await start("f@t")
+    assert.strictEqual(await link(f, a), "")
+    const { builtIn: { removals }, sessions } = f.broker
+    await until("f has the marker", () => removals.users.size === 1 && removals.unfinished.length === 0)
+    assert.strictEqual(sessions.ofClient("own")?.userName, "own")
+  })
+
   it("is refused in both directions, and works after the archive, which keeps sessions and can be imported", async () => {
     const a = await withRate(await start("a@t"), 100)
     await addKey(a, "ours")

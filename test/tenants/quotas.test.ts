@@ -57,7 +57,7 @@ describe("the quotas of a tenant", { timeout: 30_000 }, () => {
       expect(await codeOf(inner, other)).toBe(0)
     }
     expect((await alertsOf(inner)).alerts.filter(({ kind }) => kind === "tenant_quota"))
-      .toMatchObject([{ subject: "tenant acme", message: expect.stringContaining("quotas.connections") }])
+      .toMatchObject([{ subject: "tenant acme", message: expect.stringContaining("tenant_quotas.connections") }])
     await setQuotas(inner, { connections: 2 })
     expect([await codeOf(inner, as("acme", "b")), await codeOf(inner, as("acme", "b", "c"))]).toEqual([0, 0x97])
     await setQuotas(inner, { connections: 0 })
@@ -66,6 +66,27 @@ describe("the quotas of a tenant", { timeout: 30_000 }, () => {
     expect(await codeOf(inner, as("acme", "b", "d"))).toBe(0x97)
     expect((await adminCall(inner, "GET", "/api/v1/owners?owner=tenant acme")).body.owners)
       .toMatchObject([{ owner: "tenant acme", connections: 3 }])
+  })
+
+  it("name the tenant's own value, and make no strangers of its devices", async () => {
+    const inner = await start("")
+    await setQuotas(inner, { connections: 1 })
+    await codeOf(inner, as("acme", "a"))
+    for (const id of ["b", "c", "d"]) expect(await codeOf(inner, as("acme", "b", id))).toBe(0x97)
+    const { alerts } = await alertsOf(inner)
+    expect.soft(alerts.map(({ kind }) => kind)).not.toContain("strangers_refused")
+    expect(alerts.find(({ kind }) => kind === "tenant_quota")?.message).toContain("tenant quota connections")
+  })
+
+  it("leave room for the bans of others when its clients flap", async () => {
+    const inner = await start("bans = { max_bans = 4, flapping_disconnects = 1 }")
+    const { bans, counters } = inner.broker.services
+    for (const id of ["1", "2", "3", "4"]) await (await inner.connect(5, as("acme", "a", id))).disconnect()
+    await (await inner.connect(5, as("zeta", "a"))).disconnect()
+    await until("all have flapped", () => counters.flapping_detected_total === 5)
+    const ban = { kind: "client_id", value: "thief", reason: "", milliseconds: null }
+    expect((await adminCall(inner, "POST", "/api/v1/bans/", ban)).status).toBeLessThan(300)
+    expect([bans.size, await codeOf(inner, as("zeta", "a"))]).toEqual([3, 0x8a])
   })
 
   it("have one message rate for MQTT and HTTP, and leave other tenants alone", async () => {

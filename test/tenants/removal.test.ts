@@ -177,6 +177,48 @@ describe("the removal of a tenant", { timeout: 60_000 }, () => {
     await expectNothingInherited(again)
   })
 
+  it("spares the operator's later group queue, whose member is on another node", async () => {
+    const { a, all, b } = await start(["a", "b"])
+    await remove(a, "acme")
+    const worker = await service(b, "worker")
+    await worker.subscribe("$share/g/tenants/acme/job", 1)
+    await worker.disconnect()
+    await all.settled()
+    const heal = await all.part("a", "b")
+    await (await service(a, "sender")).publish("tenants/acme/job", "new", { qos: 1 })
+    await remove(a, "beta")
+    assert.strictEqual(a.broker.counters.deliveries_dropped_session_ended_total, 0)
+    await heal()
+    assert.deepStrictEqual(await payloads(await service(b, "worker"), 1), ["new"])
+  })
+
+  it("does not hide the loss of the operator's later group queue", async () => {
+    const { a } = await start(
+      ["a"],
+      (settings) => ({ ...settings, session: { ...settings.session, maxExpiryMillis: 2_000 } })
+    )
+    await remove(a, "acme")
+    const worker = await service(a, "worker")
+    await worker.subscribe("$share/g/tenants/acme/job", 1)
+    await worker.disconnect()
+    await (await service(a, "sender")).publish("tenants/acme/job", "new", { qos: 1 })
+    await until("the queue has ended", () => a.broker.services.groups.size === 0)
+    assert.isTrue(a.broker.services.log.alerts.active.some(({ subject }) => subject === "$share/g/tenants/acme/job"))
+  })
+
+  it("shows the operator's history from before the tenant", async () => {
+    const { a } = await start(["a"])
+    const operator = await service(a, "s")
+    await operator.publish("tenants/late/t/x", "before", { qos: 1 })
+    for (const generation of [1, 2]) {
+      await addOperator(a, `pause${generation}`)
+      await addCustomer(a, "late")
+      await operator.publish("tenants/late/t/x", "during", { qos: 1 })
+      await ok(a, `DELETE /tenants/late?confirm=late@${generation}`)
+      assert.deepStrictEqual(await historyOf(a, "all/messages"), ["tenants/late/t/x before"])
+    }
+  })
+
   it("works without a store", async () => {
     const { a } = await start(
       ["a"],
@@ -328,6 +370,36 @@ describe("the removal of a user with its data", { timeout: 60_000 }, () => {
     assert.isFalse((await service(back, "ann", { username: "ann" })).connack.sessionPresent)
     assert.deepStrictEqual(await payloads(await service(back, "ops"), 1), ["old"])
     assert.strictEqual(back.broker.services.delayed.size, 1)
+  })
+
+  it("spares what is newer than the removal on a node that was cut off", async () => {
+    const { a, all, b } = await start(["a", "b"])
+    await service(b, "old")
+    const heal = await all.part("a", "b")
+    await ok(a, "DELETE /user-removal?name=ops&confirm=ops")
+    await addOperator(a)
+    const client = await service(b, "new")
+    await client.publish("$delayed/1000/x", "new", { qos: 1 })
+    await client.disconnect()
+    await heal()
+    const { devices, services: { delayed, removals }, sessions } = b.broker
+    await until("b has purged", () => sessions.ofClient("old") === undefined && removals.unfinished.length === 0)
+    assert.deepStrictEqual([sessions.size, delayed.size], [1, 1])
+    assert.deepStrictEqual([...devices.all()].flatMap((one) => one?.clientId ?? []), ["new"])
+  })
+
+  it("bounds the markers and the requests of a tenant", async () => {
+    const { a } = await start(["a"])
+    const { users } = a.broker.services.removals
+    const removal = (tenant?: string) => call(a, "DELETE /user-removal?name=x&confirm=x", undefined, tenant)
+    await removal()
+    for (let count = 0; count < 1_000; count++) {
+      users.put({ name: `acme/${count}`, tenant: "acme@1", removed_at: count })
+    }
+    for (let count = 0; count < 30; count++) assert.strictEqual((await removal("acme")).status, 200)
+    assert.deepStrictEqual([users.size, users.find("acme/0"), users.find("x")?.name], [1_001, undefined, "x"])
+    const responses = [await removal("acme"), await removal("beta"), await removal()]
+    assert.deepStrictEqual(responses.map(({ status }) => status), [409, 200, 200])
   })
 
   it("lets a tenant remove its own user, after a restart too", async () => {

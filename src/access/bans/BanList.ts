@@ -1,7 +1,9 @@
 // Finds bans by client id, user name or address with a few map look-ups, however many there are. Bans.ts owns the list,
 // stores it and informs the operator.
 // Invariants: a ban that has ended has no effect, even before it is removed. There is at most one ban for each value.
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
+import { Tally } from "../../ledger/Tally.ts"
 import { getOrInsert } from "../../std/collections.ts"
 import { addressBytes, AddressRange } from "../rules/AddressRange.ts"
 import { type Ban, banKey, type BanKind, bannedId, maskedBytes } from "./Ban.ts"
@@ -16,6 +18,8 @@ export interface Banned {
 }
 
 export class BanList {
+  /** The bans for flapping of each tenant. */
+  readonly flapping = new Tally<string>()
   private readonly bans = new Map<string, Ban>()
   /**
    * The outer key combines the address length in bytes and the prefix length in bits. The inner key is the bytes of the
@@ -43,6 +47,8 @@ export class BanList {
 
   /** Adds a ban and replaces the former one of the same value. The value comes from `banValue`. */
   put(ban: Ban): void {
+    this.count(this.bans.get(banKey(ban)), -1)
+    this.count(ban, 1)
     this.bans.set(banKey(ban), ban)
     const rangeKey = rangeKeyOf(ban)
     if (rangeKey === undefined) return
@@ -54,6 +60,7 @@ export class BanList {
   delete(kind: BanKind, value: string): Ban | undefined {
     const ban = this.get(kind, value)
     if (ban === undefined) return undefined
+    this.count(ban, -1)
     this.bans.delete(banKey(ban))
     const rangeKey = rangeKeyOf(ban)
     if (rangeKey === undefined) return ban
@@ -79,6 +86,11 @@ export class BanList {
     const ended = [...this.bans.values()].filter(({ until }) => until <= now)
     for (const { kind, value } of ended) this.delete(kind, value)
     return ended
+  }
+
+  private count(ban: Ban | undefined, change: number): void {
+    const tenant = ban?.by === "flapping" ? tenantOfSession(ban.value) : undefined
+    if (tenant !== undefined) this.flapping.add(tenant, change)
   }
 
   private findAddress(address: string, now: number): Ban | undefined {

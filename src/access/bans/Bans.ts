@@ -116,6 +116,10 @@ export class Bans extends ReplicatedRecords<Ban> {
     const { flappingBanMillis, flappingDisconnects, flappingWindowMillis } = this.settings
     const reason = `${flappingDisconnects} disconnects within ${flappingWindowMillis / 1000} s`
     const known = this.list.get("client_id", value)
+    if (known === undefined && tenant !== undefined && this.hasItsShare(tenant)) {
+      const fields = { client_id: value, reason }
+      return log.warning("flapping client not banned: its tenant has its share of bans.max_bans", fields, harmlessLimit)
+    }
     if (!this.makeRoomFor(banKey({ kind: "client_id", value }))) {
       log.warning(
         "flapping client not banned: bans.max_bans is reached",
@@ -175,6 +179,12 @@ export class Bans extends ReplicatedRecords<Ban> {
     const kind = banKinds.find((one) => key.startsWith(`${one}:`))
     if (kind !== undefined) this.remove(kind, key.slice(kind.length + 1), "another node")
     return kind !== undefined
+  }
+
+  /** Flapping gets a tenth of the bans for one tenant, and half for all tenants. */
+  private hasItsShare(tenant: TenantKey): boolean {
+    const { flapping } = this.list
+    return flapping.of(tenant) >= this.limit / 10 || flapping.total + 1 > this.limit / 2
   }
 
   private makeRoomFor(key: string): boolean {

@@ -27,7 +27,10 @@ const Removal = Schema.Struct({
 })
 export type Removal = typeof Removal.Type
 
-const codec = jsonCodec(Removal)
+/** When this node has come to its cluster, on the broker's clock. */
+const Joined = Schema.Struct({ joined_at: Schema.Finite })
+
+const codec = jsonCodec(Schema.Union([Removal, Joined]))
 
 /** A message, also a retained, delayed or kept one. */
 export interface Published {
@@ -40,7 +43,7 @@ interface RemovalsParts {
   readonly tenants: Tenants
   readonly users: UserRemovals
   readonly journal: RecordJournal
-  readonly clock: Pick<SteadyClock, "now">
+  readonly clock: Pick<SteadyClock, "fromSystemTime" | "now">
 }
 
 /** Takes the key of a tenant. */
@@ -57,6 +60,7 @@ export class Removals {
   readonly users: UserRemovals
   private readonly parts: RemovalsParts
   private readonly known = { tenant: new Map<string, Removal>(), user: new Map<string, Removal>() }
+  private joinedAt = -Infinity
 
   constructor(parts: RemovalsParts) {
     this.parts = parts
@@ -64,7 +68,10 @@ export class Removals {
   }
 
   readonly loaders: RecordLoaders = {
-    [removalKind]: loader(codec.decode, (removal) => this.known[removal.of].set(removal.name, removal))
+    [removalKind]: loader(codec.decode, (record) => {
+      if ("joined_at" in record) this.joinedAt = record.joined_at
+      else this.known[record.of].set(record.name, record)
+    })
   }
 
   /** Call it after the records were read. */
@@ -77,6 +84,12 @@ export class Removals {
     for (const { name, removed_at } of users.all()) this.follow("user", name, removed_at)
     tenants.changed.listen(({ name }) => this.follow("tenant", name, tenants.recordOf(name)?.removedAt))
     users.changed.listen((name) => this.follow("user", name, users.find(name)?.removed_at))
+  }
+
+  /** This node is new to its cluster. The users that the cluster has removed until now were not those of its data. */
+  join(): void {
+    this.joinedAt = this.parts.clock.now()
+    this.parts.journal.putRecord(removalKind, "joined", codec.encode({ joined_at: this.joinedAt }))
   }
 
   get hasTenants(): boolean {
@@ -102,12 +115,12 @@ export class Removals {
     return removal !== undefined && (!removal.done || this.parts.tenants.find(removal.name) === undefined)
   }
 
-  /** True if the session of this client is about to be deleted. */
-  endsClient(sessionId: string, userName: string | undefined): boolean {
+  /** True if the session of this client is about to be deleted. `time` is that of its message. */
+  endsClient(sessionId: string, userName: string | undefined, time = 0): boolean {
     const tenant = tenantOfSession(sessionId)
     if (hasEnded(this.parts.tenants, tenant)) return true
-    return userName !== undefined && this.known.user.get(userName)?.done === false &&
-      this.users.find(userName)?.tenant === tenant
+    const removal = userName === undefined ? undefined : this.known.user.get(userName)
+    return removal?.done === false && time <= removal.cutoff && this.users.find(removal.name)?.tenant === tenant
   }
 
   /** True for a message of a removed tenant, and for one that the operator had published to it. */
@@ -116,6 +129,14 @@ export class Removals {
     const tenant = tenantOfSession(message.publisher)
     if (tenant !== undefined) return hasEnded(this.parts.tenants, tenant)
     return message.receivedAt <= (this.known.tenant.get(tenantOfTopic(message.topic) ?? "")?.cutoff ?? -Infinity)
+  }
+
+  /** The same for streams. The operator keeps its history from before the first tenant of that name. */
+  readonly hides = (message: Published): boolean => {
+    if (!this.covers(message)) return false
+    if (tenantOfSession(message.publisher) !== undefined) return true
+    const { firstCreatedAt = -Infinity } = this.parts.tenants.recordOf(tenantOfTopic(message.topic) ?? "") ?? {}
+    return message.receivedAt >= this.parts.clock.fromSystemTime(firstCreatedAt)
   }
 
   finish(removal: Removal): void {
@@ -131,8 +152,9 @@ export class Removals {
     }
     // oxlint-disable-next-line no-restricted-properties -- The conversions of the clock ignore up to a second.
     const cutoff = clock.now() - Math.max(0, Date.now() - removedAt)
-    this.put({ of, name, removed_at: removedAt, cutoff, done: false })
-    this.learned.emit(of)
+    const isForeign = of === "user" && cutoff < this.joinedAt
+    this.put({ of, name, removed_at: removedAt, cutoff, done: isForeign })
+    if (!isForeign) this.learned.emit(of)
   }
 
   private put(removal: Removal): void {

@@ -13,8 +13,10 @@ const UserRemoval = Schema.Struct({
 })
 export type UserRemoval = typeof UserRemoval.Type
 
-/** At the limit the oldest marker gives way. */
+/** At the limit the oldest marker of the tenant with the most gives way. The operator counts as one more tenant. */
 const maxMarkers = 100_000
+/** From here on, a tenant's own request replaces its oldest marker. */
+const maxOfTenant = 1_000
 
 export const userRemovalKind: RecordKind<UserRemoval> = {
   name: "user_removal",
@@ -45,11 +47,20 @@ export class UserRemovals extends NamedRecords<UserRemoval> {
     super(journal, userRemovalKind, () => maxMarkers)
   }
 
-  add(marker: UserRemoval): void {
-    if (!this.hasRoomFor(marker.name)) {
-      this.remove([...this.all()].reduce((one, other) => one.removed_at <= other.removed_at ? one : other).name)
+  add(marker: UserRemoval, by: "operator" | "tenant"): void {
+    if (this.find(marker.name) === undefined && (by === "tenant" || this.isFull)) {
+      const byTenant = Map.groupBy(this.all(), ({ tenant }) => tenant)
+      const own = byTenant.get(marker.tenant) ?? []
+      if (by === "tenant" && own.length >= maxOfTenant) this.removeOldest(own)
+      else if (this.isFull) {
+        this.removeOldest([...byTenant.values()].reduce((one, other) => one.length >= other.length ? one : other))
+      }
     }
     this.put(marker)
+  }
+
+  private removeOldest(markers: ReadonlyArray<UserRemoval>): void {
+    this.remove(markers.reduce((one, other) => one.removed_at <= other.removed_at ? one : other).name)
   }
 
   protected override write(name: string, marker: UserRemoval): number {

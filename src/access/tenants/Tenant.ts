@@ -22,6 +22,8 @@ export interface Tenant {
   readonly isAutomatic?: boolean | undefined
   /** When the last tenant of this name was removed, in ms since 1970. A later tenant of that name keeps it. */
   readonly removedAt?: number | undefined
+  /** When the first tenant of this name was created. Set and kept like `removedAt`. */
+  readonly firstCreatedAt?: number | undefined
   /** True for the marker of a removed tenant. */
   readonly isRemoved?: boolean | undefined
 }
@@ -39,12 +41,14 @@ const Stored = Schema.Struct({
   quotas: Schema.Record(Schema.String, Schema.UndefinedOr(Schema.Finite)),
   isAutomatic: Schema.optional(Schema.Boolean),
   removedAt: Schema.optional(Schema.Finite),
+  firstCreatedAt: Schema.optional(Schema.Finite),
   isRemoved: Schema.optional(Schema.Boolean)
 }).pipe(Schema.encodeKeys({
   createdAt: "created_at",
   isSuspended: "suspended",
   isAutomatic: "automatic",
   removedAt: "removed_at",
+  firstCreatedAt: "first_created_at",
   isRemoved: "removed"
 }))
 

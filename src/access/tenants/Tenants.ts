@@ -79,8 +79,8 @@ export class Tenants extends ReplicatedRecords<Tenant> {
 
   /** The caller checks the name, `hasRoomFor`, and that there is no such tenant. */
   add(name: string, createdAt: number, quotas: TenantQuotas = {}): { readonly tenant: Tenant; readonly batch: number } {
-    const { generation = 1, removedAt } = this.entries.get(name) ?? {}
-    const tenant = { name, generation, createdAt, isSuspended: false, quotas, removedAt }
+    const { firstCreatedAt, generation = 1, removedAt } = this.entries.get(name) ?? {}
+    const tenant = { name, generation, createdAt, isSuspended: false, quotas, removedAt, firstCreatedAt }
     return { tenant, ...this.put(tenant) }
   }
 
@@ -93,7 +93,8 @@ export class Tenants extends ReplicatedRecords<Tenant> {
     const tenant = this.find(name)
     if (tenant === undefined) return undefined
     const generation = tenant.generation + 1
-    return this.put({ name, generation, createdAt: 0, isSuspended: false, quotas: {}, removedAt, isRemoved: true })
+    const times = { createdAt: 0, removedAt, firstCreatedAt: tenant.firstCreatedAt ?? tenant.createdAt }
+    return this.put({ name, generation, isSuspended: false, quotas: {}, isRemoved: true, ...times })
   }
 
   protected override restore(name: string, tenant: Tenant): void {

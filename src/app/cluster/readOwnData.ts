@@ -48,7 +48,7 @@ const isOwnData = ({ key, kind, value }: RecordRow): boolean =>
 export const readOwnData = Effect.fnUntraced(function* (
   settings: Settings,
   store: DurableStore,
-  { records, settings: inForce }: ReplicatedParts,
+  { records, removals, settings: inForce }: ReplicatedParts,
   timestamps: Timestamps
 ): Effect.fn.Return<OwnData | undefined, StoreFailure> {
   const { engine = emptyStore, journal } = store
@@ -60,6 +60,7 @@ export const readOwnData = Effect.fnUntraced(function* (
     journal.putRecord(kind, key, value)
     return undefined
   }
+  if (!wasMember(yield* readProvenance(engine, settings))) removals.join()
   const provenance = yield* provenanceAtStart(engine, settings)
   const stored: Array<readonly [string, ReadonlyArray<string>]> = []
   const restore = loader(capabilitiesCodec.decode, (members) => stored.push(...members))

@@ -454,7 +454,8 @@ export class Incoming implements PublishHandler, RateOwner {
     }
     if (ownerRates.take(this.session.owner, this.origin.clientId, 1, scheduler.now) === 0) return false
     if (this.version === 5 || qos === 0) return true
-    throw new ProtocolError(ReasonCode.QuotaExceeded, rateQuota, `publishes faster than ${rateQuota} allows`)
+    const limit = this.services.ledger.nameOf("message_rate", this.session.owner)
+    throw new ProtocolError(ReasonCode.QuotaExceeded, rateQuota, `publishes faster than ${limit} allows`)
   }
 
   private publish(message: Message, hookResult: HookResult | undefined): PublishResult {

@@ -130,12 +130,13 @@ export class OwnerRates {
     counters.messages_rate_refused_total += messages
     counters.messages_refused_total += messages
     counters.quota_exceeded_total += messages
+    const limit = ledger.nameOf("message_rate", owner)
     log.about(
       owner,
       "warning",
       "message refused: quota exceeded",
-      { client_id: clientId, limit: rateQuota, owner: shownOwner(owner) },
-      limitAlertOf(owner, rateQuota)
+      { client_id: clientId, limit, owner: shownOwner(owner) },
+      limitAlertOf(owner, limit)
     )
     return bucket.waitMillis(now)
   }

@@ -66,7 +66,9 @@ function* ofRefusals(node: ManagedNode): Iterable<Finding> {
       clientId: locked[0]?.clientId || undefined
     }
   }
-  const others = refused.recent(now).filter(({ address, clientId }) => !lockouts.wasLockedOut(clientId, address))
+  const others = refused.recent(now).filter(({ address, clientId, info }) =>
+    info.isLoggedIn !== true && !lockouts.wasLockedOut(clientId, address)
+  )
   const last = others.at(-1)
   if (last === undefined || others.length < manyRefusals) return
   const addresses = someOf(groupsOf(others, ({ address }) => address).map(([address]) => address))
@@ -153,7 +155,9 @@ export const refusedAddresses = (node: ManagedNode): ReadonlyArray<Finding> => {
   const { lockouts, refused } = recordersOf(node).troubles
   const recent = refused.recent(node.services.scheduler.now)
   return groupsOf(recent, ({ address }) => address).slice(0, maxNames).map(([subject, all]) => ({
-    kind: all.some(({ clientId }) => lockouts.wasLockedOut(clientId, subject)) ? clientsLockedOut : strangersRefused,
+    kind: all.some(({ clientId, info }) => info.isLoggedIn === true || lockouts.wasLockedOut(clientId, subject))
+      ? clientsLockedOut
+      : strangersRefused,
     subject,
     ...described(all, "refused", otherReasons(all))
   }))

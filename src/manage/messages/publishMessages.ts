@@ -148,9 +148,11 @@ class Publishing implements Task {
     const excess = this.parts.rates.excessOf(principal, settings, messages.length, bytes, this.now) ??
       this.quotaExcess()
     if (excess === undefined) return true
+    const isQuota = excess.setting === rateQuota
+    const limit = isQuota ? this.parts.services.ledger.nameOf("message_rate", ownerOf(this.origin)) : excess.setting
     const error = {
-      reasonCode: excess.setting === rateQuota ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
-      message: `${principal.name} publishes faster than ${excess.setting} allows`,
+      reasonCode: isQuota ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
+      message: `${principal.name} publishes faster than ${limit} allows`,
       retryAfterSeconds: Math.ceil(excess.waitMillis / 1_000)
     }
     return this.end({ error, index: 0 })

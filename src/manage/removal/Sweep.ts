@@ -1,13 +1,14 @@
 // Finds all that one node has of a removal, and counts or deletes it. It works in slices, and waits for the store after
 // each portion. Every step can be repeated, so a crash only leaves work for the next start.
 import { Effect } from "effect"
-import { tenantOfSession } from "../../config/sessionIds.ts"
+import { clientKeyOf, tenantOfSession } from "../../config/sessionIds.ts"
 import { tenantMountpoint, tenantOfTopic } from "../../config/tenantNames.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { KeptBirth } from "../../publish/Births.ts"
 import type { Retainer } from "../../retain/Retainer.ts"
 import { tenantOfGroup } from "../../router/Queues.ts"
+import type { Session } from "../../session/Session.ts"
 import { increment, sumOf } from "../../std/collections.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
@@ -86,11 +87,13 @@ export class Sweep {
   }
 
   private sessions() {
-    const { node: { sessions }, target } = this
+    const { node: { devices, services: { scheduler }, sessions }, target } = this
+    const loginAt = ({ client, clientId }: Session) =>
+      client === null ? devices.find(clientKeyOf(clientId))?.connectedAt : client.connectedAt || scheduler.now
     const all = atMost(sessions.size + sessions.departingCount, sessions.withDeparting())
     return this.each(
       all,
-      (one) => one.isOfClient && !one.isFinished && target.hasOwn(one.clientId, one.userName),
+      (one) => one.isOfClient && !one.isFinished && target.hasOwn(one.clientId, one.userName, () => loginAt(one)),
       (session) => {
         this.count("sessions")
         this.count("connections", Number(session.connected))
@@ -101,7 +104,7 @@ export class Sweep {
     )
   }
 
-  /** A queue with a member that stays drops only the old messages, when their turn comes (Line.ts). */
+  /** A queue that may have later messages drops the old ones when their turn comes (Line.ts), or with its last member. */
   private groupQueues() {
     const { node: { services: { groups, removals } }, target } = this
     const isOfTarget = ({ key }: { readonly key: string }) => {
@@ -109,9 +112,12 @@ export class Sweep {
       return target.tenants.recent.has(name) || (this.deletes && removals.isVacant(name))
     }
     return this.each(atMost(groups.size, groups.values()), isOfTarget, (queue) => {
-      this.count("group_messages", queue.lines.size)
+      const { size } = queue.lines
+      if (this.deletes && (size === 0 || queue.countRemoved().removed < size)) return
       const stays = [...queue.members.all].some(({ clientId }) => !target.tenants.has(tenantOfSession(clientId)))
-      if (this.deletes && !stays) queue.discard()
+      if (this.deletes && stays) return
+      this.count("group_messages", size)
+      if (this.deletes) queue.discard()
     })
   }
 
@@ -119,7 +125,7 @@ export class Sweep {
     const { node: { services: { delayed } }, target } = this
     return this.each(
       atMost(delayed.size, delayed.values()),
-      (one) => target.tenants.covers(one) || target.hasOwn(one.publisher, one.userName),
+      (one) => target.tenants.covers(one) || target.hasOwn(one.publisher, one.userName, () => one.receivedAt),
       (one) => this.count("delayed_messages", Number(!this.deletes || delayed.cancel(one)))
     )
   }
@@ -136,14 +142,16 @@ export class Sweep {
     const { node: { devices }, target } = this
     const found = this.each(
       devices.all(),
-      (one) => target.hasOwn(one.clientId, userOf(one)) && takes,
+      (one) => target.hasOwn(one.clientId, userOf(one), () => one.connectedAt) && takes,
       ({ clientId }) => {
         this.count("devices")
         if (this.deletes) devices.forget(clientId)
       }
     )
     const { labels } = devices
-    const labelled = this.each(atMost(labels.size, labels.all()), ({ name }) => target.hasClient(name), ({ name }) => {
+    const isOfTarget = ({ name }: { readonly name: string }) =>
+      target.hasClient(name) && target.isOlder(name, devices.find(name)?.connectedAt)
+    const labelled = this.each(atMost(labels.size, labels.all()), isOfTarget, ({ name }) => {
       this.count("device_labels")
       if (this.deletes) labels.remove(name)
     })

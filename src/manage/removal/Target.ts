@@ -10,7 +10,7 @@ export interface RemovedUser {
   /** That of a tenant's user is qualified. */
   readonly name: string
   readonly tenant: TenantKey | undefined
-  /** Later retained messages belong to a new user of that name. On the broker's clock. */
+  /** Later logins and messages belong to a new user of that name. On the broker's clock. */
   readonly cutoff: number
 }
 
@@ -86,8 +86,13 @@ export class Target {
   }
 
   /** True if only the user decides. Another user may have had the same client id. */
-  hasOwn(sessionId: string, userName: string | null | undefined): boolean {
-    return this.hasClient(sessionId, userName ?? "")
+  hasOwn(sessionId: string, userName: string | null | undefined, time: () => number | undefined): boolean {
+    return this.hasClient(sessionId, userName ?? "") && this.isOlder(sessionId, time())
+  }
+
+  /** For a client that it has. The marker of a user covers nothing later than itself. An unknown time counts as old. */
+  isOlder(sessionId: string, time = 0): boolean {
+    return time <= (this.clients.get(sessionId)?.cutoff ?? Infinity)
   }
 
   /** A stored message names its owner, which for the user of a tenant is that tenant. Then its client id decides. */

@@ -33,11 +33,12 @@ const removedLines = ({ name, pending }: Removed): ReadonlyArray<string> =>
 export const confirmRemoval = Effect.fnUntraced(function* <E, F>(
   { isConfirmed, isDryRun }: { readonly isConfirmed: boolean; readonly isDryRun: boolean },
   preview: ApiCall<RemovalPreview, E>,
-  remove: (confirm: string) => ApiCall<Removed, F>
+  remove: (confirm: string) => ApiCall<Removed, F>,
+  notes: ReadonlyArray<string> = []
 ) {
   const found = yield* ask(preview)
   const isJson = yield* printsJson
-  if (isDryRun || !isConfirmed || !isJson) yield* print(found, previewLines)
+  if (isDryRun || !isConfirmed || !isJson) yield* print(found, (one) => [...previewLines(one), ...notes])
   if (isDryRun) return
   if (!isConfirmed) {
     if (!hasPerson() || isJson) return yield* wrongUsage("nothing was removed. Add --yes to go on.")

@@ -58,12 +58,33 @@ export const handlers: Handlers<typeof RemovalApi> = (node) => ({
     if (query.confirm !== query.name) return yield* unconfirmed
     const obstacle = node.clusteredNode?.guard?.restrictions.obstacleTo(removalOfUsers)
     if (obstacle !== undefined) return yield* refuse(obstacle)
-    node.builtIn.removals.users.add({ name, ...tenant && { tenant }, removed_at: systemTime() })
+    const { tenant: own } = yield* CurrentPrincipal
+    if (own !== undefined && !takeRemoval(node, own)) {
+      return yield* refuse(
+        `a tenant can remove ${removalsPerMinute} users with their data in a minute. Try again later.`
+      )
+    }
+    const marker = { name, ...tenant && { tenant }, removed_at: systemTime() }
+    node.builtIn.removals.users.add(marker, own === undefined ? "operator" : "tenant")
     yield* commit(node, changes, "user removed with its data", { user_name: name })
     const pending = yield* awaitNodes(node)
     return { name: query.name, pending }
   })
 })
+
+/** Each removal makes all nodes search their data. */
+const removalsPerMinute = 30
+const minutes = new WeakMap<ManagedNode, { readonly endsAt: number; readonly removals: Map<TenantKey, number> }>()
+
+const takeRemoval = (node: ManagedNode, tenant: TenantKey): boolean => {
+  const { now } = node.services.scheduler
+  let minute = minutes.get(node)
+  if (minute === undefined || now >= minute.endsAt) {
+    minutes.set(node, minute = { endsAt: now + 60_000, removals: new Map() })
+  }
+  increment(minute.removals, tenant)
+  return (minute.removals.get(tenant) ?? 0) <= removalsPerMinute
+}
 
 const unconfirmed = Effect.suspend(() =>
   refuse("nothing was removed. Ask for the preview, and pass its value of confirm.")

@@ -52,8 +52,8 @@ export const startPurge = Effect.fnUntraced(function* (node: ManagedNode): Effec
   const { log, removals } = node.services
   const news = yield* Queue.sliding<true>(1)
   let repeats = 0
-  removals.learned.listen(() => {
-    repeats = 0
+  removals.learned.listen((of) => {
+    if (of === "tenant") repeats = 0
     Queue.offerUnsafe(news, true)
   })
   node.builtIn.tenants.changed.listen((change) => dismissPredecessor(node, change))

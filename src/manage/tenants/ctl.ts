@@ -115,7 +115,8 @@ const remove = Command.make("remove", { name, ...removalFlags }, ({ name, ...fla
   confirmRemoval(
     flags,
     (api) => api.removal.previewTenant({ params: { name } }),
-    (confirm) => (api) => api.removal.removeTenant({ params: { name }, query: { confirm } })
+    (confirm) => (api) => api.removal.removeTenant({ params: { name }, query: { confirm } }),
+    ["Your own streams then hide all that was published to its topics since it was added."]
   )).pipe(
     Command.withDescription(
       "Remove a tenant with all its users, sessions, messages and history. Shows first what will go."

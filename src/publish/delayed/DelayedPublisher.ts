@@ -167,7 +167,7 @@ export class DelayedPublisher extends Actor implements Timed {
 
   private isRemoved(delayed: DelayedMessage): boolean {
     const { removals } = this.parts
-    return removals.covers(delayed) || removals.endsClient(delayed.publisher, delayed.userName)
+    return removals.covers(delayed) || removals.endsClient(delayed.publisher, delayed.userName, delayed.receivedAt)
   }
 
   private wait(line: Line): void {

@@ -474,15 +474,30 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   /** `last` is the member that has just left. */
   private endIfDeserted(last?: Subscriber): boolean {
     if (!this.list.isStarted || this.hasMembers || !this.others.areKnown) return false
-    const { log, removals } = this.services
+    const { log } = this.services
     const messages = this.lines.size
-    if (messages > 0 && !removals.isVacant(tenantOfGroup(this.key))) {
+    if (messages > 0 && !this.seemsRemoved) {
       const fields = { topic_filter: this.key, messages }
       log.warning("shared group has lost its last member: its messages are dropped", fields, raisedBeside)
       this.reportEnd(last)
     }
     this.discard()
     return true
+  }
+
+  /** The messages in memory that have gone with a tenant, and the others in memory. */
+  countRemoved(): { readonly removed: number; readonly others: number } {
+    const held = this.lines.all.flatMap(({ outgoing }) => outgoing.queue.toArray())
+    const removed = held.filter(({ message }) => this.services.removals.covers(message)).length
+    return { removed, others: held.length - removed }
+  }
+
+  /** The operator may use the topics of a removed tenant. The messages in memory stand for those on disk. */
+  private get seemsRemoved(): boolean {
+    const [{ removals }, name] = [this.services, tenantOfGroup(this.key)]
+    if (!removals.wasRemoved(name)) return false
+    const { others, removed } = this.countRemoved()
+    return others === 0 && (removed > 0 || removals.isVacant(name))
   }
 
   discard(): void {

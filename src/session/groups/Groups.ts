@@ -23,6 +23,7 @@ export interface QueueStatus {
   readonly members: { readonly all: Iterable<Subscriber> }
   /** Ends the queue with its messages. It raises no alert. */
   discard(): void
+  countRemoved(): { readonly removed: number; readonly others: number }
 }
 
 export interface Groups {

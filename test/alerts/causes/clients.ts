@@ -158,7 +158,7 @@ export const causes: ReadonlyArray<Cause> = [{
     await addTenant(inner, "acme", ["a"])
     await connectFrom(inner, internet, { clientId: "one", ...loginOf("acme", "a") })
     await refusedFrom(inner, internet, { clientId: "two", ...loginOf("acme", "a") })
-    return { subject: "tenant acme", message: /quota exceeded: quotas\.connections/, count: 1 }
+    return { subject: "tenant acme", message: /quota exceeded: tenant_quotas\.connections/, count: 1 }
   }
 }, {
   kind: harmlessLimit,
