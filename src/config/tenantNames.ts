@@ -33,6 +33,14 @@ export const tenantOfTopic = (topic: string): string | undefined => {
   return end <= tenantsRoot.length ? undefined : topic.slice(tenantsRoot.length, end)
 }
 
+/** A Response Topic as the tenant with this mount point sees it. Undefined if it names another tenant. */
+export const responseTopicWithin = (mountpoint: string, topic: string): string | undefined =>
+  topic.startsWith(mountpoint)
+    ? topic.slice(mountpoint.length) || undefined
+    : tenantOfTopic(topic) === undefined
+    ? topic
+    : undefined
+
 /** The name of a tenant's user for logins, access rules, bans and lists, as in "acme/dev1". */
 export const qualifiedUserName = (tenantName: string, shortName: string): string => `${tenantName}/${shortName}`
 

@@ -4,7 +4,7 @@
 // only on the way to the client.
 import { tenantOfSession } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
-import { type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../config/tenantNames.ts"
+import { responseTopicWithin, type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../config/tenantNames.ts"
 import { TopicTemplate } from "../config/TopicTemplate.ts"
 import { type Message, prefixedResponseTopic, renamedMessage } from "../mqtt/Message.ts"
 import type { Connect, PublishProperties, Subscribe, Unsubscribe, Will } from "../mqtt/Packet.ts"
@@ -94,8 +94,7 @@ const mountedProperties = (mount: Mount, properties: PublishProperties | null): 
 export const unmountedResponseTopic = (mount: Mount, responseTopic: string): string | undefined => {
   const { coversResponseTopic, isOfTenant, mountpoint } = mount
   if (!coversResponseTopic) return responseTopic
-  if (responseTopic.startsWith(mountpoint)) return responseTopic.slice(mountpoint.length) || undefined
-  return isOfTenant && tenantOfTopic(responseTopic) !== undefined ? undefined : responseTopic
+  return isOfTenant || responseTopic.startsWith(mountpoint) ? responseTopicWithin(mountpoint, responseTopic) : responseTopic
 }
 
 /** Throws ProtocolError if a topic is too long for the mount point. */

@@ -20,6 +20,24 @@ const start = async (...names: ReadonlyArray<string>) => {
 }
 
 describe("the history of tenants", { timeout: 60_000 }, () => {
+  it("and their queues show no Response Topic of another tenant", async () => {
+    const [a] = await start("a")
+    const sleeper = await device(a, "acme", "d")
+    await sleeper.subscribe("x", 1)
+    await sleeper.disconnect()
+    const operator = await service(a, "s")
+    for (const responseTopic of ["tenants/acme/r", "tenants/Big Co/r"]) {
+      await operator.publish("tenants/acme/x", "ask", { qos: 1, properties: { responseTopic } })
+    }
+    const shown: Array<unknown> = []
+    for (const path of ["/queues/sessions/d", "/streams/history/messages"]) {
+      for (const { properties } of (await ok(a, `GET ${path}`, undefined, "acme")).messages) {
+        shown.push(properties?.response_topic)
+      }
+    }
+    assert.deepStrictEqual(shown, ["r", undefined, "r", undefined])
+  })
+
   it("survives 40 MB of another tenant and a crash, and the reader of that tenant is told", async () => {
     const [a] = await start("a")
     await (await device(a, "acme", "d")).publish("x", "mine", { qos: 1 })

@@ -1,5 +1,6 @@
 // Shows and deletes the messages in the queue of a session or a shared group.
 import { Effect } from "effect"
+import { responseTopicWithin } from "../../config/tenantNames.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
@@ -209,4 +210,4 @@ const rowOf = ({ services }: ManagedNode, scope: Scope, line: Outgoing, one: Wai
 const withShownTopic = (scope: Scope, properties: PublishProperties): PublishProperties =>
   properties.responseTopic === undefined
     ? properties
-    : { ...properties, responseTopic: scope.shownTopic(properties.responseTopic) }
+    : { ...properties, responseTopic: responseTopicWithin(scope.mountpoint, properties.responseTopic) }

@@ -9,6 +9,7 @@ import { parsePublishProperties, skipPublishProperty, writeString } from "../../
 import { uncachedName } from "../../mqtt/TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "../../mqtt/variableByteInteger.ts"
 import { isOfTenant, shownId } from "../../config/sessionIds.ts"
+import { responseTopicWithin } from "../../config/tenantNames.ts"
 import type { Items } from "../log/items.ts"
 import type { Responses } from "./LogSource.ts"
 
@@ -126,9 +127,9 @@ export class StreamMessage {
     if (propertiesStart === payloadStart) return null
     const properties = parsePublishProperties(buffer, propertiesStart, payloadStart)
     const responseTopic = this.mountpoint === "" ? undefined : properties?.responseTopic
-    return responseTopic?.startsWith(this.mountpoint) === true
-      ? { ...properties, responseTopic: responseTopic.slice(this.mountpoint.length) }
-      : properties
+    return responseTopic === undefined
+      ? properties
+      : { ...properties, responseTopic: responseTopicWithin(this.mountpoint, responseTopic) }
   }
 
   /**
