@@ -4,7 +4,13 @@
 // only on the way to the client.
 import { tenantOfSession } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
-import { responseTopicWithin, type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../config/tenantNames.ts"
+import {
+  responseTopicWithin,
+  type TenantKey,
+  tenantMountpoint,
+  tenantNameOf,
+  tenantOfTopic
+} from "../config/tenantNames.ts"
 import { TopicTemplate } from "../config/TopicTemplate.ts"
 import { type Message, prefixedResponseTopic, renamedMessage } from "../mqtt/Message.ts"
 import type { Connect, PublishProperties, Subscribe, Unsubscribe, Will } from "../mqtt/Packet.ts"
@@ -94,7 +100,9 @@ const mountedProperties = (mount: Mount, properties: PublishProperties | null): 
 export const unmountedResponseTopic = (mount: Mount, responseTopic: string): string | undefined => {
   const { coversResponseTopic, isOfTenant, mountpoint } = mount
   if (!coversResponseTopic) return responseTopic
-  return isOfTenant || responseTopic.startsWith(mountpoint) ? responseTopicWithin(mountpoint, responseTopic) : responseTopic
+  return isOfTenant || responseTopic.startsWith(mountpoint)
+    ? responseTopicWithin(mountpoint, responseTopic)
+    : responseTopic
 }
 
 /** Throws ProtocolError if a topic is too long for the mount point. */

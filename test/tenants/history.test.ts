@@ -32,10 +32,10 @@ describe("the history of tenants", { timeout: 60_000 }, () => {
     const shown: Array<unknown> = []
     for (const path of ["/queues/sessions/d", "/streams/history/messages"]) {
       for (const { properties } of (await ok(a, `GET ${path}`, undefined, "acme")).messages) {
-        shown.push(properties?.response_topic)
+        shown.push(properties?.response_topic ?? null)
       }
     }
-    assert.deepStrictEqual(shown, ["r", undefined, "r", undefined])
+    assert.deepStrictEqual(shown, ["r", null, "r", null])
   })
 
   it("survives 40 MB of another tenant and a crash, and the reader of that tenant is told", async () => {

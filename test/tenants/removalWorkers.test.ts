@@ -52,7 +52,8 @@ describe("removals with workers", { timeout: 60_000 }, () => {
     await fill("beta")
     const deleted = await node.ctl("users", "delete", "beta/dev")
     assert.strictEqual(deleted.stdout, "deleted: beta/dev\n")
-    assert.include(deleted.stderr, "sessions: 8")
+    const before = await node.ctlInProcess("users", "delete", "beta/dev", "--purge", "--dry-run")
+    assert.match(before.stdout, /sessions +8/)
     assert.include(
       (await node.ctlInProcess("users", "delete", "beta/dev", "--purge", "--yes")).stdout,
       "removed: beta/dev"
