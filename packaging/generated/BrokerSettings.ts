@@ -1005,9 +1005,9 @@ export interface BrokerSettings {
     readonly administrators?: ReadonlyArray<string> | undefined
     /** The groups or roles whose members are viewers. */
     readonly viewers?: ReadonlyArray<string> | undefined
-    /** The groups or roles whose members manage one tenant, each as "TENANT=GROUP". Only sso.administrators takes precedence. Somebody who is in the groups of several tenants cannot log in. */
+    /** The groups or roles whose members manage one tenant. Write each as "TENANT=GROUP". Only sso.administrators takes precedence. Somebody who is in the groups of several tenants cannot log in. */
     readonly tenant_administrators?: ReadonlyArray<string> | undefined
-    /** The groups or roles whose members are viewers of one tenant, each as "TENANT=GROUP". */
+    /** The groups or roles whose members are viewers of one tenant. Write each as "TENANT=GROUP". */
     readonly tenant_viewers?: ReadonlyArray<string> | undefined
     /** The claims that list the groups or roles of a person. Each is a name or a dotted path. The broker looks in the ID token and in the access token. */
     readonly claim_roles?: ReadonlyArray<string> | undefined

@@ -4,6 +4,7 @@ import type { Settings } from "../../src/config/Settings.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { publishBytes } from "../support/packets.ts"
 import { addressEvents, clientEvents } from "../../src/manage/events/handlers.ts"
+import { wholeBroker } from "../../src/manage/Scope.ts"
 
 let broker: InnerBroker
 afterEach(() => broker.stop())
@@ -12,7 +13,7 @@ const start = async (change: (settings: Settings) => Settings = (same) => same) 
   broker = await startInnerBroker(change)
 }
 
-const eventsOf = (clientId: string) => clientEvents(broker.broker, clientId)
+const eventsOf = (clientId: string) => clientEvents(broker.broker, wholeBroker, clientId)
 const messages = (clientId: string) =>
   eventsOf(clientId).map(({ message }) => message.replaceAll(/127\.0\.0\.1:\d+/g, "PEER"))
 

@@ -41,7 +41,10 @@ const departing = (...others: ReadonlyArray<string>) => {
     seal: () => said.push("seal"),
     read: (reply) => reply([], false),
     mark: () => said.push("mark"),
-    accepts: (origin) => said.push(`accepts ${["", "a", "b", "c", "d"].filter(origin).join()}`),
+    accepts: (takes) => {
+      const [always, withId] = [false, true].map((hasId) => ["", "a", "b", "c", "d"].filter((one) => takes(one, hasId)))
+      said.push(`accepts ${always}${withId.length === 5 ? " and all with an id" : ""}`)
+    },
     finish: (done) => {
       said.push("finish")
       done?.(7)
@@ -93,7 +96,7 @@ describe("Departures", () => {
     departures.taken("c", 8, routes)
     departures.taken("c", 9, routes)
     network.advance(10)
-    assert.deepStrictEqual(take(), ["accepts a,c,d", "seal", "mark", "part late last"])
+    assert.deepStrictEqual(take(), ["accepts a,c,d and all with an id", "seal", "mark", "part late last"])
     assert.strictEqual(departures.size, 1)
     departures.taken("c", 9, late)
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
@@ -106,7 +109,7 @@ describe("Departures", () => {
     network.advance(10)
     departures.tick(network.now + 100)
     // The member d gets its link during the move, and counts too.
-    assert.deepStrictEqual(take(), ["accepts a,c,d"])
+    assert.deepStrictEqual(take(), ["accepts a,c,d and all with an id"])
     departures.tick(network.now + 900)
     assert.deepStrictEqual([take(), departures.has("c")], [["asks c for 7"], true])
     departures.tick(network.now + 1_100)

@@ -64,7 +64,8 @@ describe("each setting that can be stored and takes a free text", () => {
     auth_redis: "password auth_cmd password_hash super_cmd acl_cmd tenant_cmd",
     auth_ldap: "password dn search_base search_filter bind_dn user_name_attribute super_group tenant_attribute",
     sso:
-      "client_id client_secret administrators viewers claim_roles claim_name scopes audience ctl_client_id api_clients",
+      "client_id client_secret administrators viewers claim_roles claim_name scopes audience ctl_client_id api_clients" +
+      " tenant_administrators tenant_viewers",
     connection: "server_reference response_information"
   }
 

@@ -39,6 +39,7 @@ const wholes = {
     "cli/{client/clients,ctlLogin,listeners}",
     "cluster/Links",
     "e2e/{mosquitto,mosquittoTls,websocket}",
+    "tenants/walk",
     "web/{dashboard,sso}"
   ],
   "threads and cryptography": ["e2e/{guessing,passwords,watchdog}", "plugin/{failures,plugins}"],

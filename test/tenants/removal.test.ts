@@ -5,7 +5,8 @@ import { join } from "node:path"
 import { sessionIdOf } from "../../src/config/sessionIds.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { recordKinds } from "../../src/manage/recordKinds.ts"
-import { recordPolicies, recordsOfTenants, statePolicies } from "../../src/manage/removal/policies.ts"
+import { recordsOfTenants } from "../../src/manage/removal/recordsOfTenants.ts"
+import { recordPolicies, statePolicies } from "./removalPolicies.ts"
 import { isLoss } from "../../src/metrics/Alerts.ts"
 import { queueFull } from "../../src/session/alerts.ts"
 import { stateKinds } from "../../src/store/StoredState.ts"
@@ -326,7 +327,7 @@ describe("the removal of a tenant", { timeout: 60_000 }, () => {
     assert.sameMembers(
       decided,
       [...new Set([...recordKinds.map(({ name }) => name), ...declared])],
-      "see src/manage/removal/policies.ts"
+      "see removalPolicies.ts"
     )
     assert.sameMembers(Object.keys(statePolicies), [...stateKinds])
   })

@@ -9,7 +9,6 @@ import { defaultSettings } from "../../src/config/Settings.ts"
 import { monitorOf } from "../../src/manage/alerts/AlertMonitor.ts"
 import { UsageCalendar } from "../../src/manage/usage/UsageCalendar.ts"
 import { usageLogOf } from "../../src/manage/usage/UsageLog.ts"
-import { dayMillis } from "../../src/manage/usage/UsageRecord.ts"
 import { EmqttdProcess, run } from "../cli/EmqttdProcess.ts"
 import { BrokerCluster, until, withoutWait } from "../cluster/BrokerCluster.ts"
 import { adminCall, socketCall } from "../support/adminCall.ts"
@@ -20,6 +19,8 @@ import { basic, startHttpBroker } from "../support/httpBroker.ts"
 import { jumpClock } from "../support/jumpClock.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { addTenant, loginOf } from "./support.ts"
+
+const dayMillis = 86_400_000
 
 type Node = Parameters<typeof adminCall>[0]
 

@@ -109,6 +109,11 @@ export class Removals {
     return tenantName !== undefined && this.known.tenant.has(tenantName)
   }
 
+  /** True until this node has deleted all that it had of the removed tenant. */
+  isRunning(tenantName: string | undefined): boolean {
+    return this.known.tenant.get(tenantName ?? "")?.done === false
+  }
+
   /** True if a tenant of this name was removed, and no later one can have its data on this node yet. */
   isVacant(tenantName: string | undefined): boolean {
     const removal = this.known.tenant.get(tenantName ?? "")

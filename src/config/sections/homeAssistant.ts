@@ -28,5 +28,3 @@ export const homeAssistant = section({
       sensors.`
   }
 })
-
-export type HomeAssistantSettings = typeof homeAssistant.defaults

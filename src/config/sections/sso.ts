@@ -52,10 +52,10 @@ export const sso = section({
     viewers: setting("viewers", "Viewers", groups, [])`
       The groups or roles whose members are viewers.`,
     tenantAdministrators: setting("tenant_administrators", "Administrators of tenants", tenantGroups, [])`
-      The groups or roles whose members manage one tenant, each as "TENANT=GROUP". Only sso.administrators takes
+      The groups or roles whose members manage one tenant. Write each as "TENANT=GROUP". Only sso.administrators takes
       precedence. Somebody who is in the groups of several tenants cannot log in.`,
     tenantViewers: setting("tenant_viewers", "Viewers of tenants", tenantGroups, [])`
-      The groups or roles whose members are viewers of one tenant, each as "TENANT=GROUP".`,
+      The groups or roles whose members are viewers of one tenant. Write each as "TENANT=GROUP".`,
     claimRoles: setting("claim_roles", "Claims with groups or roles", textList("claims"), [
       "groups",
       "roles",

@@ -19,7 +19,7 @@ import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import { watcherOf } from "../watches/checks.ts"
 import { topicSelector } from "../watches/selection.ts"
 import type { Counts, Item } from "./items.ts"
-import { recordsOfTenants, tenantIn } from "./policies.ts"
+import { recordsOfTenants, tenantIn } from "./recordsOfTenants.ts"
 import type { Target } from "./Target.ts"
 
 const portion = 200

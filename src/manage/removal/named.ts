@@ -13,7 +13,7 @@ import { logChange } from "../server/Handlers.ts"
 import { type ManagedNode, selectInSlices } from "../server/ManagedNode.ts"
 import { atMost } from "../server/pageResponse.ts"
 import type { Item } from "./items.ts"
-import { tenantIn } from "./policies.ts"
+import { tenantIn } from "./recordsOfTenants.ts"
 
 export interface NamedChange {
   readonly item: Item

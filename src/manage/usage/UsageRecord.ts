@@ -19,8 +19,6 @@ export interface UsageRecord extends Traffic {
   retained_bytes: number
 }
 
-export const dayMillis = 86_400_000
-
 export const dayOf = (systemTime: number): Day => new Date(systemTime).toISOString().slice(0, 10)
 
 export const isDay = (text: string): boolean =>

@@ -497,7 +497,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const [{ removals }, name] = [this.services, tenantOfGroup(this.key)]
     if (!removals.wasRemoved(name)) return false
     const { others, removed } = this.countRemoved()
-    return others === 0 && (removed > 0 || removals.isVacant(name))
+    return others === 0 && (removed > 0 || removals.isRunning(name))
   }
 
   discard(): void {

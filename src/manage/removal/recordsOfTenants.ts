@@ -1,0 +1,44 @@
+// The replicated records that go with their tenant. test/tenants/removalPolicies.ts accounts for all other kinds.
+import { accountKind } from "../../access/accounts/Account.ts"
+import { loginKind } from "../../access/accounts/Logins.ts"
+import { personLoginKind } from "../../access/accounts/PersonLogins.ts"
+import type { Ban } from "../../access/bans/Ban.ts"
+import { banKind } from "../../access/bans/Bans.ts"
+import { keyKind } from "../../access/keys/ApiKeys.ts"
+import { userKind } from "../../access/users/User.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
+import type { RecordKind } from "../../store/RecordKind.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Item } from "./items.ts"
+
+interface RecordsOfTenants {
+  readonly kind: RecordKind
+  readonly item: Item
+  /** Returns the key of the record's tenant. */
+  readonly tenantOf: (entry: unknown, node: ManagedNode) => string | undefined
+}
+
+export const tenantIn = (entry: unknown): string | undefined =>
+  typeof entry === "object" && entry !== null && "tenant" in entry && typeof entry.tenant === "string"
+    ? entry.tenant
+    : undefined
+
+const tenantOfLogin = (entry: unknown, { builtIn: { accounts, keys } }: ManagedNode): string | undefined => {
+  const { by, name } = entry as { readonly by: string; readonly name: string } // It is a record of `loginKind`.
+  return tenantIn(by === "account" ? accounts.find(name) : by === "key" ? keys.find(name) : undefined)
+}
+
+const tenantOfBan = (entry: unknown): string | undefined => {
+  const { kind, value } = entry as Ban // It is a record of `banKind`.
+  return kind === "client_id" ? tenantOfSession(value) : undefined
+}
+
+/** Each node deletes these records, in this order. */
+export const recordsOfTenants: ReadonlyArray<RecordsOfTenants> = [
+  { kind: loginKind, item: "logins", tenantOf: tenantOfLogin },
+  { kind: personLoginKind, item: "logins", tenantOf: tenantIn },
+  { kind: accountKind, item: "accounts", tenantOf: tenantIn },
+  { kind: keyKind, item: "api_keys", tenantOf: tenantIn },
+  { kind: userKind, item: "users", tenantOf: tenantIn },
+  { kind: banKind, item: "bans", tenantOf: tenantOfBan }
+]
