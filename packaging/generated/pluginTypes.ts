@@ -15,8 +15,11 @@ export interface Plugin {
   readonly hooks: {
     /** Called before anybody gets the message. Its publisher waits for the result. */
     readonly onMessage?: (message: Message, context: Context) => Result<MessageResult>
-    /** Called when the broker knows who the client is. The client waits for the result. */
-    readonly onConnect?: (client: Client, context: Context) => Result<Refusal | undefined | void>
+    /** Called when the broker knows who the client is. The client waits for the result, which may name its tenant. */
+    readonly onConnect?: (
+      client: Client,
+      context: Context
+    ) => Result<Refusal | { readonly tenant: string } | undefined | void>
     /** Called for each topic filter that the access rules allow. The client waits for the result. */
     readonly onSubscribe?: (subscription: Subscription, context: Context) => Result<Refusal | undefined | void>
   }
@@ -34,6 +37,8 @@ export interface Message {
   readonly retain: boolean
   /** The client id of the publisher. "" for the broker itself. */
   readonly clientId: string
+  /** The tenant of the publisher, if it has one. Two tenants can have the same client id. */
+  readonly tenant?: string | undefined
   readonly userName: string | undefined
   /** In milliseconds since 1970. */
   readonly receivedAt: number
@@ -75,6 +80,8 @@ export interface Refusal {
 
 export interface Client {
   readonly clientId: string
+  /** The tenant of the client, if it has one. Two tenants can have the same client id. */
+  readonly tenant?: string | undefined
   /** Undefined if nobody has checked it. */
   readonly userName: string | undefined
   readonly address: string
