@@ -124,11 +124,13 @@ it("writes no state to the store, to a stream or for a persistent session, and n
     await node.durable(5, "present", { keepalive: 0 }),
     await node.durable(5, "absent", { keepalive: 0 })
   ]
+  const { journal, router } = node.broker.services
+  const publishTo = router.publishTo.bind(router)
+  // A state may come before the SUBACK, which `subscribe` does not expect.
+  router.publishTo = () => {}
   for (const client of [present, absent]) await client.subscribe("emqttd/#", 1)
   absent.drop()
   await eventually("it is absent", () => node.broker.sessions.get("absent")?.connected === false)
-  const { journal, router } = node.broker.services
-  const publishTo = router.publishTo.bind(router)
   let written = 0
   const receivers = new Set<string>()
   // The broker writes other things meanwhile, such as its clock.
