@@ -94,7 +94,7 @@ const connect = async (port: number, login: Login | undefined, source = 0): Prom
   return socket
 }
 
-/** Of all threads. */
+/** Returns the CPU time of all threads of the broker. */
 const cpuSeconds = ({ pid }: RunningBroker): number => {
   const fields = fs.readFileSync(`/proc/${pid}/stat`, "utf8").replace(/^.*\) /, "").split(" ")
   return (Number(fields[11]) + Number(fields[12])) / 100

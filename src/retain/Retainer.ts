@@ -34,7 +34,7 @@ export interface RetainedReplicas {
   expired(topic: string): void
 }
 
-/** Who finds the retained message of a removal. If each node does, none has to tell the others. */
+/** Names the nodes that find a removed retained message. With "each node", its deletion is not replicated. */
 export type FoundBy = "each node" | "this node"
 
 export interface RetainLimits extends RetainSettings {

@@ -42,7 +42,7 @@ export const rightsOf = (mapping: PersonMapping, groups: ReadonlyArray<string>):
   return { role: mapping.viewers.some((one) => groups.includes(one)) ? "viewer" : undefined }
 }
 
-/** Those of the groups that a mapping names. */
+/** Returns only the groups that a mapping names. */
 export const mappedGroups = (mapping: PersonMapping, groups: ReadonlyArray<string>): ReadonlyArray<string> => {
   const ofTenants = [...mapping.tenantAdministrators, ...mapping.tenantViewers].map((one) => tenantMapping(one).group)
   return [...mapping.administrators, ...mapping.viewers, ...ofTenants].filter((one) => groups.includes(one))

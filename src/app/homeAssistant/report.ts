@@ -1,4 +1,4 @@
-// What one node contributes to the entities, and the state that the reports of all nodes add up to.
+// Makes one node's report for the entities, and combines the reports of all nodes into the broker's state.
 import { type AlertRow, healthOf } from "../../metrics/AlertRow.ts"
 import { sumOf } from "../../std/collections.ts"
 import { freeBytesAt } from "../../store/Space.ts"

@@ -19,7 +19,7 @@ export type ListedTenant = typeof ListedTenant.Type
 
 const ShownTenant = Schema.Struct({
   ...ListedTenant.fields,
-  /** What the settings give a tenant without a quota of its own. */
+  /** The quotas from the settings. They apply where the tenant has none of its own. */
   default_quotas: ListedTenant.fields.quotas
 })
 export type ShownTenant = typeof ShownTenant.Type

@@ -14,7 +14,7 @@ const UsageRow = Schema.Struct({
   removed: Schema.Boolean,
   messages_in: Schema.Finite,
   messages_out: Schema.Finite,
-  /** Of payloads. */
+  /** Both byte counts cover only payloads. */
   bytes_in: Schema.Finite,
   bytes_out: Schema.Finite,
   /** Accepted MQTT connections, and the most that were open at once. */

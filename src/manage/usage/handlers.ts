@@ -52,7 +52,7 @@ export const handlers: Handlers<typeof UsageApi> = (node) => ({
 interface Selection {
   readonly from: Day
   readonly until: Day | undefined
-  /** What follows the day in the keys of the records. */
+  /** The key of each selected record has this prefix after its day. */
   readonly prefix: string
   readonly isOperator: boolean
 }

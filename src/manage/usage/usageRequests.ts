@@ -1,4 +1,4 @@
-// What nodes ask each other about usage, and how a node responds.
+// Declares the requests about usage between nodes, and responds to them.
 import { Effect } from "effect"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"

@@ -46,7 +46,7 @@ export const usageHandOver = ({ requests }: RestoredNode, started: () => Managed
     yield* Effect.gen(function* () {
       for (const day of yield* usage.days()) {
         const records = yield* usage.read(day)
-        // What this node has held counts on the members that have it now.
+        // The members that have taken over this node's messages count their stored bytes from now on.
         const emptied = (one: UsageRecord) => ({ ...one, at: one.at + 1, held_bytes: 0, retained_bytes: 0 })
         yield* send(day === today ? records.map(emptied) : records, receivers())
         usage.remove(records)
