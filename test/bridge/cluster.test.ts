@@ -93,7 +93,7 @@ describe("a bridge in a cluster", { timeout: 120_000 }, () => {
       for (const publisher of publishers) await publisher.connect(node.port)
       await cluster.publish(20)
       assert.deepStrictEqual(await cluster.findings(), nothing)
-      assert.lengthOf([...node.process.stderr.matchAll(/bridge connected/g)], 1)
+      assert.lengthOf([...node.process.stderr.matchAll(/bridge connected/g)], 1, node.process.stderr)
     } finally {
       node.close()
     }

@@ -3,6 +3,7 @@
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { until, WorkerNode } from "../cli/WorkerNode.ts"
 import { skipUnless } from "../support/applicable.ts"
+import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { NodeFarm } from "./ClusterNode.ts"
@@ -140,7 +141,11 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
       stdout: "joined: other@test\n"
     })
     for (const name of ["n-1@test", "n-2@test"]) await other.logged("cluster: member is alive", `node=${name}`, 2)
-    assert.match((await started.ctlInProcess("cluster", "status")).stdout, /^n-2@test +alive +\S+Z +self /m)
+    // The workers link to each other again too.
+    await eventually(
+      "a linked second worker",
+      async () => /^n-2@test +alive +\S+Z +self /m.test((await started.ctlInProcess("cluster", "status")).stdout)
+    )
 
     const early = await other.ctlInProcess("cluster", "remove", "n@test")
     assert.deepInclude(early, { code: 1 })

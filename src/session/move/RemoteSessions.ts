@@ -134,8 +134,8 @@ export interface Reconciler {
   readonly node: string
   /** True while a member is absent, and for a while afterwards. */
   readonly isUnsettled: boolean
-  /** True while another worker of this node does not respond. It may have a session of any client. */
-  readonly missesWorker: boolean
+  /** True if an absent member may have a session of a client. A CONNECT without a claim has found none in the index. */
+  mayMissCopy(wasClaimed: boolean): boolean
   /** True while a worker of this node may need tombstones that are older than `cluster.forget_after`. */
   readonly keepsTombstones: boolean
   /** True while this node may have missed connection records. */

@@ -129,6 +129,17 @@ export class SessionMove {
     if (reconciler.isUnsettled || this.mayHaveCopies) reconciler.ended(clientId, this.token)
   }
 
+  /** The will of a connection and the record of a sent copy name the token, so it stays for these. */
+  get mayRaiseToken(): boolean {
+    const { connected, isOfClient } = this.session
+    return isOfClient && !connected && !this.isOutdated && !this.isLeaving && this.sentTo === ""
+  }
+
+  raiseToken(token: number): void {
+    this.token = token
+    this.session.save()
+  }
+
   // --- a copy that was sent ----------------------------------------------------------------------------------------
 
   /** The readout waits for this commit. So a crash cannot leave two copies that both serve. */

@@ -207,9 +207,9 @@ export class WaitingConnects {
     if (granted === undefined || reconciler?.hasDatabase !== true) present?.move.applyRecord()
     const outdated = transfers.takeOutdated(clientId)
     // Copies stay in the store for a while. A clean start ends them with a tombstone, or a crash would bring them back.
-    // An absent worker may have a copy too. But clean sessions have to work while the store does not.
+    // An absent member may have a copy too. But clean sessions have to work while the store does not.
     const endsCopies = connect.cleanStart && (isStored(outdated) || transfers.of(clientId).some(isStored) ||
-      (reconciler?.missesWorker === true && !journal.isStalled))
+      (reconciler?.mayMissCopy(granted !== undefined) === true && !journal.isStalled))
     if (endsCopies) registry.awaitEnd(clientId, journal.barrier())
     const session = registry.open(request, owner)
     if (session !== present) transfers.outdate(clientId)

@@ -279,6 +279,39 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual([a.broker.sessions.size, alertsOf(a).includes("session_replaced")], [0, false])
   },
 
+  "TOMBSTONE: a clean start is stored before its CONNACK, if the holder is absent": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, a)
+    a.kill()
+    await world.advance(1_000)
+    b.disk.slowness = 200
+    client.terms = { cleanStart: true, isDurable: false }
+    client.onAccepted = () => world.after(0, () => [b, c].forEach((machine) => machine.kill()))
+    await stage.visit(client, b, 3_000)
+    assert.equal(b.broker, undefined)
+    for (const machine of stage.machines) machine.start()
+    await world.advance(5_000)
+    assert.deepEqual(sizesOf(stage), [0, 0, 0])
+  },
+
+  "YIELD: a session does not yield to a donor with its own token, as a move in 0.3.0 leaves it": async (stage) => {
+    const { a, c, world } = stage
+    const client = await sleeper(stage, c)
+    const { token } = c.broker.sessions.get(client.id).move
+    stage.waitAfterCrash(false)
+    c.kill()
+    await world.advance(10_000)
+    assert.equal(await responseTo(stage, client, a), "new")
+    world.after(0, () => {
+      a.broker.sessions.get(client.id).move.token = token
+      a.broker.clusteredNode.takeover.ownership.index.changed(client.id)
+    }, a.process)
+    c.start()
+    await world.advance(5_000)
+    assert.equal(await responseTo(stage, client, a), "resumed")
+    assert.deepEqual(sizesOf(stage), [1, 0, 0])
+  },
+
   "PAUSE: a node that had no link before its pause serves no abandoned CONNECT": async (stage) => {
     const { a, b, c, world } = stage
     for (const machine of [b, c]) machine.kill()

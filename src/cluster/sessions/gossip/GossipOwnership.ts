@@ -276,7 +276,12 @@ export class GossipOwnership implements Ownership {
     const { index, options: { bus, reconciler, sessions } } = this
     const [session, latest] = [sessions.get(clientId), index.latestOf(clientId)]
     if (session === undefined || latest === undefined || kindOf(clientId) === "rule") return
-    if (this.isOutranked(session, latest)) {
+    const isOutranked = this.isOutranked(session, latest)
+    // A move in 0.3.0 keeps the token, so an equal entry may be the donor of this session.
+    if (isOutranked && latest.token === tokenOf(session) && session.move.mayRaiseToken) {
+      session.move.raiseToken(latest.token + 1)
+      index.changed(clientId)
+    } else if (isOutranked) {
       this.outdate(clientId, latest)
       this.due.add(clientId)
     } else if (session.connected && !isPersistent(session)) {

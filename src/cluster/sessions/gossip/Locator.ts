@@ -88,7 +88,10 @@ export class Locator {
       if (!speaks(voter)) continue
       if (has === Has.Change || has === Has.Claim) return { _tag: "Changing" }
       const copy = { node: voter, token, state: has === Has.Session ? "held" : "lost" } as const
-      if (has !== Has.Nothing && !index.hasEnded(clientId, token) && isLater(copy, latest)) latest = copy
+      // A donor from 0.3.0 can have the token of its successor.
+      const isTie = latest?.token === token && speaks(latest.node) && latest.state !== copy.state
+      const isLatest = isTie ? has === Has.Session : isLater(copy, latest)
+      if (has !== Has.Nothing && !index.hasEnded(clientId, token) && isLatest) latest = copy
       for (const { node, reach, token } of entries) {
         if (speaks(node) || index.hasEnded(clientId, token)) continue
         const isAwaited = reach === Reach.Awaited || (reach === Reach.Linked && awaited.awaits(node))

@@ -92,8 +92,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return this.absences.isUnsettled
   }
 
-  get missesWorker(): boolean {
-    return this.awaited.missesWorker
+  mayMissCopy(wasClaimed: boolean): boolean {
+    return this.awaited.missesWorker || (wasClaimed && !this.hasDatabase && this.absences.missesMembers)
   }
 
   get keepsTombstones(): boolean {
