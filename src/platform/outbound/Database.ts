@@ -61,8 +61,11 @@ export interface TlsOptions {
 
 export const keptAlive = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 }
 
+/** What a connection needs before its protocol begins. Kafka's client has this part too. */
+type Reach = Pick<Database, "dialLimits" | "table" | "tls">
+
 /** Fails if `[outbound]` refuses the server, or if a file for TLS cannot be read. */
-export const databaseDialer = Effect.fnUntraced(function* (database: Database, server: Server, use = database.tls.use) {
+export const databaseDialer = Effect.fnUntraced(function* (database: Reach, server: Server, use = database.tls.use) {
   const dialer = dialerTo(database.dialLimits, server)
   if (dialer instanceof DialRefused) return yield* Effect.fail(new ConnectFailed(dialer.message))
   return { dialer, tls: use === "disable" ? undefined : yield* tlsOptions(database, server) }
@@ -70,7 +73,7 @@ export const databaseDialer = Effect.fnUntraced(function* (database: Database, s
 
 /** The files are read for each connection, so renewed certificates are used at once. */
 const tlsOptions = Effect.fnUntraced(function* (
-  { table, tls }: Database,
+  { table, tls }: Reach,
   server: Server
 ): Effect.fn.Return<TlsOptions, ConnectFailed> {
   const [ca, cert, key] = yield* Effect.forEach(

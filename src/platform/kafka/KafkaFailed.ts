@@ -1,0 +1,94 @@
+// The one error of the Kafka client, and the meaning of Kafka's error codes.
+import { Data } from "effect"
+import { protocolErrors, protocolErrorsCodesById } from "./wire.ts"
+
+/** "unavailable" passes by itself, "setting" needs the operator, and "data" is caused by a record. */
+export type KafkaFailureKind = "unavailable" | "setting" | "data"
+
+export class KafkaFailed extends Data.TaggedError("KafkaFailed")<{
+  readonly kind: KafkaFailureKind
+  /** Kafka's error code, or 0 if the error does not come from a response. */
+  readonly code: number
+  /** Such as NOT_LEADER_OR_FOLLOWER, or "" with code 0. */
+  readonly codeName: string
+  /** It has no secret. */
+  readonly message: string
+}> {}
+
+export const kafkaFailed = (kind: KafkaFailureKind, message: string): KafkaFailed =>
+  new KafkaFailed({ kind, code: 0, codeName: "", message })
+
+/** The codes that callers treat in a way of their own. */
+export const KafkaCode = {
+  OffsetOutOfRange: 1,
+  CorruptMessage: 2,
+  UnknownTopicOrPartition: 3,
+  LeaderNotAvailable: 5,
+  NotLeaderOrFollower: 6,
+  RequestTimedOut: 7,
+  MessageTooLarge: 10,
+  CoordinatorLoadInProgress: 14,
+  CoordinatorNotAvailable: 15,
+  NotCoordinator: 16,
+  InvalidTopic: 17,
+  RecordListTooLarge: 18,
+  NotEnoughReplicas: 19,
+  NotEnoughReplicasAfterAppend: 20,
+  UnknownMemberId: 25,
+  TopicAuthorizationFailed: 29,
+  GroupAuthorizationFailed: 30,
+  InvalidTimestamp: 32,
+  UnsupportedSaslMechanism: 33,
+  IllegalSaslState: 34,
+  OutOfOrderSequenceNumber: 45,
+  DuplicateSequenceNumber: 46,
+  InvalidProducerEpoch: 47,
+  SaslAuthenticationFailed: 58,
+  UnknownProducerId: 59,
+  InvalidRecord: 87
+} as const
+
+const meanings: ReadonlyMap<number, readonly [KafkaFailureKind, string]> = new Map([
+  [1, ["unavailable", "the partition does not have this offset"]],
+  [2, ["data", "Kafka takes a record for corrupt"]],
+  [3, ["setting", "the topic or partition does not exist. Create it in Kafka"]],
+  [5, ["unavailable", "the partition has no leader"]],
+  [6, ["unavailable", "the leader of the partition has changed"]],
+  [7, ["unavailable", "the replicas did not respond in time"]],
+  [10, ["data", "the record is larger than max.message.bytes of the topic"]],
+  [14, ["unavailable", "the coordinator is loading"]],
+  [15, ["unavailable", "the coordinator is not available"]],
+  [16, ["unavailable", "the coordinator has changed"]],
+  [17, ["setting", "the name of the topic is invalid, or the topic is internal"]],
+  [18, ["data", "the batch is larger than segment.bytes of the topic"]],
+  [19, ["unavailable", "the partition has fewer in-sync replicas than min.insync.replicas"]],
+  [20, ["unavailable", "the partition has fewer in-sync replicas than min.insync.replicas"]],
+  [24, ["setting", "the name of the group is invalid"]],
+  [25, ["setting", "other consumers are members of the group. Choose a group of its own"]],
+  [29, ["setting", "Kafka's ACLs deny access to the topic"]],
+  [30, ["setting", "Kafka's ACLs deny access to the group"]],
+  [31, [
+    "setting",
+    "Kafka's ACLs deny the operation. Before Kafka 2.8, a producer needs IdempotentWrite on the cluster"
+  ]],
+  [32, ["data", "the timestamp of the record is outside the range that the topic allows"]],
+  [33, ["setting", "the listener does not offer this SASL mechanism"]],
+  [34, ["setting", "the listener does not use SASL. Remove sasl_mechanism, or choose another port"]],
+  [35, ["setting", "the server does not support this version of the request"]],
+  [43, ["setting", "the message format of the topic is older than that of Kafka 0.11"]],
+  [44, ["setting", "a policy of the server refuses the request"]],
+  [58, ["setting", "Kafka rejects the credentials"]],
+  [76, ["setting", "the server or the topic does not support the compression"]],
+  [87, ["data", "Kafka rejects the record. A compacted topic, for example, needs a key"]]
+])
+
+const longestDetail = 300
+
+/** `subject` is such as `topic "a"`. `detail` is the server's own text. An unknown code counts as "unavailable". */
+export const failureOf = (code: number, subject: string, detail?: string | null): KafkaFailed => {
+  const codeName = protocolErrorsCodesById[code] ?? `error ${code}`
+  const [kind, meaning] = meanings.get(code) ??
+    ["unavailable", protocolErrors[codeName]?.message.replace(/\.$/, "") ?? "Kafka refuses the request"]
+  const said = detail ? `: ${detail.slice(0, longestDetail)}` : ""
+  return new KafkaFailed({ kind, code, codeName, message: `${subject}: ${meaning} (${codeName}${said})` })
+}
