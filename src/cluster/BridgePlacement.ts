@@ -162,7 +162,10 @@ export class BridgePlacement implements BusPart, MembersListener {
     this.startedAt ??= now()
     const isDue = now() - this.startedAt >= startMillis
     const isAlone = bus.peers.size === 0 && expectsPeers()
-    if (!isDue && (isAlone || members.present.some((name) => name !== bus.self.name && !this.others.has(name)))) return
+    // A link is up before its node is a member.
+    const isUnheard = (name: string) => !this.others.has(name) || !members.present.includes(name)
+    const others = [...members.present, ...bus.peers.keys()].filter((name) => name !== bus.self.name)
+    if (!isDue && (isAlone || others.some(isUnheard))) return
     this.isSettled = true
     this.decide()
     this.notifyWaiting()

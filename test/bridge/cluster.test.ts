@@ -87,13 +87,22 @@ describe("a bridge in a cluster", { timeout: 120_000 }, () => {
     cluster = await BridgedCluster.start(0)
     const node = await WorkerNode.start("--config", cluster.settings)
     try {
-      await node.process.told(/bridge connected/)
+      // A worker that is silent for 2 s at the start counts as absent, so both may begin. Then one of them yields.
+      await eventually("one worker that runs the bridge for both", () => {
+        const log = node.process.stderr
+        const named = new Map(
+          Array.from(log.matchAll(/a node runs it" worker=(\d) .*node=\S+-(\d)@/g), (m) => [m[1], m[2]])
+        )
+        const connected = [...log.matchAll(/bridge connected" worker=(\d)/g)].at(-1)?.[1]
+        return connected !== undefined && named.get("1") === connected && named.get("2") === connected
+      })
+      const settled = node.process.stderr.length
       const publishers = Array.from({ length: 8 }, (_, index) => new Publisher(`w${index}`, 2))
       cluster.publishers.push(...publishers)
       for (const publisher of publishers) await publisher.connect(node.port)
       await cluster.publish(20)
       assert.deepStrictEqual(await cluster.findings(), nothing)
-      assert.lengthOf([...node.process.stderr.matchAll(/bridge connected/g)], 1, node.process.stderr)
+      assert.notMatch(node.process.stderr.slice(settled), /bridge connected|a node runs it/)
     } finally {
       node.close()
     }

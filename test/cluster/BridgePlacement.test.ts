@@ -168,6 +168,14 @@ describe("BridgePlacement", () => {
     assert.isTrue(bridging.runners().every((runner) => !runner.includes(",")))
   })
 
+  it("a node that starts runs nothing while a linked node is no member yet", () => {
+    const { placements, swarm } = new Bridging(2)
+    const placement = placements.get(a)
+    swarm.members.get(a).node.peers.set(b, { name: b })
+    placement.tick()
+    assert.isUndefined(placement.nodeOf("bridge-0"))
+  })
+
   it("a node that starts runs nothing before it has heard of the others, or waited for them", () => {
     const bridging = new Bridging(2)
     assert.isUndefined(bridging.placements.get(a)?.nodeOf("bridge-0"))
