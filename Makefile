@@ -207,6 +207,9 @@ bench-costs: $(READY) #: measure what access rules and rates cost on the packet 
 bench-rules: $(READY) #: measure what message rules cost (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/messageRules.ts
 
+bench-kafka: build #: measure the Kafka sink beside Mosquitto with a bridge in Go, into docs/reference/benchmarks.md (RUNS=3 SECS=4 WARMUP=10 MOSQUITTO=/path)
+	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/kafka.ts
+
 bench-plugins: $(READY) #: measure what plugins cost in a thread and in process (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/plugins.ts
 

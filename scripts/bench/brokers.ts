@@ -161,7 +161,8 @@ const firstMatch = (command: string, args: ReadonlyArray<string>, pattern: RegEx
   return pattern.exec(`${done.stdout ?? ""}${done.stderr ?? ""}`)?.[1]
 }
 
-export const mosquitto = (): Broker => {
+/** `more` has additional lines of its settings. */
+export const mosquitto = (more: ReadonlyArray<string> = []): Broker => {
   const named = process.env["MOSQUITTO"]
   const candidates = named ? [named] : ["mosquitto", "/usr/sbin/mosquitto", "/usr/local/sbin/mosquitto"]
   for (const program of candidates) {
@@ -189,7 +190,8 @@ export const mosquitto = (): Broker => {
             : ["persistence true", `persistence_location ${fleet.data}/`]),
           "log_dest none",
           // With the default of 1,000, Mosquitto would drop messages of the load generator.
-          "max_queued_messages 1000000"
+          "max_queued_messages 1000000",
+          ...more
         ])
         fs.chmodSync(folder, 0o755) // Mosquitto still reads this folder after it has dropped root privileges
         return startProcess([program, "-c", file], port, folder)

@@ -26,7 +26,7 @@ export const ruleIntoPostgres = (database: PostgresServer): ReadonlyArray<string
   ]
 }
 
-const cpuSecondsOf = (pid: number): number => {
+export const cpuSecondsOf = (pid: number): number => {
   const [user, system] = fs.readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ").slice(11) ?? []
   return (Number(user) + Number(system)) / 100
 }

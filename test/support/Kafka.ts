@@ -348,6 +348,11 @@ export class Kafka {
     return this.call("committed", { group, topic })
   }
 
+  /** The sum of the end offsets. */
+  count(topic: string): Promise<number> {
+    return this.call("count", { topic })
+  }
+
   /** Returns the place of each record when Kafka has acknowledged all. */
   produce(
     topic: string,

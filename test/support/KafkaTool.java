@@ -95,6 +95,10 @@ public class KafkaTool {
             if (at != null && partition.topic().equals(topic)) committed.put(partition.partition(), at.offset());
           });
         return committed;
+      case "count":
+        var ends = new HashMap<TopicPartition, OffsetSpec>();
+        describe(topic).forEach(partition -> ends.put(new TopicPartition(topic, partition.partition()), OffsetSpec.latest()));
+        return admin.listOffsets(ends).all().get().values().stream().mapToLong(end -> end.offset()).sum();
       case "produce":
         return produce(topic, command);
       case "consume":
