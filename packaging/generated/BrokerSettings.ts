@@ -388,9 +388,9 @@ export interface BrokerSettings {
     readonly sink?: string | undefined
     /** The channel that tells a person of the results: the name of a table [channels.NAME]. Results are grouped and throttled. "" = no notification. */
     readonly notify?: string | undefined
-    /** The text for the sink, with placeholders such as ${temp}: a database statement, a command of Redis, a line of InfluxDB, the body of a request, a notification, or the payload of a new message. "" = JSON. */
+    /** The text for the sink, with placeholders such as ${temp}: a database statement, a command of Redis, a line of InfluxDB, the body of a request, the value of a Kafka record, a notification, or the payload of a new message. "" = JSON, but Kafka gets the payload of SELECT *. */
     readonly template?: string | undefined
-    /** What happens to bytes that are not UTF-8: "raw" keeps them where the target can hold bytes, "base64" encodes them. "auto": a new message keeps them, a sink gets base64, and the rule logs once when it encodes. */
+    /** What happens to bytes that are not UTF-8: "raw" keeps them where the target can hold bytes, "base64" encodes them. "auto": a new message and Kafka keep them, other sinks get base64, and the rule logs once when it encodes. */
     readonly bytes?: "auto" | "raw" | "base64" | undefined
     /** The topic of the new message, if there is no sink. It may have placeholders. */
     readonly publish_topic?: string | undefined
@@ -423,12 +423,22 @@ export interface BrokerSettings {
   }> | undefined
   /** Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can use it. */
   readonly sinks?: Named<{
-    /** Where the results go: "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol), "redis", "http" or "file". Required. */
-    readonly type?: "postgres" | "mysql" | "influx" | "redis" | "http" | "file" | undefined
+    /** Where the results go: "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol), "redis", "http", "file" or "kafka". Required. */
+    readonly type?: "postgres" | "mysql" | "influx" | "redis" | "http" | "file" | "kafka" | undefined
     /** The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host", "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service. */
     readonly url?: string | undefined
     /** The password or the token for the database. InfluxDB takes a token. "file://PATH" = a file with it. */
     readonly password?: string | undefined
+    /** The token endpoint that issues access tokens for Kafka. The broker uses the client credentials grant. */
+    readonly oauth_token_url?: string | undefined
+    /** The client ID at the token endpoint. */
+    readonly oauth_client_id?: string | undefined
+    /** The client secret at the token endpoint. "file://PATH" = a file with it. */
+    readonly oauth_client_secret?: string | undefined
+    /** The scope of the access token. "" = the default of the token endpoint. */
+    readonly oauth_scope?: string | undefined
+    /** The SASL extensions that Kafka gets with the token, as in ["logicalCluster=lkc-1"]. */
+    readonly oauth_extensions?: ReadonlyArray<string> | undefined
     /** The headers of each request; for "http" and "influx", as in ["X-Key: secret"]. Logs and dumps do not show the values. */
     readonly headers?: ReadonlyArray<string> | undefined
     /** The method of each request; for "http": "post" or "put". */
@@ -445,6 +455,16 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the certificate. */
     readonly key?: string | undefined
+    /** The Kafka topic that gets the records. It must exist, and may have placeholders such as ${site}. */
+    readonly topic?: string | undefined
+    /** The key of each Kafka record, with placeholders. The records of one key stay in order. "" = no key. */
+    readonly record_key?: string | undefined
+    /** Further headers of each Kafka record, as in ["site: ${site}"]. A record always has the MQTT topic, the ID of the message and its user properties. */
+    readonly record_headers?: ReadonlyArray<string> | undefined
+    /** The time of each Kafka record, as a placeholder for milliseconds since 1970. "" = when the message arrived. "now" = when the record is sent. */
+    readonly record_timestamp?: string | undefined
+    /** How batches for Kafka are compressed: "none", "gzip", "snappy", "lz4" or "zstd". */
+    readonly compression?: "none" | "gzip" | "snappy" | "lz4" | "zstd" | undefined
     /** The path of the file, relative to the data directory. Each result is one line. */
     readonly path?: string | undefined
     /** How results are written into the file. For "file": "csv" = values are escaped as cells, and a rule without a template writes its fields as columns. "text" = lines of JSON or of the template. "auto" = a template is CSV if the path ends with .csv or .tsv, or if the template looks like "${a},${b}". */
@@ -453,6 +473,12 @@ export interface BrokerSettings {
     readonly max_file_size?: string | number | undefined
     /** How many files stay on the disk, 1 to 10,000. The oldest one is deleted. */
     readonly max_files?: number | undefined
+    /** Some nodes of the Kafka cluster, as in ["kafka-1:9092", "kafka-2:9092"]. They name the other nodes. */
+    readonly brokers?: ReadonlyArray<string> | undefined
+    /** How the broker logs in to Kafka. "plain", "scram-sha-256" and "scram-sha-512" need username and password. "oauthbearer" needs oauth_token_url, oauth_client_id and oauth_client_secret. */
+    readonly sasl_mechanism?: "none" | "plain" | "scram-sha-256" | "scram-sha-512" | "oauthbearer" | undefined
+    /** The user name for Kafka. */
+    readonly username?: string | undefined
     /** Results in one request, 1 to 10,000. */
     readonly batch_size?: number | undefined
     /** The size of the results in one request, "1KiB" to "64MiB". A larger result goes alone. */

@@ -21,6 +21,8 @@ export interface Envelope {
   /** The owner, if the result becomes a retained or delayed message. Results for sinks have none. */
   readonly owner?: string | undefined
   readonly fields: ValueMap
+  /** What the sink needs of the message beside the fields (`Writer.keep`). It has no bytes. */
+  readonly context?: ValueMap | undefined
   /** True if a stored result has bytes that are not UTF-8 among its fields. */
   readonly hasBytes?: boolean
 }
@@ -42,10 +44,12 @@ export const labelOf = (text: string): string =>
  * The form in which a result is stored as JSON. Bytes are in base64, and `bytes` has their positions among all texts of
  * the fields. A broker that does not know that key reads them as texts.
  */
-export const storedForm = ({ clientId, fields, hops, id, owner, topic }: Envelope): ValueMap => {
-  const plain: ValueMap = owner === undefined
-    ? { id, clientId, topic, hops, fields }
-    : { id, clientId, topic, hops, fields, owner }
+export const storedForm = ({ clientId, context, fields, hops, id, owner, topic }: Envelope): ValueMap => {
+  const plain: ValueMap = owner !== undefined
+    ? { id, clientId, topic, hops, fields, owner }
+    : context !== undefined
+    ? { id, clientId, topic, hops, fields, context }
+    : { id, clientId, topic, hops, fields }
   if (!hasBytes(fields)) return plain
   const bytes: Array<number> = []
   let position = 0
@@ -90,7 +94,7 @@ export const opened = ({ buffer, end, payloadLength }: WithPayload): Envelope | 
 
 export const envelopeOf = (value: Value): Envelope | undefined => {
   if (!isMap(value)) return undefined
-  const { bytes, clientId, fields = null, hops, id, owner, topic } = value
+  const { bytes, clientId, context, fields = null, hops, id, owner, topic } = value
   if (!isMap(fields)) return undefined
   const isEncoded = isList(bytes) && bytes.length > 0
   return {
@@ -100,6 +104,7 @@ export const envelopeOf = (value: Value): Envelope | undefined => {
     hops: typeof hops === "number" ? hops : 0,
     owner: typeof owner === "string" ? owner : undefined,
     fields: isEncoded ? decoded(fields, bytes) : fields,
+    context: isMap(context) ? context : undefined,
     hasBytes: isEncoded
   }
 }

@@ -28,7 +28,7 @@ import { NoticeWriter } from "./NoticeWriter.ts"
 import { republishing } from "./republish.ts"
 import { ResultWriter, type RunWrite, type WriterOwner } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
-import { RuleNotices } from "./RuleNotices.ts"
+import { bytesInJson, RuleNotices } from "./RuleNotices.ts"
 import { RuleReaders } from "./RuleReaders.ts"
 import { RuleRunner } from "./RuleRunner.ts"
 import type { RuleSession, RuleSessions } from "./RuleSession.ts"
@@ -105,6 +105,10 @@ const encodingBytes = (writer: Writer, { bytes, sink }: MessageRuleSettings, not
   if (bytes === "raw" || (bytes === "auto" && sink === "")) return writer
   const encoded = (result: Envelope): Envelope => {
     if (result.hasBytes !== true) return result
+    if (bytes === "auto" && writer.encodesBytes !== undefined) {
+      if (writer.encodesBytes(result)) notices.encoded(bytesInJson)
+      return result
+    }
     if (bytes === "auto") notices.encoded(`Set bytes = "raw" to keep them, or bytes = "base64" to end this warning`)
     return { ...result, fields: withBase64(result.fields), hasBytes: false }
   }
@@ -257,13 +261,13 @@ export class MessageRules implements Extension {
       const definition = { settings: one, rule: parsed, sink }
       const rule = present?.rule ?? new RunningRule(definition, new RuleNotices(one.name, log))
       const active: Active = { rule, sink }
-      const target = yield* Effect.tapError(this.targetOf(active, one), ({ message }) => {
+      const target = yield* Effect.tapError(this.targetOf(active, one, parsed), ({ message }) => {
         active.error = message
         // A running rule continues unchanged.
         if (present === undefined || present.error !== undefined) this.active.set(one.name, active)
         return this.endWriter(active)
       })
-      rule.change(definition)
+      rule.change(definition, "write" in target ? target.keep : undefined)
       for (const warning of rule.warnings) {
         log.about(`${one.name}.${warning}`, "warning", "message rule has a warning", {
           rule: one.name,
@@ -271,7 +275,8 @@ export class MessageRules implements Extension {
         }, messageRuleNotice)
       }
       if (present !== undefined) yield* this.endWriter(present)
-      const batching = sink ?? sinkOfRepublish
+      const isSerial = "write" in target && target.isSerial === true
+      const batching = { ...sink ?? sinkOfRepublish, ...isSerial ? { poolSize: 1 } : {} }
       const { batchSize, poolSize } = batching
       const window = Math.min(maxOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut))
       const notifier = this.parts.notifier.current
@@ -329,7 +334,11 @@ export class MessageRules implements Extension {
   }
 
   /** A rule with `notify` has only its template. */
-  private targetOf(active: Active, one: MessageRuleSettings): Effect.Effect<Writer | Template, MessageRuleInvalid> {
+  private targetOf(
+    active: Active,
+    one: MessageRuleSettings,
+    parsed: ParsedRule
+  ): Effect.Effect<Writer | Template, MessageRuleInvalid> {
     const { services } = this.parts
     if (one.notify !== "") return readNotice(one)
     if (active.sink === undefined) {
@@ -339,7 +348,7 @@ export class MessageRules implements Extension {
       return Effect.map(readTemplates(one), (templates) => republishing(one, templates, parts))
     }
     active.scope = Scope.makeUnsafe()
-    return Scope.provide(openWriter(one, active.sink, services.settings.node), active.scope)
+    return Scope.provide(openWriter(one, parsed, active.sink, services.settings.node), active.scope)
   }
 
   private failing(active: Active, reason: string | undefined, retryMillis: number, response?: string): void {

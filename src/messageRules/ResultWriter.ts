@@ -48,6 +48,18 @@ interface Attempt {
   readonly isHeld: boolean
 }
 
+/** Divides a failed batch into the results that are done and those to try again. `refused` has positions in `done`. */
+const divided = (batch: ReadonlyArray<Taken>, failure: SinkFailed) => {
+  const [done, again, refused] = [new Array<Taken>(), new Array<Taken>(), new Map<number, Refusal>()]
+  batch.forEach((taken, index) => {
+    if (failure.left?.has(index) ?? index >= (failure.done ?? 0)) return again.push(taken)
+    const refusal = failure.refused?.get(index)
+    if (refusal !== undefined) refused.set(done.length, refusal)
+    return done.push(taken)
+  })
+  return { done, again, refused }
+}
+
 /** One batch at a time, in order. */
 class Partition {
   private readonly parent: ResultWriter
@@ -145,11 +157,11 @@ class Partition {
     const { batch, isHeld } = attempt
     if (!(result instanceof SinkFailed)) this.settle(attempt)
     else if (result.kind !== "data") {
-      const { done = 0, refused } = result
-      if (isHeld) this.held.unshift(...batch)
-      else this.cut.unshift(batch.slice(done))
-      if (done > 0) this.settle({ ...attempt, batch: batch.slice(0, done) }, refused)
-      return this.parent.failed(this, result, done > 0)
+      const { again, done, refused } = divided(batch, result)
+      if (isHeld) this.held.unshift(...again)
+      else this.cut.unshift(again)
+      if (done.length > 0) this.settle({ ...attempt, batch: done }, refused)
+      return this.parent.failed(this, result, done.length > 0)
     } else if (result.refused === undefined && batch.length > 1) {
       const middle = Math.ceil(batch.length / 2)
       this.cut.unshift(batch.slice(0, middle), batch.slice(middle))

@@ -31,6 +31,8 @@ export const messageLabelOf = (columns: Columns): MessageLabel => ({
   tenant: columns.get("tenant") === undefined ? "" : textOf(columns.get("tenant") ?? null)
 })
 
+export const bytesInJson = `JSON cannot hold bytes. A template such as "\${payload}" keeps them`
+
 const around = 100
 
 const escaped = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`

@@ -6,9 +6,10 @@ import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { atOnce, type Work } from "../otp/inSlices.ts"
 import { BoundedMap } from "../std/BoundedMap.ts"
-import { labelOf, sealed } from "./Envelope.ts"
+import { type Envelope, labelOf, sealed } from "./Envelope.ts"
 import { messageLabelOf, type RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
+import type { Keep } from "./Sink.ts"
 import { sourceTest } from "./sources.ts"
 import { RuleLimit } from "./sql/Budget.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
@@ -75,6 +76,7 @@ export interface Outcome {
 }
 
 const none: ReadonlyArray<never> = []
+const asSelected: Partial<Envelope> = {}
 
 export class RunningRule {
   settings: MessageRuleSettings
@@ -95,6 +97,7 @@ export class RunningRule {
   private readonly last = new BoundedMap<string, { readonly at: number; readonly json: string }>(rememberedTopics)
   /** The placeholders of the rule's templates. */
   private paths: Template["paths"] = []
+  private keep: Keep | undefined
 
   constructor(definition: RuleDefinition, notices: RuleNotices) {
     this.settings = definition.settings
@@ -103,7 +106,8 @@ export class RunningRule {
     this.change(definition)
   }
 
-  change({ rule, settings, sink }: RuleDefinition): void {
+  change({ rule, settings, sink }: RuleDefinition, keep?: Keep): void {
+    this.keep = keep
     this.settings = settings
     this.rule = rule
     const isFromSource = sourceTest(rule.sources)
@@ -163,8 +167,9 @@ export class RunningRule {
   private sealOne(result: ValueMap, scope: Scope, hops: number, now: number): Message {
     const { clientId, topic } = messageLabelOf(scope.columns)
     const id = textOf(scope.get("id"))
-    const fields = this.rule.forTemplates(result, this.paths, scope)
-    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, owner: this.resultOwner(scope) }
+    const selected = this.rule.forTemplates(result, this.paths, scope)
+    const { context, fields = selected } = this.keep?.(selected, scope.columns) ?? asSelected
+    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, context, owner: this.resultOwner(scope) }
     const message = sealed(envelope, now, this.settings.maxAgeMillis)
     this.limitResults(message.payloadLength)
     return message
@@ -186,8 +191,9 @@ export class RunningRule {
       const selected = this.rule.forTemplates(result, this.paths, scope)
       // Each result needs its own id. Otherwise a sink would treat the results as duplicates.
       const own = `${id}-${messages.length + 1}`
-      const fields = partOf(selected, "id") === id ? { ...selected, id: own } : selected
-      const message = sealed({ id: own, clientId, topic, hops, fields, owner }, now, maxAgeMillis)
+      const named = partOf(selected, "id") === id ? { ...selected, id: own } : selected
+      const { context, fields = named } = this.keep?.(named, scope.columns) ?? asSelected
+      const message = sealed({ id: own, clientId, topic, hops, fields, context, owner }, now, maxAgeMillis)
       bytes += message.payloadLength
       this.limitResults(bytes)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")

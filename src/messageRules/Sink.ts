@@ -3,6 +3,9 @@
 import { Data, Effect, type Scope } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"
+import type { Columns } from "./sql/Scope.ts"
+import type { Statement } from "./sql/Syntax.ts"
+import type { ValueMap } from "./sql/Value.ts"
 import type { Parsed } from "./template.ts"
 
 /**
@@ -34,6 +37,8 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
    * The results before this position are written or refused, so only the others are tried again. Not used with "data".
    */
   readonly done?: number
+  /** Replaces `done` for a target that takes results out of turn: only the results at these positions are tried again. */
+  readonly left?: ReadonlySet<number>
 }> {}
 
 /** "doubtful" is "data" with `isDoubtful`. */
@@ -58,9 +63,20 @@ export const fullReason = (refusal: Refusal): string => {
   return refusal.response === undefined ? refusal.message : `${refusal.message}: ${refusal.response}`
 }
 
+export type Keep = (result: ValueMap, message: Columns) => Pick<Envelope, "context" | "fields">
+
 /** The template of one rule, ready for one type of sink. */
 export interface Writer {
   readonly write: (results: ReadonlyArray<Envelope>) => Effect.Effect<void, SinkFailed>
+  /** True if only one batch may be under way, so that all results stay in order, not only those of one client. */
+  readonly isSerial?: boolean
+  /** Chooses what is stored of a result and its message. Undefined: the fields of the result. */
+  readonly keep?: Keep | undefined
+  /**
+   * If this is defined, the target holds bytes, and gets them with `bytes = "auto"`. Returns true if the bytes of this
+   * result become base64 all the same, as within JSON.
+   */
+  readonly encodesBytes?: (result: Envelope) => boolean
   /** Returns how many of the waiting results the next batch should have, at least one. Undefined: all. */
   readonly fitting?: (results: number) => number
   /** If this is defined, a long run of refusals counts as a failure, and this text says where to look. */
@@ -78,8 +94,8 @@ export const failingWriter = (message: string): Writer => {
 export interface Sink {
   /** Reaches the target without writing a result. Returns the finding in words. */
   readonly probe: Effect.Effect<string, SinkFailed>
-  /** The template "" stands for the default of this type. */
-  readonly writer: (template: string) => Parsed<Writer>
+  /** The template "" stands for the default of this type. A dry run has no `statement`. */
+  readonly writer: (template: string, statement?: Statement) => Parsed<Writer>
   /** Only SQL databases have it. Runs a statement without parameters. */
   readonly execute?: (sql: string) => Effect.Effect<void, SinkFailed>
 }

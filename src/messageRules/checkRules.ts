@@ -7,7 +7,7 @@ import { openSink } from "./openSink.ts"
 import { ruleWarnings } from "./ruleWarnings.ts"
 import type { SinkHost } from "./Sink.ts"
 import { bridgeError, eventError } from "./sources.ts"
-import { parseRule } from "./sql/parseRule.ts"
+import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
 import { type Parsed, parseTemplate, type Template } from "./template.ts"
 
 /** The rule cannot start. `message` begins with the key of the setting. */
@@ -43,9 +43,14 @@ export const readRule = Effect.fnUntraced(function* (rule: MessageRuleSettings, 
 })
 
 /** The sink stays open until the scope ends. */
-export const openWriter = Effect.fnUntraced(function* (rule: MessageRuleSettings, sink: SinkSettings, host: SinkHost) {
+export const openWriter = Effect.fnUntraced(function* (
+  rule: MessageRuleSettings,
+  { statement }: ParsedRule,
+  sink: SinkSettings,
+  host: SinkHost
+) {
   const opened = yield* Effect.mapError(openSink(sink, host), ({ message }) => invalid(rule, `sink: ${message}`))
-  return yield* inSetting(rule, "template", opened.writer(rule.template))
+  return yield* inSetting(rule, "template", opened.writer(rule.template, statement))
 })
 
 /** `qos` and `retain` are each a fixed value or one placeholder. */
@@ -72,8 +77,8 @@ export const checkRules = Effect.fnUntraced(function* (settings: Settings, host:
   const [, errors] = yield* Effect.partition(
     settings.message_rules,
     Effect.fnUntraced(function* (rule) {
-      const { sink } = yield* readRule(rule, settings)
-      if (sink !== undefined) yield* Effect.scoped(openWriter(rule, sink, host))
+      const { parsed, sink } = yield* readRule(rule, settings)
+      if (sink !== undefined) yield* Effect.scoped(openWriter(rule, parsed, sink, host))
       else yield* rule.notify === "" ? readTemplates(rule) : readNotice(rule)
     })
   )

@@ -10,7 +10,8 @@ export const sinkModules = {
   influx: () => import("./sinks/influx/sink.ts"),
   redis: () => import("./sinks/redis/sink.ts"),
   http: () => import("./sinks/http/sink.ts"),
-  file: () => import("./sinks/file/sink.ts")
+  file: () => import("./sinks/file/sink.ts"),
+  kafka: () => import("./sinks/kafka/sink.ts")
 }
 
 export const openSink = (settings: SinkSettings, host: SinkHost): Effect.Effect<Sink, SinkFailed, Scope.Scope> =>

@@ -12,7 +12,7 @@ import { type AcknowledgedParts, publishAcknowledged, type PublishQueue } from "
 import { InputError } from "../std/InputError.ts"
 import type { RepublishTemplates } from "./checkRules.ts"
 import { type Envelope, hasBytes, templateFields } from "./Envelope.ts"
-import type { RuleNotices } from "./RuleNotices.ts"
+import { bytesInJson, type RuleNotices } from "./RuleNotices.ts"
 import { SinkFailed, type Writer } from "./Sink.ts"
 import { bytesOf, jsonOf, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 import { filled, filledBytes, isJsonTemplate, type Template, valueAt } from "./template.ts"
@@ -83,7 +83,7 @@ export const republishing = (
       return new InputError("a text has half of a surrogate pair, which UTF-8 cannot hold")
     }
     if (result.hasBytes === true && encodesBytes(template === "" ? undefined : payload, fields)) {
-      parts.notices.encoded(`JSON cannot hold bytes. A template such as "\${payload}" keeps them`)
+      parts.notices.encoded(bytesInJson)
     }
     try {
       const made = Message.make({

@@ -9,7 +9,7 @@ import { allWithin, expressionsOf, type Path, type Statement } from "./sql/Synta
 import type { Step } from "./sql/Value.ts"
 import { parseTemplate, type Template } from "./template.ts"
 
-/** The templates that get the results of a rule, each with the key of its setting. */
+/** The templates that get the results of a rule, each with the key of its setting and the paths that SELECT must give. */
 export const templatesOf = (
   { publishTopic, template }: MessageRuleSettings,
   sink: SinkSettings | undefined
@@ -17,9 +17,12 @@ export const templatesOf = (
   const ofTarget = sink === undefined
     ? [["publish_topic", publishTopic] as const]
     : sinkDeclarations[sink.type].templates?.(sink).map((text) => ["sink", text] as const) ?? []
+  const given = sink === undefined ? undefined : sinkDeclarations[sink.type].givenFields
   return [["template", template] as const, ...ofTarget].flatMap(([key, text]) => {
     const parsed = parseTemplate(text)
-    return Result.isFailure(parsed) ? [] : [[key, parsed.success] as const]
+    if (Result.isFailure(parsed)) return []
+    const paths = parsed.success.paths.filter(([name]) => key !== "sink" || given?.includes(String(name)) !== true)
+    return [[key, { ...parsed.success, paths }] as const]
   })
 }
 

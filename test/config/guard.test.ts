@@ -35,7 +35,8 @@ describe("each setting that can be stored and takes a free text", () => {
     listeners: "unix_mode allow deny mountpoint zone tls_versions ciphers path ws_allowed_origins",
     acme: "domains email profile eab_key_id eab_key",
     message_rules: "sql sink notify template publish_topic publish_qos publish_retain",
-    sinks: "password headers",
+    sinks: "password headers username oauth_client_id oauth_client_secret oauth_scope oauth_extensions topic" +
+      " record_key record_headers record_timestamp",
     channels: "token chat_id from to username password headers topic kinds",
     watches: "devices tags topics except",
     home_assistant: "discovery_prefix id",

@@ -57,7 +57,16 @@ const planted = (web: string, away: string) => {
     sinks: {
       hook: { type: "http", url: `${web}/hook/SESAMEpath?token=SESAMEhook`, headers: ["X-Key: SESAMEsinkHeader"] },
       influx: { type: "influx", url: `http://${away}/write?db=x&u=me&p=SESAMEinflux` },
-      pg: { type: "postgres", url: `postgres://me@${away}/db?password=SESAMEpgUrl`, password: "SESAMEpg" }
+      pg: { type: "postgres", url: `postgres://me@${away}/db?password=SESAMEpgUrl`, password: "SESAMEpg" },
+      kafka: {
+        type: "kafka",
+        brokers: [away],
+        topic: "t",
+        sasl_mechanism: "oauthbearer",
+        oauth_token_url: `${web}/token`,
+        oauth_client_id: "me",
+        oauth_client_secret: "SESAMEkafka"
+      }
     },
     alerts: {
       heartbeat_url: `${web}/SESAMEbeat`,

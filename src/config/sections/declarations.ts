@@ -16,6 +16,7 @@ import { declaration as influxSink } from "../../messageRules/sinks/influx/decla
 import { declaration as redisSink } from "../../messageRules/sinks/redis/declaration.ts"
 import { declaration as httpSink } from "../../messageRules/sinks/http/declaration.ts"
 import { declaration as fileSink } from "../../messageRules/sinks/file/declaration.ts"
+import { declaration as kafkaSink } from "../../messageRules/sinks/kafka/declaration.ts"
 import { tables as devicesTables } from "../../manage/devices/settings.ts"
 import { tables as delayedTables } from "../../manage/delayed/settings.ts"
 import { tables as bansTables } from "../../manage/bans/settings.ts"
@@ -42,7 +43,8 @@ export const sinkDeclarations = {
   influx: influxSink,
   redis: redisSink,
   http: httpSink,
-  file: fileSink
+  file: fileSink,
+  kafka: kafkaSink
 }
 
 export const resourceTables = {

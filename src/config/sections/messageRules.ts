@@ -38,10 +38,11 @@ const fields = {
     throttled. "" = no notification.`,
   template: setting("template", "Template", anyText, "")`
     The text for the sink, with placeholders such as \${temp}: a database statement, a command of Redis, a line of
-    InfluxDB, the body of a request, a notification, or the payload of a new message. "" = JSON.`,
+    InfluxDB, the body of a request, the value of a Kafka record, a notification, or the payload of a new message.
+    "" = JSON, but Kafka gets the payload of SELECT *.`,
   bytes: setting("bytes", "Binary values", choice(["auto", "raw", "base64"]), "auto")`
     What happens to bytes that are not UTF-8: "raw" keeps them where the target can hold bytes, "base64" encodes them.
-    "auto": a new message keeps them, a sink gets base64, and the rule logs once when it encodes.`,
+    "auto": a new message and Kafka keep them, other sinks get base64, and the rule logs once when it encodes.`,
   publishTopic: setting("publish_topic", "Publish topic", mqttText, "")`
     The topic of the new message, if there is no sink. It may have placeholders.`,
   publishQoS: setting("publish_qos", "Publish QoS", orPlaceholder("0, 1, 2", choice([0, 1, 2])), 1)`

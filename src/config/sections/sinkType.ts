@@ -40,6 +40,8 @@ export interface SinkDeclaration<F extends Fields> {
   readonly tables?: TableDialect
   /** The values of settings that may have placeholders for the fields of a result. */
   readonly templates?: (settings: ValuesOf<F>) => ReadonlyArray<string>
+  /** The fields of a message that these templates can read even if SELECT does not name them. */
+  readonly givenFields?: ReadonlyArray<string>
 }
 
 export const sinkType = <F extends Fields>(declaration: SinkDeclaration<F>) => declaration

@@ -1,0 +1,73 @@
+// Writes each result as a record to Apache Kafka.
+import { Effect, Result } from "effect"
+import { kafkaTarget } from "../../../config/kafkaTarget.ts"
+import { openKafka } from "../../../platform/kafka/KafkaClient.ts"
+import { isAvailable } from "../../../platform/kafka/recordBatch.ts"
+import type { Envelope } from "../../Envelope.ts"
+import { type OpenSink, type Refusal, SinkFailed, wrongSetting } from "../../Sink.ts"
+import { parseTemplate } from "../../template.ts"
+import { Unfit } from "../writeFitting.ts"
+import { asSinkFailed, type Delivery, Producer } from "./Producer.ts"
+import { type Outgoing, parseTemplates, recordsOf } from "./recordsOf.ts"
+import { TopicAccess } from "./TopicAccess.ts"
+
+/** `formed` has the record of each result, or the reason why it has none. */
+const outcome = (table: string, formed: ReadonlyArray<Outgoing | string>, delivery: Delivery): SinkFailed => {
+  const [refused, left] = [new Map<number, Refusal>(), new Set<number>()]
+  formed.forEach((one, index) => {
+    const refusal = typeof one === "string" ? one : delivery.refused.get(one)
+    if (refusal !== undefined) refused.set(index, refusal)
+    else if (typeof one !== "string" && delivery.left.has(one)) left.add(index)
+  })
+  if (delivery.failure === undefined) {
+    return new SinkFailed({ kind: "data", message: `${table}: some records are refused`, refused })
+  }
+  const { kind, message, response } = delivery.failure
+  return new SinkFailed({ kind: kind === "data" ? "setting" : kind, message, response, refused, left })
+}
+
+export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
+  const table = `sinks.${settings.name}`
+  if (settings.key.includes("${")) {
+    return yield* wrongSetting(`${table}.key is the private key for TLS. The key of a record is record_key`)
+  }
+  const target = yield* Effect.mapError(Effect.fromResult(kafkaTarget(table, settings)), wrongSetting)
+  const templates = yield* Effect.mapError(
+    Effect.fromResult(parseTemplates(settings)),
+    ({ message }) => wrongSetting(`${table}.${message}`)
+  )
+  if (!isAvailable(settings.compression)) {
+    return yield* wrongSetting(`${table}.compression: "${settings.compression}" needs Node.js 22.15 or later`)
+  }
+  const client = yield* openKafka(target)
+  const access = new TopicAccess(client, templates.topic, settings.timeoutMillis)
+  return {
+    probe: Effect.mapError(access.probe(), (failure) => asSinkFailed(settings.name, failure)),
+    writer: (template, statement) =>
+      Result.map(parseTemplate(template), (value) => {
+        const { recordOf, ...parts } = recordsOf(templates, template === "" ? undefined : value, statement)
+        const producer = new Producer(client, access, settings)
+        const form = (result: Envelope): Outgoing | string => {
+          try {
+            return recordOf(result)
+          } catch (error) {
+            if (error instanceof Unfit) return `${table}: ${error.message}`
+            throw error
+          }
+        }
+        return {
+          ...parts,
+          isSerial: true,
+          adviceIfAllRefused: "check the templates of the sink and the settings of its topic",
+          write: (results) => {
+            const formed = results.map(form)
+            const records = formed.filter((one) => typeof one !== "string")
+            return Effect.flatMap(producer.write(records), (delivery) => {
+              const isWritten = delivery.left.size === 0 && delivery.refused.size === 0
+              return isWritten && records.length === formed.length ? Effect.void : outcome(table, formed, delivery)
+            })
+          }
+        }
+      })
+  }
+})

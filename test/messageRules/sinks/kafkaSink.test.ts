@@ -1,0 +1,48 @@
+// The parts of the sink for Kafka that need no server. test/kafka/sink.test.ts has the others.
+import { describe, expect, it } from "vitest"
+import { Sequences } from "../../../src/messageRules/sinks/kafka/Sequences.ts"
+import { writeOnce } from "./withSink.ts"
+
+describe("the sequence numbers of Kafka's producer", () => {
+  const taken = (sequences: Sequences, partition: string, records: number) => {
+    const stamp = sequences.take(partition, records)
+    return stamp && [stamp.producerEpoch, stamp.firstSequence]
+  }
+
+  it("count for each partition, and begin a new epoch after a batch that was given up", () => {
+    const sequences = new Sequences(1n, 0)
+    expect(["a", "b", "a"].map((one) => taken(sequences, one, 3))).toEqual([[0, 0], [0, 0], [0, 3]])
+    sequences.restart("a")
+    expect(["a", "b"].map((one) => taken(sequences, one, 1))).toEqual([[1, 0], [0, 3]])
+  })
+
+  it("begin a new epoch before they would wrap around", () => {
+    const sequences = new Sequences(1n, 0)
+    expect([2 ** 31 - 3, 2, 1].map((count) => taken(sequences, "a", count))).toEqual([[0, 0], [0, 2 ** 31 - 3], [1, 0]])
+  })
+
+  it("do not repeat for a partition that was evicted", () => {
+    const sequences = new Sequences(1n, 0)
+    for (let partition = 0; partition <= 10_000; partition++) sequences.take(String(partition), 1)
+    expect(taken(sequences, "0", 1)).toEqual([1, 0])
+  })
+
+  it("end with the last epoch", () => {
+    const sequences = new Sequences(1n, 32_766)
+    expect(taken(sequences, "a", 1)).toEqual([32_766, 0])
+    sequences.restart("a")
+    expect(taken(sequences, "a", 1)).toBeUndefined()
+  })
+})
+
+it.each([
+  [{ brokers: [] }, "sinks.s.brokers: needed"],
+  [{ topic: "" }, "sinks.s.topic is missing"],
+  [{ topic: "a/${b}" }, "sinks.s.topic: a topic has"],
+  [{ recordKey: "${a[}" }, "sinks.s.record_key: ${a[} is not a placeholder"],
+  [{ key: "${clientid}" }, "The key of a record is record_key"]
+])(
+  "a sink for Kafka with %j does not open",
+  (given, message) =>
+    expect(writeOnce({ type: "kafka", brokers: ["127.0.0.1:1"], topic: "t", ...given }, "")).rejects.toThrow(message)
+)
