@@ -289,6 +289,14 @@ describe("management", () => {
     assert.isNotEmpty(loaded("access/accounts/SsoClient.ts", ofTokens))
   })
 
+  it("only a Kafka sink or source loads the Kafka client, and one file imports its library", () => {
+    const ofKafka = /^@platformatic\/|^platform\/kafka\//
+    const starts = ["cli/Emqttd.ts", "app/startNode.ts", "web/site.ts", "cli/ctl/subcommands.ts"]
+    assert.deepStrictEqual(starts.flatMap((file) => loaded(file, ofKafka)), [])
+    assert.include(loaded("platform/kafka/KafkaClient.ts", ofKafka), "@platformatic/kafka")
+    assert.deepStrictEqual(linesWith(/"@platformatic\//, (file) => file !== "platform/kafka/wire.ts"), [])
+  })
+
   it("the start of the broker does not load its entities in Home Assistant", () => {
     assert.sameMembers(loaded("app/startNode.ts", /^app\/homeAssistant\//), [
       "app/homeAssistant/startHomeAssistant.ts",

@@ -3,12 +3,14 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { root } from "./compile.ts"
-import { licenceTexts } from "./licenceTexts.ts"
+import { kafkaDependencies } from "./kafkaWireOnly.ts"
+import { compiledIn, licenceTexts } from "./licenceTexts.ts"
 
 /** The packages that src/ imports. package.json has them among the development tools, because no user installs them. */
 export const libraries: ReadonlyArray<string> = [
   "@effect/platform-node",
   "@effect/sql-pg",
+  "@platformatic/kafka",
   "@redis/client",
   "bcryptjs",
   "effect",
@@ -21,6 +23,11 @@ export const libraries: ReadonlyArray<string> = [
   "preact",
   "uplot"
 ]
+
+/** The dependencies that remain of a library which is bundled only in part. */
+const remainingDependencies: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
+  ["@platformatic/kafka", kafkaDependencies]
+])
 
 /** The pages of the manual have code of these packages, but of none that they depend on. */
 export const inManual: ReadonlyArray<string> = ["minisearch", "vitepress"]
@@ -66,21 +73,25 @@ export const bundledPackages = (): ReadonlyArray<BundledPackage> => {
     readonly packages: LockedPackages
   }
   const folders = new Set(libraries.map((name) => folderOf(packages, name, "")))
+  const nameOf = (folder: string) => folder.replace(/^.*node_modules\//, "")
+  const dependenciesOf = (folder: string) =>
+    remainingDependencies.get(nameOf(folder)) ?? Object.keys(packages[folder]?.dependencies ?? {})
   for (const folder of folders) {
-    for (const name of Object.keys(packages[folder]?.dependencies ?? {})) {
+    for (const name of dependenciesOf(folder)) {
       if (!name.startsWith("@types/")) folders.add(folderOf(packages, name, folder))
     }
   }
   for (const name of inManual) folders.add(folderOf(packages, name, ""))
   return Object.entries(packages).filter(([folder]) => folders.has(folder)).map(([folder, locked]) => {
-    const name = folder.replace(/^.*node_modules\//, "")
+    const name = nameOf(folder)
+    const ownText = licenseTextIn(path.join(root, folder)) ?? licenceTexts.get(name)
     return {
       name,
       version: locked.version ?? "",
       license: locked.license ?? "",
       integrity: locked.integrity ?? "",
-      dependencies: inManual.includes(name) ? [] : Object.keys(locked.dependencies ?? {}),
-      licenseText: licenseTextIn(path.join(root, folder)) ?? licenceTexts.get(name)
+      dependencies: inManual.includes(name) ? [] : dependenciesOf(folder),
+      licenseText: ownText === undefined ? undefined : [ownText, ...compiledIn.get(name) ?? []].join("\n\n")
     }
   })
 }

@@ -44,3 +44,46 @@ export const licenceTexts: ReadonlyMap<string, string> = new Map([
   ["@redis/client", mit("Copyright (c) 2022-2025, Redis, inc.")],
   ["strict-event-emitter-types", isc("Copyright (c) Brian Terlson")]
 ])
+
+const snapLicence = `Copyright 2011, The Snappy-Rust Authors. All rights reserved.
+
+Redistribution and use in source and binary forms, with or without
+modification, are permitted provided that the following conditions are
+met:
+
+    * Redistributions of source code must retain the above copyright
+notice, this list of conditions and the following disclaimer.
+    * Redistributions in binary form must reproduce the above
+copyright notice, this list of conditions and the following disclaimer
+in the documentation and/or other materials provided with the
+distribution.
+    * Neither the name of the copyright holder nor the names of its
+contributors may be used to endorse or promote products derived from
+this software without specific prior written permission.
+
+THIS SOFTWARE IS PROVIDED BY THE COPYRIGHT HOLDERS AND CONTRIBUTORS
+"AS IS" AND ANY EXPRESS OR IMPLIED WARRANTIES, INCLUDING, BUT NOT
+LIMITED TO, THE IMPLIED WARRANTIES OF MERCHANTABILITY AND FITNESS FOR
+A PARTICULAR PURPOSE ARE DISCLAIMED. IN NO EVENT SHALL THE COPYRIGHT
+OWNER OR CONTRIBUTORS BE LIABLE FOR ANY DIRECT, INDIRECT, INCIDENTAL,
+SPECIAL, EXEMPLARY, OR CONSEQUENTIAL DAMAGES (INCLUDING, BUT NOT
+LIMITED TO, PROCUREMENT OF SUBSTITUTE GOODS OR SERVICES; LOSS OF USE,
+DATA, OR PROFITS; OR BUSINESS INTERRUPTION) HOWEVER CAUSED AND ON ANY
+THEORY OF LIABILITY, WHETHER IN CONTRACT, STRICT LIABILITY, OR TORT
+(INCLUDING NEGLIGENCE OR OTHERWISE) ARISING IN ANY WAY OUT OF THE USE
+OF THIS SOFTWARE, EVEN IF ADVISED OF THE POSSIBILITY OF SUCH DAMAGE.`
+
+/** The licences of other projects whose code a package has in compiled form. */
+export const compiledIn: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
+  ["@platformatic/wasm-utils", [
+    "Its WebAssembly module contains the Rust crates lz4_flex, twox-hash, dlmalloc and snap.",
+    mit(
+      [
+        "lz4_flex: Copyright (c) 2020 Pascal Seitz",
+        "twox-hash: Copyright (c) 2015 Jake Goulding",
+        "dlmalloc: Copyright (c) 2014 Alex Crichton"
+      ].join("\n")
+    ),
+    `snap: ${snapLicence}`
+  ]]
+])

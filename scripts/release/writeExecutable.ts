@@ -7,6 +7,7 @@ import { dashboardFiles } from "../../src/web/dashboard/dashboardFiles.ts"
 import { packFile } from "../site/buildSite.ts"
 import { buildDate } from "./buildDate.ts"
 import type { CompileOptions } from "./compile.ts"
+import { kafkaWireOnly } from "./kafkaWireOnly.ts"
 import { threads } from "./threads.ts"
 
 /** Doc comments that fill their lines. */
@@ -47,7 +48,7 @@ await Bun.build({
   bytecode: true, // starts in less than half the time
   format: "esm", // without it, an executable with bytecode fails at start
   define: { EMQTTD_DASHBOARD: JSON.stringify(await dashboardFiles()), EMQTTD_BUILD_DATE: String(buildDate()) },
-  plugins: [dropUnused],
+  plugins: [kafkaWireOnly, dropUnused],
   compile: {
     outfile,
     autoloadDotenv: false,

@@ -7,6 +7,7 @@ const parts = {
   "sockets, TLS, WebSocket and HTTP": [
     "{platform,listener}/**/*",
     "http/{limits,listeners,requests,serveOnSocket}",
+    "kafka/{faultyNodes,recordBatch}",
     "library/{createBroker,handle}",
     "manage/AdminSocket",
     "broker/slowConsumer",
@@ -50,7 +51,11 @@ const wholes = {
     "e2e/process",
     "release/deno"
   ],
-  "drivers of databases": ["{connection,e2e}/databases", "messageRules/sinks/{sinks,*Sink,mysqlLogin}"],
+  "drivers of databases": [
+    "{connection,e2e}/databases",
+    "kafka/{client,logins}",
+    "messageRules/sinks/{sinks,*Sink,mysqlLogin}"
+  ],
   "the event loop": ["otp/*", "broker/clock"],
   "files that skip themselves on Deno": ["cluster/simulator/simulator", "e2e/paceCompiler", "release/npmPackage"]
 }

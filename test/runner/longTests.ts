@@ -34,6 +34,7 @@ const groups = {
     "access/authentication/databaseAuthenticators",
     "{connection,e2e,tenants}/databases",
     "bridge/{cloud,loopsMosquitto,remoteBrokers}",
+    "kafka/{client,logins}",
     "library/crash",
     "listener/tlsErrors",
     "web/accessTokens",

@@ -13,18 +13,19 @@ import { freePort } from "./freePort.ts"
 import { oncePerRun, stopAfterRun } from "./runDirectory.ts"
 import { cacheFolder, condaProgram, ended, programAt } from "./serverProcess.ts"
 
-/** `.ci/run` names the same versions. */
+/** `.ci/run` installs both, and `make test-kafka` runs both. */
 export const kafkaVersions = { newest: "4.4.0", oldest: "4.0.0" } as const
+
+const usualVersion = process.env["TEST_KAFKA"] ?? kafkaVersions.newest
 
 const jarsOf = (version: string) => path.join(cacheFolder(), `kafka-${version}`)
 const javac = programAt("javac") ?? condaProgram("java", "javac")
 const java = path.join(path.dirname(javac ?? ""), "java")
 
-export const missingKafkaOf = (version: string): string | undefined =>
-  javac !== undefined && fs.existsSync(jarsOf(version)) ? undefined : `Kafka ${version} is missing: .ci/run --install`
-
 /** The reason to skip the tests. */
-export const missingKafka = missingKafkaOf(kafkaVersions.newest)
+export const missingKafka = javac !== undefined && fs.existsSync(jarsOf(usualVersion))
+  ? undefined
+  : `Kafka ${usualVersion} is missing: .ci/run --install`
 
 /** The time limit for a hook that starts Kafka. */
 export const kafkaStartMillis = 240_000
@@ -229,7 +230,7 @@ export class Kafka {
   static async shared(): Promise<Kafka> {
     const firstPort = await freePort(listeners.length)
     const folder = oncePerRun("kafka", (folder) => {
-      const layout = { folder, version: kafkaVersions.newest, nodes: 1, firstPort }
+      const layout = { folder, version: usualVersion, nodes: 1, firstPort }
       prepare(layout)
       spawnNode(layout, 1)
     })
@@ -240,7 +241,7 @@ export class Kafka {
 
   /** The nodes have the IDs 1 to `nodes`. With three, a topic has three replicas, of which two must be in sync. */
   static async start(options: { nodes?: 1 | 3; version?: string; settings?: Configs } = {}): Promise<Kafka> {
-    const { nodes = 1, settings, version = kafkaVersions.newest } = options
+    const { nodes = 1, settings, version = usualVersion } = options
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-kafka-"))
     const layout = { folder, version, nodes, firstPort: await freePort(nodes * listeners.length) }
     prepare(layout, settings)

@@ -4,6 +4,7 @@ import * as path from "node:path"
 import { dashboardFiles } from "../../../src/web/dashboard/dashboardFiles.ts"
 import { buildDate } from "../buildDate.ts"
 import { root } from "../compile.ts"
+import { kafkaWireOnly } from "../kafkaWireOnly.ts"
 import { threads } from "../threads.ts"
 
 /** All modules stand in one folder (see src/platform/threads.ts). They are not minified, so stack traces can be read. */
@@ -31,6 +32,7 @@ export const writeBundle = async (folder: string): Promise<ReadonlySet<string>> 
     splitting: true, // a broker loads only the code that it needs
     define: { EMQTTD_DASHBOARD: JSON.stringify(await dashboardFiles()), EMQTTD_BUILD_DATE: String(buildDate()) },
     banner: importOf("node20.js"),
+    plugins: [kafkaWireOnly],
     metafile: true
   })
   await build(folder, ["src/library/effect.ts"], {

@@ -2,6 +2,7 @@
 // the sink and the source decide about retries. It connects on demand, and has no timer while it is idle.
 import { Effect, type Scope } from "effect"
 import { setMaxListeners } from "node:events"
+import { BoundedMap } from "../../std/BoundedMap.ts"
 import { hostPort } from "../hostPort.ts"
 import { connectToNode, type KafkaNode } from "./connectToNode.ts"
 import type { KafkaConnection } from "./KafkaConnection.ts"
@@ -75,7 +76,7 @@ class Cluster {
   private readonly endpoints = new Map<string, Endpoint>()
   private readonly connections = new Set<KafkaConnection>()
   private nodes = new Map<number, KafkaNode>()
-  private readonly topics = new Map<string, TopicMetadata & { readonly readAt: number }>()
+  private readonly topics = new BoundedMap<string, TopicMetadata & { readonly readAt: number }>(mostCachedTopics)
   private clusterId: string | undefined
 
   constructor(target: KafkaTarget) {
@@ -165,7 +166,6 @@ class Cluster {
     const byIndex = new Map(topic.partitions.map(({ leaderId, partitionIndex }) => [partitionIndex, leaderId]))
     const known = { leaders: topic.partitions.map((_, index) => byIndex.get(index) ?? -1), readAt: performance.now() }
     this.topics.set(name, known)
-    if (this.topics.size > mostCachedTopics) this.topics.delete(this.topics.keys().next().value ?? "")
     return known
   }
 

@@ -1,9 +1,10 @@
 // Gets access tokens with the client credentials grant of OAuth 2.0 (RFC 6749 section 4.4). All connections of a
 // client share one token, and one request for the next.
+import { Predicate, Result } from "effect"
 import { readFile } from "node:fs/promises"
-import { Result } from "effect"
-import { errorCode, tryOr } from "../../std/errors.ts"
+import { errorCode } from "../../std/errors.ts"
 import { decodePem } from "../decodeText.ts"
+import { readRoundedJson } from "../json/readJson.ts"
 import { dialRefusedCode } from "../outbound/addressGuard.ts"
 import { fetchTrusting } from "../outbound/fetchTrusting.ts"
 import { requestError } from "../outbound/httpExchange.ts"
@@ -32,7 +33,8 @@ const fieldsOf = async ({ body }: Response): Promise<Readonly<Record<string, unk
     if ((bytes += chunk.length) > largestResponseBytes) return {}
     chunks.push(chunk)
   }
-  return tryOr(() => ({ ...JSON.parse(Buffer.concat(chunks).toString()) }), {})
+  const fields = readRoundedJson(Buffer.concat(chunks).toString())
+  return Predicate.isObject(fields) ? fields : {}
 }
 
 export class TokenCache {

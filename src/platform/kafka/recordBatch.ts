@@ -3,7 +3,7 @@
 import * as zlib from "node:zlib"
 import { errorCode, errorMessage } from "../../std/errors.ts"
 import { type KafkaFailed, kafkaFailed } from "./KafkaFailed.ts"
-import { compressionsAlgorithms, crc32c, murmur2 } from "./wire.ts"
+import { compressionsAlgorithms, crc32c } from "./wire.ts"
 
 /** In the order of their numbers in a batch. */
 export const compressions = ["none", "gzip", "snappy", "lz4", "zstd"] as const
@@ -27,11 +27,25 @@ export interface BatchOptions {
   readonly compression: Compression
 }
 
+/** MurmurHash2 with Kafka's seed. The library computes it with bigints, which is too slow for each message. */
+const murmur2 = (bytes: Uint8Array): number => {
+  const factor = 0x5bd1e995
+  const wordAt = (at: number) =>
+    (bytes[at] ?? 0) | (bytes[at + 1] ?? 0) << 8 | (bytes[at + 2] ?? 0) << 16 | (bytes[at + 3] ?? 0) << 24
+  let hash = 0x9747b28c ^ bytes.length
+  let at = 0
+  for (; at + 4 <= bytes.length; at += 4) {
+    const word = Math.imul(wordAt(at), factor)
+    hash = Math.imul(hash, factor) ^ Math.imul(word ^ word >>> 24, factor)
+  }
+  if (at < bytes.length) hash = Math.imul(hash ^ wordAt(at), factor)
+  hash = Math.imul(hash ^ hash >>> 13, factor)
+  return hash ^ hash >>> 15
+}
+
 /** The partition that Java's client picks for a key. */
 export const partitionOf = (key: Bytes, partitions: number): number =>
-  (murmur2(typeof key === "string" ? Buffer.from(key) : asBuffer(key), false) & 0x7fffffff) % partitions
-
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  (murmur2(typeof key === "string" ? Buffer.from(key) : key) & 0x7fffffff) % partitions
 
 /** The positions of the fields in a batch. */
 const At = {
@@ -235,8 +249,8 @@ const snappyBytes = (data: Buffer): number => {
   return sum
 }
 
-/** Adds up the literals and matches of one LZ4 block. */
-const lz4BlockBytes = (block: Buffer): number => {
+/** Adds up the literals and matches of one LZ4 block. A match may reach `history` bytes back into earlier blocks. */
+const lz4BlockBytes = (block: Buffer, history: number): number => {
   let [sum, at] = [0, 0]
   const extended = (nibble: number): number => {
     let length = nibble
@@ -247,8 +261,13 @@ const lz4BlockBytes = (block: Buffer): number => {
     const token = block.readUInt8(at++)
     const literals = extended(token >> 4)
     sum += literals
-    at += literals + 2
-    if (at <= block.length) sum += extended(token & 15) + 4
+    at += literals
+    if (at >= block.length) break
+    // Such a match would copy bytes that no literal has written.
+    const distance = block.readUInt16LE(at)
+    if (distance === 0 || distance > history + sum) throw new RangeError("an LZ4 match begins outside the data")
+    at += 2
+    sum += extended(token & 15) + 4
   }
   return sum
 }
@@ -260,7 +279,7 @@ const lz4Bytes = (data: Buffer): number => {
   let sum = 0
   for (let head = data.readUInt32LE(at); head !== 0; head = data.readUInt32LE(at)) {
     const length = head & 0x7fffffff
-    sum += head === length ? lz4BlockBytes(data.subarray(at + 4, at + 4 + length)) : length
+    sum += head === length ? lz4BlockBytes(data.subarray(at + 4, at + 4 + length), flags & 32 ? 0 : sum) : length
     at += 4 + length + (flags & 16 ? 4 : 0)
   }
   if (at + 4 + (flags & 4 ? 4 : 0) !== data.length) throw new RangeError("bytes follow the LZ4 frame")

@@ -1,5 +1,6 @@
-// The only file that imports @platformatic/kafka (ADR 0000). The library encodes requests and parses responses. Here
+// The only file that imports @platformatic/kafka (ADR 0010). The library encodes requests and parses responses. Here
 // each request gets one function for all its versions. None of these versions has tagged fields.
+// scripts/release/kafkaWireOnly.ts bundles only the requests that this file names.
 import {
   apiVersionsV1,
   compressionsAlgorithms,
@@ -14,7 +15,6 @@ import {
   listOffsetsV5,
   metadataV4,
   metadataV8,
-  murmur2,
   offsetCommitV3,
   offsetCommitV7,
   offsetFetchV3,
@@ -32,7 +32,7 @@ import {
   Writer
 } from "@platformatic/kafka"
 
-export { compressionsAlgorithms, crc32c, murmur2, protocolErrors, protocolErrorsCodesById }
+export { compressionsAlgorithms, crc32c, protocolErrors, protocolErrorsCodesById }
 
 export interface RequestVersion<Response> {
   readonly version: number
