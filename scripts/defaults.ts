@@ -85,7 +85,7 @@ const shownTables = (table: string, { example, explanation, fields }: Section): 
 }
 
 /** Few brokers need these tables, so they come last. */
-const last = ["bridges", "message_rules", "sinks", "plugins", "plugin_settings", "sys"]
+const last = ["bridges", "message_rules", "sinks", "kafka_sources", "plugins", "plugin_settings", "sys"]
 
 const sorted = Object.entries(sections).sort(([a], [b]) => last.indexOf(a) - last.indexOf(b))
 

@@ -607,6 +607,63 @@ export interface BrokerSettings {
       readonly max_age?: string | number | undefined
     }> | undefined
   }> | undefined
+  /** A Kafka source publishes the records of a Kafka topic as MQTT messages (docs/guides/kafka.md). Each table [kafka_sources.NAME] is one source. NAME has 1 to 64 letters, digits, - and _. In a cluster one node reads, and another one takes over. A reload applies changes. */
+  readonly kafka_sources?: Named<{
+    /** Whether the source reads. If not, it keeps its position, and the records wait in Kafka. */
+    readonly enabled?: boolean | undefined
+    /** Some nodes of the Kafka cluster, as in ["kafka-1:9092", "kafka-2:9092"]. They name the other nodes. */
+    readonly brokers?: ReadonlyArray<string> | undefined
+    /** How the broker logs in to Kafka. "plain", "scram-sha-256" and "scram-sha-512" need username and password. "oauthbearer" needs oauth_token_url, oauth_client_id and oauth_client_secret. */
+    readonly sasl_mechanism?: "none" | "plain" | "scram-sha-256" | "scram-sha-512" | "oauthbearer" | undefined
+    /** The user name for Kafka. */
+    readonly username?: string | undefined
+    /** The password or the token for the database. InfluxDB takes a token. "file://PATH" = a file with it. */
+    readonly password?: string | undefined
+    /** The token endpoint that issues access tokens for Kafka. The broker uses the client credentials grant. */
+    readonly oauth_token_url?: string | undefined
+    /** The client ID at the token endpoint. */
+    readonly oauth_client_id?: string | undefined
+    /** The client secret at the token endpoint. "file://PATH" = a file with it. */
+    readonly oauth_client_secret?: string | undefined
+    /** The scope of the access token. "" = the default of the token endpoint. */
+    readonly oauth_scope?: string | undefined
+    /** The SASL extensions that Kafka gets with the token, as in ["logicalCluster=lkc-1"]. */
+    readonly oauth_extensions?: ReadonlyArray<string> | undefined
+    /** Whether the broker connects to the database with TLS. An https:// address always uses it. */
+    readonly tls?: boolean | undefined
+    /** Whether the broker checks the certificate of the server. false: any certificate of the server is accepted. Deno always checks those of https:// addresses. */
+    readonly tls_verify?: boolean | undefined
+    /** A PEM file with the CAs that may sign the server's certificate. "" = those of the system. */
+    readonly ca?: string | undefined
+    /** A PEM file with a certificate for this broker. "" = none. */
+    readonly certificate?: string | undefined
+    /** A PEM file with the private key of the certificate. */
+    readonly key?: string | undefined
+    /** The topic that the source reads, with all its partitions. Required. */
+    readonly topic?: string | undefined
+    /** The group under which the source commits its offsets. Nobody else may use it, not even another emqttd that reads the same topic. "" = "emqttd-NAME". */
+    readonly group?: string | undefined
+    /** Where a new group begins to read: "end", "beginning", or a time such as "2026-05-01T08:00:00Z". Later starts continue at the committed offsets. */
+    readonly start?: string | undefined
+    /** The topic of each message, with placeholders for parts of the record: ${key}, ${value.NAME}, ${headers.NAME}, ${topic}, ${partition}, ${offset} and ${timestamp}. Required. */
+    readonly publish_topic?: string | undefined
+    /** The source publishes only to topics that match this filter. Any other record becomes a dead letter. "" = it follows from publish_topic: a placeholder fills one level, and in the last level it may fill several. */
+    readonly publish_filter?: string | undefined
+    /** The payload of each message, with the same placeholders as the topic. "${value}" is the record's value, byte for byte. A tombstone always has an empty payload. */
+    readonly publish_payload?: string | undefined
+    /** The QoS of each message: 0, 1, 2 or a placeholder such as "${headers.qos}". A record without that part gets QoS 1. */
+    readonly publish_qos?: 0 | 1 | 2 | string | undefined
+    /** Whether each message is retained. A tombstone then clears the retained message of its topic. It may be a placeholder; a record without that part is not retained. */
+    readonly publish_retain?: boolean | string | undefined
+    /** How long the source waits for a connected subscriber whose queue fills up, "100ms" to "1h". A subscriber that takes too few messages in this time is left behind, and its queue may overflow. "0s" = the source never waits. */
+    readonly subscriber_wait?: string | number | undefined
+    /** Time limit for one request, "100ms" to "10m". */
+    readonly timeout?: string | number | undefined
+    /** Records that cannot become a message and that the source keeps, 1 to 100,000. Then it drops the oldest and raises an alert. */
+    readonly max_dead_letters?: number | undefined
+    /** The size of the dead letters that the source keeps, "64KiB" to "1GiB". Of a record above an eighth of this size, it keeps only the partition and the offset. */
+    readonly max_dead_letter_bytes?: string | number | undefined
+  }> | undefined
   /** Limits for the connections that somebody sets up or tests through the API, the dashboard or `emqttd ctl`: bridges, sinks, channels, the heartbeat, and the services for users and access rules (docs/reference/security.md). The broker checks the address after it has resolved the name. Addresses in this file have no limits. */
   readonly outbound?: {
     /** Networks to which the broker may connect, such as ["10.0.0.0/8"]. Empty = all. */

@@ -135,11 +135,12 @@ export class Broker {
   readonly streams: Shutdown["streams"]
   /** Disconnects the clients and writes state to disk. The end of the scope frees the rest. */
   readonly shutdown: Effect.Effect<void>
-  /** Plugins, channels, message rules and bridges, in the order in which they take settings. */
+  /** Plugins, channels, message rules, bridges and Kafka sources, in the order in which they take settings. */
   readonly extensions: Extensions["all"]
   readonly plugins: Extensions["plugins"]
   readonly messageRules: Extensions["messageRules"]
   readonly bridges: Extensions["bridges"]
+  readonly kafkaSources: Extensions["kafkaSources"]
   readonly notifier: Extensions["notifier"]
   /** The parts that follow the events of clients and messages. */
   readonly followers: Extensions["followers"]
@@ -174,6 +175,7 @@ export class Broker {
     this.plugins = extensions.plugins
     this.messageRules = extensions.messageRules
     this.bridges = extensions.bridges
+    this.kafkaSources = extensions.kafkaSources
     this.notifier = extensions.notifier
     this.followers = extensions.followers
     this.builtIn = access.builtIn
@@ -340,6 +342,7 @@ export class Broker {
         monitorOf(broker).afterRound.listen(yield* storedDevices.start)
         yield* monitorOf(broker).start(alertChecks)
         yield* extensions.startNotifier(broker, shutdown)
+        yield* extensions.startKafkaSources(broker, shutdown)
         yield* startHeartbeat(broker.services, live)
         yield* startHomeAssistant(broker, live)
       }

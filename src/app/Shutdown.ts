@@ -21,6 +21,8 @@ export class Shutdown {
   readonly onBegin = new Signal()
   /** Sends the notifications that wait. It has a short time limit, and runs while clients can still get them. */
   readonly lastNotifications = new SetOnce<Effect.Effect<void>>()
+  /** Stops the Kafka sources, which commit their offsets. It runs while subscribers can still get their messages. */
+  readonly stopSources = new SetOnce<Effect.Effect<void>>()
   /** The open event streams of the HTTP API. */
   readonly streams = new Set<{ readonly end: (reason: string) => void }>()
   private readonly services: ConnectionServices
@@ -43,6 +45,7 @@ export class Shutdown {
     const { shutdownDelayMillis, shutdownTimeoutMillis } = services.settings.node
     this.isAnnounced = true
     if (listeners !== undefined) yield* Effect.sleep(shutdownDelayMillis)
+    yield* this.stopSources.value ?? Effect.void
     reportUnstored(services, this.sessions.all())
     yield* this.lastNotifications.value ?? Effect.void
     this.hasBegun = true

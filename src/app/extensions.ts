@@ -21,6 +21,7 @@ import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
 import type { Streams } from "../stream/Streams.ts"
 import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
+import { lazyKafkaSources } from "./lazyKafkaSources.ts"
 import { lazyNotifier } from "./lazyNotifier.ts"
 import type { LiveSettings } from "./LiveSettings.ts"
 import { ProgramParts } from "./ProgramParts.ts"
@@ -32,10 +33,12 @@ const crashes = { times: 100_000, withinMillis: 10_000 }
 export type Extensions = Effect.Success<ReturnType<typeof listExtensions>>
 
 export const listExtensions = Effect.fnUntraced(function* (
-  { clusteredNode, foundation: { onCrash, onOverload }, store: { engine, losses } }: CoreParts,
-  { identity, root, ruleSessions, services, sessions }: Core,
+  parts: CoreParts,
+  core: Core,
   onState: OnState
 ) {
+  const { clusteredNode, foundation: { onCrash, onOverload }, store: { engine, losses } } = parts
+  const { identity, root, ruleSessions, services, sessions } = core
   const followers = new EventFollowers(services.counters)
   const { plugin } = yield* ProgramParts
   const host: ExtensionHost = {
@@ -71,8 +74,10 @@ export const listExtensions = Effect.fnUntraced(function* (
   const { extension: notifier, start: startNotifier } = yield* lazyNotifier(host)
   const messageRules = yield* LazyExtension.make<MessageRules>({
     noun: "message rule",
-    // The store may have sessions of message rules that are not in the settings any more.
-    isNeeded: ({ message_rules }) => message_rules.length > 0 || ruleSessions.all().length > 0,
+    // The store may have sessions of message rules that are not in the settings any more. Kafka sources keep their
+    // dead letters here.
+    isNeeded: ({ kafka_sources, message_rules }) =>
+      message_rules.length + kafka_sources.length > 0 || ruleSessions.all().length > 0,
     prepare: Effect.flatMap(
       Effect.promise(() => import("../messageRules/MessageRules.ts")),
       ({ MessageRules }) => MessageRules.prepare(host, ruleSessions, notifier)
@@ -80,7 +85,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     metrics: (messageRules) => messageRuleFamilies(messageRules.list())
   })
   const register = sessions.bridges
-  const runsBridges = (yield* RecoveryDetails) === undefined
+  const placement = clusteredNode && placementInCluster(clusteredNode, (yield* RecoveryDetails) === undefined)
   const bridges = yield* LazyExtension.make<Bridges>({
     noun: "bridge",
     isNeeded: ({ bridges }) =>
@@ -90,7 +95,7 @@ export const listExtensions = Effect.fnUntraced(function* (
       ({ Bridges }) =>
         Bridges.prepare(host, {
           identity,
-          placement: clusteredNode && placementInCluster(clusteredNode, runsBridges),
+          placement: placement?.("bridges"),
           onState
         })
     ),
@@ -105,8 +110,14 @@ export const listExtensions = Effect.fnUntraced(function* (
     if (made !== before) fork(bridges.renew)
   })
   if (losses.isLocked) losses.whenUnlocked(() => fork(bridges.renew))
-  const all: ReadonlyArray<LazyExtension> = [streams, plugins, notifier, messageRules, bridges]
-  return { all, plugins, notifier, startNotifier, messageRules, bridges, followers }
+  const { extension: kafkaSources, start: startKafkaSources } = yield* lazyKafkaSources(
+    parts,
+    core,
+    messageRules,
+    placement?.("kafka sources")
+  )
+  const all: ReadonlyArray<LazyExtension> = [streams, plugins, notifier, messageRules, bridges, kafkaSources]
+  return { all, plugins, notifier, startNotifier, messageRules, bridges, kafkaSources, startKafkaSources, followers }
 })
 
 /** The first error ends the start, unless its extension is optional. After a later one, a part keeps its settings. */

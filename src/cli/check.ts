@@ -14,6 +14,7 @@ import {
   certificateErrors,
   channelFileErrors,
   fileWarnings,
+  kafkaSourceErrors,
   messageRuleErrors,
   ssoFileErrors
 } from "../manage/config/stored/fileErrors.ts"
@@ -40,7 +41,7 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
     }),
     ...yield* clusterFileErrors(settings.cluster),
     ...(yield* messageRuleErrors(settings)).map((error) => `emqttd: ${error}`),
-    ...(yield* channelFileErrors(settings)).map(({ key, message }) =>
+    ...[...yield* channelFileErrors(settings), ...yield* kafkaSourceErrors(settings)].map(({ key, message }) =>
       `emqttd: ${formatError({ origin: loaded.originOf(key.split(".")), path: key, message })}`
     )
   ]

@@ -16,6 +16,7 @@ import { resourceTables } from "./sections/declarations.ts"
 import { history } from "./sections/history.ts"
 import { homeAssistant } from "./sections/homeAssistant.ts"
 import { http, httpListeners } from "./sections/http.ts"
+import { kafkaSources } from "./sections/kafkaSources.ts"
 import { limits, overload } from "./sections/limits.ts"
 import { listeners } from "./sections/listener.ts"
 import { log } from "./sections/log.ts"
@@ -86,6 +87,7 @@ const declared = {
   plugins: inCategory("Data flow", plugins),
   plugin_settings: inCategory("Data flow", pluginSettings),
   bridges: inCategory("Data flow", bridges),
+  kafka_sources: inCategory("Data flow", kafkaSources),
   outbound: inCategory("Network", outbound),
   access: inCategory("Access rules", access),
   overload: inCategory("Limits", overload),

@@ -18,7 +18,7 @@ const keysOf = (table: string, fields: Fields): ReadonlyArray<readonly [string, 
 
 /** If a key stands in a wrong table, "did you mean" names the first table that has it. So the likely ones come first. */
 const rankOf = (table: string): number =>
-  table === "listeners" || table === "bridges" ? 0 : table.startsWith("http") ? 2 : 1
+  table === "listeners" || table === "bridges" ? 0 : table.startsWith("http") || table === "kafka_sources" ? 2 : 1
 
 /** The keys of each table; `listeners.*` stands for every listener. */
 export const knownKeys: ReadonlyMap<string, ReadonlyArray<string>> = new Map(

@@ -13,6 +13,7 @@ import { scramKind } from "../access/scram/Scram.ts"
 import { tenantKind } from "../access/tenants/Tenant.ts"
 import { uploadKind } from "../access/uploads/Upload.ts"
 import { userKind } from "../access/users/User.ts"
+import { checkpointKind } from "../bridge/kafka/Checkpoint.ts"
 import { bridgeKind } from "../session/bridges/BridgeRegister.ts"
 import type { RecordKind } from "../store/RecordKind.ts"
 import { silenceKind } from "./alerts/Silence.ts"
@@ -38,5 +39,6 @@ export const recordKinds: ReadonlyArray<RecordKind> = [
   ruleKind,
   bridgeKind,
   deviceLabelKind,
-  silenceKind
+  silenceKind,
+  checkpointKind
 ]

@@ -56,6 +56,7 @@ export const resources = [
   resource(() => import("./backups/api.ts"), () => import("./backups/handlers.ts")),
   resource(() => import("./bridges/api.ts"), () => import("./bridges/handlers.ts")),
   resource(() => import("./messageRules/api.ts"), () => import("./messageRules/handlers.ts")),
+  resource(() => import("./kafkaSources/api.ts"), () => import("./kafkaSources/handlers.ts")),
   resource(() => import("./trials/api.ts"), () => import("./trials/handlers.ts")),
   resource(() => import("./plugins/api.ts"), () => import("./plugins/handlers.ts")),
   resource(() => import("./events/api.ts"), () => import("./events/handlers.ts")),

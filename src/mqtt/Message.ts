@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer"
 import type { Mark } from "./bridgeMark.ts"
+import type { Crossed } from "./kafkaPath.ts"
 import { noMaximumPacketSize, type ProtocolVersion, type PublishProperties, type QoS } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 import {
@@ -38,6 +39,8 @@ export interface Identity {
   readonly tenant?: `${string}@${number}` | undefined
   /** The owner, if the other fields do not show it (ledger/Owner.ts). */
   readonly owner?: string | undefined
+  /** Set if the message comes from a Kafka source, directly or through message rules. */
+  readonly crossed?: Crossed | undefined
 }
 
 /**

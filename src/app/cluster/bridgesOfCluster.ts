@@ -9,20 +9,23 @@ import type { Sessions } from "../../session/Sessions.ts"
 
 type BridgingNode = Pick<PreparedNode, "bridges" | "cluster" | "membership">
 
-/** A recovery broker runs no bridges. It would compete with living members for the sessions that it must give them. */
-export const placementInCluster = (
-  { bridges, cluster, membership }: BridgingNode,
-  runsBridges: boolean
-): Placement => ({
-  nodeOf: (bridge) => bridges.nodeOf(bridge),
-  runsHere: (bridge) => bridges.nodeOf(bridge) === membership.self,
-  follow: (changed) => bridges.listen(changed),
-  offer: (names) =>
-    Effect.callback<void>((resume) => {
-      const offered = runsBridges ? names : []
-      if (!cluster.post(() => bridges.offer(offered, () => resume(Effect.void)))) resume(Effect.void)
-    })
-})
+/**
+ * Returns a placement for each extension. The node offers the names of all together, so they must differ. A recovery
+ * broker runs no bridges. It would compete with living members for the sessions that it must give them.
+ */
+export const placementInCluster = ({ bridges, cluster, membership }: BridgingNode, runsBridges: boolean) => {
+  const byExtension = new Map<string, ReadonlyArray<string>>()
+  return (extension: string): Placement => ({
+    nodeOf: (bridge) => bridges.nodeOf(bridge),
+    runsHere: (bridge) => bridges.nodeOf(bridge) === membership.self,
+    follow: (changed) => bridges.listen(changed),
+    offer: (names) =>
+      Effect.callback<void>((resume) => {
+        const offered = runsBridges ? [...byExtension.set(extension, names).values()].flat() : []
+        if (!cluster.post(() => bridges.offer(offered, () => resume(Effect.void)))) resume(Effect.void)
+      })
+  })
+}
 
 /**
  * Other nodes take over the bridges of this one at once, with their sessions. The effect waits until the sessions have

@@ -77,7 +77,7 @@ const invalidKeys = (sources: ReadonlyArray<SettingsSource>): ReadonlyArray<stri
 
 /** The node needs all other tables before it has opened its store. */
 const canWait = (table: string): boolean =>
-  /^(?:listeners|bridges|sinks|channels|message_rules|streams|watches)\./.test(table)
+  /^(?:listeners|bridges|kafka_sources|sinks|channels|message_rules|streams|watches)\./.test(table)
 
 const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
   const incomplete = invalidKeys(sources).map(tableOf)
@@ -87,6 +87,7 @@ const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
     ...settings,
     listeners: settings.listeners.map((one) => isWhole("listeners")(one) ? one : { ...one, enabled: false }),
     bridges: settings.bridges.filter(isWhole("bridges")),
+    kafka_sources: settings.kafka_sources.filter(isWhole("kafka_sources")),
     sinks: settings.sinks.filter(isWhole("sinks")),
     channels: settings.channels.filter(isWhole("channels")),
     message_rules: settings.message_rules.filter(isWhole("message_rules")),

@@ -24,6 +24,9 @@ const orPlaceholder = <A>(expected: string, fixed: ValueCodec<A>) =>
     (input) => isPlaceholder(input) ? input : fixed.read(input)
   )
 
+export const qosOrPlaceholder = orPlaceholder("0, 1, 2", choice([0, 1, 2]))
+export const retainOrPlaceholder = orPlaceholder("true, false", trueOrFalse)
+
 const fields = {
   enabled: setting("enabled", "Enabled", trueOrFalse, true)`
     Whether the message rule runs. If not, results that wait for its sink stay.`,
@@ -45,10 +48,10 @@ const fields = {
     "auto": a new message and Kafka keep them, other sinks get base64, and the rule logs once when it encodes.`,
   publishTopic: setting("publish_topic", "Publish topic", mqttText, "")`
     The topic of the new message, if there is no sink. It may have placeholders.`,
-  publishQoS: setting("publish_qos", "Publish QoS", orPlaceholder("0, 1, 2", choice([0, 1, 2])), 1)`
+  publishQoS: setting("publish_qos", "Publish QoS", qosOrPlaceholder, 1)`
     The QoS of the new message, if there is no sink: 0, 1, 2 or a placeholder such as "\${qos}". A result without that
     field gets QoS 0.`,
-  publishRetain: setting("publish_retain", "Publish as retained", orPlaceholder("true, false", trueOrFalse), false)`
+  publishRetain: setting("publish_retain", "Publish as retained", retainOrPlaceholder, false)`
     Whether the new message is retained, if there is no sink. It may be a placeholder such as "\${flags.retain}"; a
     result without that field is not retained.`,
   keep: setting("keep", "Store waiting messages", trueOrFalse, true)`

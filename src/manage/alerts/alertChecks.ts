@@ -4,6 +4,7 @@ import { checks as ofCertificates } from "../certificates/checks.ts"
 import { checks as ofClients } from "../clients/checks.ts"
 import { checks as ofCluster } from "../cluster/checks.ts"
 import { checks as ofSettings } from "../config/checks.ts"
+import { checks as ofKafkaSources } from "../kafkaSources/checks.ts"
 import { checks as ofListeners } from "../listeners/checks.ts"
 import { checks as ofMessageRules } from "../messageRules/checks.ts"
 import { checks as ofNode } from "../node/checks.ts"
@@ -21,6 +22,7 @@ export const alertChecks: ReadonlyArray<AlertCheck> = [
   ...ofCluster,
   ...ofSettings,
   ...ofBridges,
+  ...ofKafkaSources,
   ...ofMessageRules,
   ...ofPlugins,
   ...ofCertificates,

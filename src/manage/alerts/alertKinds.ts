@@ -2,6 +2,7 @@
 // such declarations, so a new kind needs no line here.
 import * as ofAccess from "../../access/alerts.ts"
 import * as ofBridges from "../../bridge/alerts.ts"
+import * as ofKafkaSources from "../../bridge/kafka/alerts.ts"
 import * as ofCluster from "../../cluster/alerts.ts"
 import * as ofConnections from "../../connection/alerts.ts"
 import * as ofListeners from "../../listener/alerts.ts"
@@ -30,6 +31,7 @@ const parts: ReadonlyArray<Readonly<Record<string, Alerting>>> = [
   ofDevices,
   ofCluster,
   ofBridges,
+  ofKafkaSources,
   ofMessageRules,
   ofPlugins,
   ofSettings,

@@ -18,6 +18,7 @@ import type { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import type { Uploads } from "../../access/uploads/Uploads.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
 import type { Bridges } from "../../bridge/Bridges.ts"
+import type { KafkaSources } from "../../bridge/kafka/KafkaSources.ts"
 import type { LogLevel, Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { LazyExtension } from "../../extension/Extension.ts"
@@ -101,6 +102,7 @@ export interface ManagedNode {
   readonly builtIn: BuiltInAccess
   readonly extensions: ReadonlyArray<LazyExtension>
   readonly bridges: LazyExtension<Bridges>
+  readonly kafkaSources: LazyExtension<KafkaSources>
   readonly messageRules: LazyExtension<MessageRules>
   readonly plugins: LazyExtension<Plugins>
   /** `current.list()` has the state of the channels. */

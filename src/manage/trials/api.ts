@@ -16,6 +16,7 @@ const draft = { name: Schema.String, set: ConfigChange.fields.set, unset: Config
 export const DryRunStep = Schema.Struct({
   /**
    * For a bridge: settings, name, tcp, tls, websocket, connack, suback, publish. For a sink: settings, connect, template.
+   * For a Kafka source: settings, connect, group, record.
    * For a channel: settings, send. For single sign-on: settings, discovery, login, role, recheck.
    */
   step: Schema.String,
@@ -218,7 +219,7 @@ export const TrialsApi = group("trials", {
   prefix: "/api/v1/trials",
   summary: "Dry runs",
   description:
-    "Tests of bridges, message rules, sinks, channels and single sign-on that need not be stored yet, and of tokens."
+    "Tests of bridges, message rules, sinks, Kafka sources, channels and single sign-on that need not be stored yet, and of tokens."
 }, [
   HttpApiEndpoint.post("bridge", "/bridge", { payload: BridgeDraft, success: BridgeDryRun, error }).pipe(declared({
     summary: "Connect to the remote broker of a bridge step by step",
@@ -231,6 +232,14 @@ export const TrialsApi = group("trials", {
     description: "Writes no result. set and unset change the settings for this dry run only.",
     combining: alone
   })),
+  HttpApiEndpoint.post("kafkaSource", "/kafka-source", { payload: ChannelDraft, success: SinkDryRun, error }).pipe(
+    declared({
+      summary: "Connect to the topic of a Kafka source",
+      description:
+        "Tries its templates on a recent record. It publishes and commits nothing. set and unset change the settings for this dry run only.",
+      combining: alone
+    })
+  ),
   HttpApiEndpoint.post("channel", "/channel", { payload: ChannelDraft, success: SinkDryRun, error }).pipe(declared({
     summary: "Send a test to the draft of a channel",
     description: "The test is really sent. set and unset change the settings for this test only.",

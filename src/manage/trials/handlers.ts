@@ -88,9 +88,9 @@ const dryRunBridge = Effect.fnUntraced(function* (node: ManagedNode, draft: Brid
   return yield* tryBridge(node, { ...bridge, connectTimeoutMillis, dialLimits: dialLimitsOf(settings) }, draft.publish)
 })
 
-const limited = (sink: SinkSettings, settings: Settings): SinkSettings => ({
-  ...sink,
-  timeoutMillis: Math.min(sink.timeoutMillis, longestStepMillis),
+const limited = <A extends { readonly timeoutMillis: number }>(table: A, settings: Settings): A => ({
+  ...table,
+  timeoutMillis: Math.min(table.timeoutMillis, longestStepMillis),
   dialLimits: dialLimitsOf(settings)
 })
 
@@ -99,6 +99,14 @@ const dryRunSink = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDr
   const sink = yield* named("sinks", settings.sinks, draft.name)
   yield* logChange(node, "sink tested", { sink: sink.name })
   return yield* trySink(limited(sink, settings), settings.node, draft.template)
+})
+
+const dryRunKafkaSource = Effect.fnUntraced(function* (node: ManagedNode, draft: ChannelDraft) {
+  const settings = yield* settingsOf(node, draft)
+  const source = yield* named("kafka_sources", settings.kafka_sources, draft.name)
+  const { trySource } = yield* Effect.promise(() => import("../../bridge/kafka/trySource.ts"))
+  yield* logChange(node, "kafka source tested", { source: source.name })
+  return yield* trySource(limited(source, settings))
 })
 
 export const dryRunChannel = Effect.fnUntraced(function* (node: ManagedNode, draft: ChannelDraft) {
@@ -149,6 +157,7 @@ const createTable = Effect.fnUntraced(function* (node: ManagedNode, draft: NewTa
 export const handlers: Handlers<typeof TrialsApi> = (node) => ({
   bridge: ({ payload }) => bounded(node, dryRunBridge(node, payload)),
   sink: ({ payload }) => bounded(node, dryRunSink(node, payload)),
+  kafkaSource: ({ payload }) => bounded(node, dryRunKafkaSource(node, payload)),
   channel: ({ payload }) => dryRunChannel(node, payload),
   token: ({ payload }) => bounded(node, dryRunToken(node, payload)),
   sso: ({ payload }) => bounded(node, dryRunSso(node, payload)),

@@ -13,6 +13,7 @@ import {
   initProducerIdV1,
   listOffsetsV2,
   listOffsetsV5,
+  metadataV12,
   metadataV4,
   metadataV8,
   offsetCommitV3,
@@ -96,6 +97,13 @@ export const initProducerId = control("InitProducerId", initProducerIdV1, initPr
 export const listOffsets = control("ListOffsets", listOffsetsV5, listOffsetsV2)
 export const offsetCommit = control("OffsetCommit", offsetCommitV7, offsetCommitV3)
 export const offsetFetch = control("OffsetFetch", offsetFetchV5, offsetFetchV3)
+
+/** Only newer versions of Metadata have the IDs of topics. Both headers then end with an empty list of tagged fields. */
+export const topicIds = (topics: ReadonlyArray<string>): KafkaRequest<metadataV12.MetadataResponse> => {
+  const encode = () => Buffer.concat([Buffer.of(0), metadataV12.createRequest([...topics], false).buffer])
+  const parse = (body: Buffer) => parserOf(metadataV12)(body.subarray(1))
+  return { name: "Metadata", key: metadataV12.api.key, lane: "control", versions: [{ version: 12, encode, parse }] }
+}
 
 // --- Produce and Fetch carry record batches as bytes, which recordBatch.ts writes and reads --------------------------
 

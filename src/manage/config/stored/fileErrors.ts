@@ -1,7 +1,7 @@
 // Finds the errors that decoding cannot see: in the files that settings name, and in the SQL of message rules. It
 // starts nothing and opens no connection. `emqttd check` uses it, and so does a node before it takes stored settings.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { existsSync } from "node:fs"
 import { checkSsoFiles } from "../../../access/accounts/readSsoFiles.ts"
 import { checkAuthenticators } from "../../../access/authentication/makeAuthenticators.ts"
@@ -78,6 +78,13 @@ export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArr
   settings.message_rules.length === 0
     ? Effect.succeed([])
     : Effect.flatMap(ruleChecks, ({ checkRules }) => checkRules(settings, { dataDir: settings.node.dataDir }))
+
+/** Their code is loaded only if the settings have one. */
+export const kafkaSourceErrors = ({ kafka_sources }: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
+  kafka_sources.length === 0 ? Effect.succeed([]) : Effect.map(
+    Effect.promise(() => import("../../../bridge/kafka/checkSource.ts")),
+    ({ checkSource }) => kafka_sources.map(checkSource).flatMap((one) => Result.isFailure(one) ? one.failure : [])
+  )
 
 /** Their code is loaded only if the settings have a channel or a heartbeat. */
 export const channelFileErrors = (settings: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>

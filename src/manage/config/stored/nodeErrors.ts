@@ -10,7 +10,14 @@ import { settingAt } from "../../../config/stored/keys.ts"
 import { unixPath } from "../../../platform/hostPort.ts"
 import { tcp } from "../../../platform/runtimeTcp.ts"
 import { hostPort, type TcpHandlers } from "../../../platform/Tcp.ts"
-import { accessErrors, certificateErrors, channelFileErrors, messageRuleErrors, ssoFileErrors } from "./fileErrors.ts"
+import {
+  accessErrors,
+  certificateErrors,
+  channelFileErrors,
+  kafkaSourceErrors,
+  messageRuleErrors,
+  ssoFileErrors
+} from "./fileErrors.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
 /** The ports that this process has open. A listener may take over a port from another one of its kind. */
@@ -38,6 +45,7 @@ export const nodeErrors = Effect.fnUntraced(function* (
     ...yield* certificateErrors(settings),
     ...yield* ssoFileErrors(settings),
     ...(yield* messageRuleErrors(settings)).map(errorOfLine),
+    ...yield* kafkaSourceErrors(settings),
     ...yield* channelFileErrors(withStoredChannels(settings)),
     ...(open === undefined ? [] : yield* portErrors(settings, open))
   ]
