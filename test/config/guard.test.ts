@@ -37,6 +37,9 @@ describe("each setting that can be stored and takes a free text", () => {
     message_rules: "sql sink notify template publish_topic publish_qos publish_retain",
     sinks: "password headers username oauth_client_id oauth_client_secret oauth_scope oauth_extensions topic" +
       " record_key record_headers record_timestamp",
+    kafka_sources:
+      "password username oauth_client_id oauth_client_secret oauth_scope oauth_extensions topic group start" +
+      " publish_topic publish_filter publish_payload publish_qos publish_retain",
     channels: "token chat_id from to username password headers topic kinds",
     watches: "devices tags topics except",
     home_assistant: "discovery_prefix id",

@@ -68,6 +68,17 @@ const planted = (web: string, away: string) => {
         oauth_client_secret: "SESAMEkafka"
       }
     },
+    kafka_sources: Object.fromEntries(
+      Object.entries({
+        plain: { sasl_mechanism: "plain", username: "me", password: "SESAMEsourcePassword" },
+        oauth: {
+          sasl_mechanism: "oauthbearer",
+          oauth_token_url: `${web}/token?key=SESAMEsourceUrl`,
+          oauth_client_id: "me",
+          oauth_client_secret: "SESAMEsourceSecret"
+        }
+      }).map(([name, login]) => [name, { ...login, brokers: [away], topic: "t", publish_topic: "in" }])
+    ),
     alerts: {
       heartbeat_url: `${web}/SESAMEbeat`,
       heartbeat_interval: "1s",

@@ -59,6 +59,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
   ],
   "nothing of a tenant": [
     "scram",
+    "kafka_checkpoint",
     "clock",
     "usage_store",
     "curve",

@@ -53,6 +53,7 @@ export class TopicReader {
   /** Opens when there is something to commit, or a fetch has failed. */
   private readonly due = Latch.makeUnsafe()
   private layout: Layout | undefined
+  private starts: ReadonlyMap<number, number> | undefined
   private isLayoutSuspect = false
   private fetchers: Fiber.Fiber<unknown> | undefined
   private failure: string | undefined
@@ -119,6 +120,8 @@ export class TopicReader {
     const isSurvey = this.isLayoutSuspect || performance.now() - this.last.survey >= surveyMillis
     const layout = isSurvey || this.layout === undefined ? yield* this.survey : this.layout
     publisher.clusterId = layout.clusterId
+    // The end must not move on while the group is out of reach.
+    if (this.knownOf(layout) === undefined) this.starts ??= yield* this.startsOf(layout)
     const plan = yield* this.commit(layout)
     if (plan.offsets !== undefined || this.fetchers === undefined || !isDeepStrictEqual(layout, this.layout)) {
       yield* this.stopFetchers
@@ -189,16 +192,23 @@ export class TopicReader {
   }
 
   private resolve(layout: Layout, planned: Plan["offsets"]): Effect.Effect<ReadonlyArray<number>, KafkaFailed> {
-    return Effect.gen({ self: this }, function* () {
-      const { requests, settings: { start } } = this.parts
-      const open = planned.flatMap((one, index) => typeof one === "number" ? [] : index)
-      const wanted = planned.includes("start") ? start : "beginning"
-      // The ends come first. If no record is as late as the time, none is between the two responses either.
-      const ends = yield* requests.offsetsAt(layout, wanted === "beginning" ? [] : open, latest)
-      const time = wanted === "beginning" ? earliest : Date.parse(wanted)
-      const found = yield* requests.offsetsAt(layout, wanted === "end" ? [] : open, time)
-      return planned.map((one, index) => typeof one === "number" ? one : found.get(index) ?? ends.get(index) ?? 0)
-    })
+    const open = planned.flatMap((one, index) => one === "beginning" ? index : [])
+    return Effect.map(
+      this.parts.requests.offsetsAt(layout, open, earliest),
+      (firsts) =>
+        planned.map((one, index) =>
+          typeof one === "number" ? one : (one === "start" ? this.starts : firsts)?.get(index) ?? 0
+        )
+    )
+  }
+
+  /** The offsets for the setting `start`. */
+  private startsOf(layout: Layout): Effect.Effect<ReadonlyMap<number, number>, KafkaFailed> {
+    const { requests, settings: { start } } = this.parts
+    const at = (time: number) => requests.offsetsAt(layout, [...layout.leaders.keys()], time)
+    if (start === "beginning" || start === "end") return at(start === "end" ? latest : earliest)
+    // The ends come first. If no record is as late as the time, none is between the two responses either.
+    return Effect.zipWith(at(latest), at(Date.parse(start)), (ends, found) => new Map([...ends, ...found]))
   }
 
   private tell({ areExpired, hasRival, isTopicNew, passedOver, reset }: Plan): void {
