@@ -3,7 +3,7 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { denoTests, denoTestsOfRelease } from "./denoTests.ts"
 import { longTests } from "./longTests.ts"
-import { libraryTests, platformTests, releaseTests } from "./releaseTests.ts"
+import { kafkaFailoverTest, kafkaTests, libraryTests, platformTests, releaseTests } from "./releaseTests.ts"
 
 export const root = path.resolve(import.meta.dirname, "../..")
 
@@ -15,21 +15,24 @@ export const usersOfReleaseCheck = (): Array<string> =>
     .filter((file) => /^import .*\/releaseCheck\.ts"$/m.test(fs.readFileSync(path.join(root, file), "utf8")))
 
 const all = ["test/**/*.test.ts"]
+const notInCi = [...releaseTests, ...libraryTests, ...platformTests, kafkaFailoverTest]
 
 export const filesOfPart = (part: string | undefined): { include: Array<string>; exclude: Array<string> } => {
   switch (part) {
     case undefined:
       return { include: all, exclude: [] }
     case "short":
-      return { include: all, exclude: [...longTests, ...releaseTests, ...libraryTests, ...platformTests] }
+      return { include: all, exclude: [...longTests, ...notInCi] }
     case "long":
-      return { include: longTests, exclude: [...releaseTests, ...libraryTests, ...platformTests] }
+      return { include: longTests, exclude: notInCi }
     case "deno":
       return { include: denoTests, exclude: [] }
     case "release":
       return { include: [...releaseTests, ...usersOfReleaseCheck()], exclude: [] }
     case "platforms":
       return { include: platformTests, exclude: [] }
+    case "kafka":
+      return { include: kafkaTests, exclude: [] }
     case "libraries":
       return { include: libraryTests, exclude: [] }
     case "deno-release":

@@ -180,7 +180,7 @@ public class KafkaTool {
   static Object consume(String topic) throws Exception {
     var settings = Map.<String, Object>of(
       "bootstrap.servers", servers, "isolation.level", "read_committed", "fetch.max.wait.ms", 20, "max.poll.records", 10_000,
-      "auto.offset.reset", "earliest");
+      "auto.offset.reset", "earliest", "request.timeout.ms", 5000);
     try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
       var partitions = describe(topic).stream().map(one -> new TopicPartition(topic, one.partition())).toList();
       consumer.assign(partitions);
