@@ -26,9 +26,7 @@ describe.skipIf(missingKafka !== undefined)("Kafka under load", { timeout: 900_0
     const brokers = JSON.stringify(kafka.brokers())
     fs.writeFileSync(
       file,
-      `[queue]
-       max_messages = 1_000_000 # the subscriber is away while its broker restarts
-       [message_rules.up]
+      `[message_rules.up]
        sql = 'SELECT * FROM "up/#"'
        sink = "kafka"
        [sinks.kafka]
