@@ -53,7 +53,7 @@ const wholes = {
   ],
   "drivers of databases": [
     "{connection,e2e}/databases",
-    "kafka/{client,logins}",
+    "kafka/{builds,client,logins}",
     "messageRules/sinks/{sinks,*Sink,mysqlLogin}"
   ],
   "the event loop": ["otp/*", "broker/clock"],
