@@ -54,6 +54,9 @@ const nearestValue = (path: string, value: unknown): unknown => {
   return amount < minimum && !(amount === 0 && also === "0s") ? written(minimum) : value
 }
 
+/** Without one of its settings, such a table would write something else, or to another place. */
+const tablesThatWrite: ReadonlySet<unknown> = new Set(["message_rules", "sinks", "kafka_sources"])
+
 interface Alternative {
   readonly path: string
   readonly value: unknown
@@ -210,8 +213,7 @@ export class Conversion {
         // A disabled listener may lack settings, so it keeps those that it has.
         return gate === undefined || closedBefore.has(gate) ? [origin.split(".")] : []
       })
-      // A message rule or a sink without one of its settings would write something else, or to another place.
-      const wholes = paths.map((path) => path[0] === "message_rules" || path[0] === "sinks" ? path.slice(0, 2) : path)
+      const wholes = paths.map((path) => tablesThatWrite.has(path[0]) ? path.slice(0, 2) : path)
       this.#tree = withoutPaths(this.#tree, wholes.filter(([table]) => table !== "bridges"))
       this.#removeFromBridges(paths.filter(([table]) => table === "bridges"))
       if (paths.some(([table]) => table === "http")) this.set("http.enabled", false)

@@ -124,6 +124,13 @@ export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
     if (error !== undefined) to.leaveOut(path, `the rule is left out: ${error}`)
     else for (const warning of yield* lintRules(alone)) to.noteAbout(path, warning)
   }
+  for (const source of settings.kafka_sources) {
+    const { checkSource } = yield* Effect.promise(() => import("../../bridge/kafka/checkSource.ts"))
+    const checked = checkSource(source)
+    if (Result.isSuccess(checked)) continue
+    const why = checked.failure.map(({ key, message }) => `${key}: ${message}`).join("; ")
+    to.leaveOut(`kafka_sources.${source.name}`, `the source is left out: ${why}`)
+  }
   return to
 })
 

@@ -70,16 +70,13 @@ describe("rules of EMQX", () => {
   it.each([
     [`SELECT jq('.a', payload) AS a FROM "t"`, copy, "jq"],
     [`SELECT * FROM "$events/client_connack"`, copy, "there is no event"],
-    [`SELECT * FROM "$bridges/kafka_consumer:k"`, copy, "is no MQTT source"],
-    [all, `"kafka_producer:k"`, "no sink of the type kafka_producer"],
+    [`SELECT * FROM "$bridges/rabbitmq:k"`, copy, "is no source for MQTT or Kafka"],
+    [all, `"pulsar:k"`, "no sink of the type pulsar"],
     [all, `"http:lost"`, "no action http:lost"],
     [all, `{ function = "my_module:work" }`, "no function my_module:work"]
   ])("names and leaves out %s with %s", async (sql, action, why) => {
-    const kafka = [
-      "actions.kafka_producer.k.connector = c",
-      "connectors.kafka_producer.c.authentication.password = hush"
-    ]
-    const { notes, tree } = await emqx(rule(sql, action), ...kafka)
+    const pulsar = ["actions.pulsar.k.connector = c", "connectors.pulsar.c.authentication.password = hush"]
+    const { notes, tree } = await emqx(rule(sql, action), ...pulsar)
     assert.isUndefined(tree.message_rules)
     assert.include(notes.join(), `rule_engine.rules.r: ${sql}  (the rule is left out`)
     assert.include(notes.join(), why)
@@ -222,5 +219,119 @@ describe("actions of EMQX", () => {
     })
     for (const named of ["c.max_inflight = 5", "c.ssl.verify", "mqtt.idle"]) assert.include(notes.join(), named)
     assert.notInclude(notes.join(), "hush")
+  })
+})
+
+describe("Kafka in EMQX", () => {
+  const producer = (type: string, connector: string, parameters: string) =>
+    emqx(
+      `connectors.${type}.c { bootstrap_hosts = "a.invalid, b.invalid:9", ${connector} }`,
+      `actions.${type}.k { connector = c, parameters { topic = t, ${parameters} } }`,
+      rule(all, `"${type}:k"`)
+    )
+  const brokers = ["a.invalid:9092", "b.invalid:9"]
+
+  it("an action with defaults still writes the whole result as JSON", async () => {
+    const { notes, tree } = await producer("kafka_producer", "authentication = none", `message.key = "\${.clientid}"`)
+    assert.deepStrictEqual(tree.sinks.k, { type: "kafka", brokers, topic: "t" })
+    assert.deepStrictEqual(tree.message_rules.r, { sql: all, sink: "k", template: "${.}", bytes: "raw" })
+    assert.include(notes.join(), "the key now chooses the partition")
+    assert.notInclude(notes.join(), "no equivalent")
+  })
+
+  it("keeps the login and the templates, and names the rest", async () => {
+    const { notes, tree } = await producer(
+      "kafka_producer",
+      `authentication { mechanism = scram_sha_512, username = u, password = hush }, socket_opts.nodelay = true
+       ssl { enable = true, verify = verify_peer, server_name_indication = auto }`,
+      `message { key = "\${topic}", value = "\${payload}", timestamp = "\${payload.at}" }, compression = snappy
+       kafka_ext_headers = [{ kafka_ext_header_key = q, kafka_ext_header_value = "\${qos}" }], partitions_limit = 2
+       kafka_headers = "\${pub_props}", required_acks = none, partition_strategy = key_dispatch, buffer.mode = disk`
+    )
+    assert.deepStrictEqual(tree.sinks.k, {
+      ...{ type: "kafka", brokers, sasl_mechanism: "scram-sha-512", username: "u", password: "hush", tls: true },
+      ...{ topic: "t", record_key: "${topic}", record_headers: ["q: ${qos}"], record_timestamp: "${payload.at}" },
+      compression: "snappy"
+    })
+    assert.strictEqual(tree.message_rules.r.template, "${payload}")
+    for (const part of ["socket_opts, buffer", "partitions_limit", "${pub_props}", "in-sync", "may differ"]) {
+      assert.include(notes.join(), part)
+    }
+    assert.notMatch(notes.join(), /hush|server_name_indication/)
+  })
+
+  it.each([
+    ["azure_event_hub_producer", "password = hush", {
+      brokers: ["a.invalid:9093", "b.invalid:9"],
+      username: "$ConnectionString",
+      tls: true
+    }],
+    ["confluent_producer", "username = u, password = hush", { sasl_mechanism: "plain", tls: true }],
+    [
+      "kafka_producer",
+      `mechanism = oauth, endpoint_uri = "https://id.invalid/t", client_id = i, client_secret = hush, extensions.a = b`,
+      { sasl_mechanism: "oauthbearer", oauth_client_secret: "hush", oauth_extensions: ["a=b"] }
+    ]
+  ])("converts the login of %s with %s", async (type, login, expected) => {
+    const { tree } = await producer(type, `authentication { ${login} }`, "")
+    assert.deepInclude(tree.sinks.k, expected)
+    assert.isDefined(tree.message_rules.r)
+  })
+
+  it.each([["authentication.kerberos_principal = p", "Kerberos"], ["authentication = msk_iam", "msk_iam"]])(
+    "leaves out an action with %s",
+    async (login, name) => {
+      const { notes, tree } = await producer("kafka_producer", login, "")
+      assert.deepStrictEqual([tree.sinks, tree.message_rules], [undefined, undefined])
+      assert.include(notes.join(), `cannot log in to Kafka with ${name}`)
+    }
+  )
+
+  it("converts the older bridges in both directions", async () => {
+    const { tree } = await emqx(
+      `bridges.kafka.up { bootstrap_hosts = "a.invalid", local_topic = "t/#", kafka.topic = t }`,
+      `bridges.kafka_consumer.down { bootstrap_hosts = "a.invalid", kafka.offset_reset_policy = earliest`,
+      `  topic_mapping = [{ kafka_topic = c, mqtt_topic = "c/\${.key}", qos = 1, payload_template = "\${.ts}" }] }`
+    )
+    assert.deepInclude(tree.sinks.up, { topic: "t" })
+    assert.deepInclude(tree.message_rules.up, { sql: all, sink: "up", template: "${.}" })
+    assert.deepStrictEqual(tree.kafka_sources.down, {
+      ...{ brokers: ["a.invalid:9092"], topic: "c", group: "emqx-kafka-consumer-down", start: "beginning" },
+      ...{ publish_topic: "c/${key}", publish_payload: "${timestamp}", publish_qos: 1, publish_retain: false }
+    })
+  })
+
+  const consumer = (select: string, ...actions: ReadonlyArray<string>) =>
+    emqx(
+      `connectors.kafka_consumer.c.bootstrap_hosts = "a.invalid"`,
+      "sources.kafka_consumer.s { connector = c, parameters { topic = c, group_id = g } }",
+      rule(`SELECT ${select.replace(/ WHERE|$/, ` FROM "$bridges/kafka_consumer:s"$&`)}`, ...actions)
+    )
+  const republish = (topic: string, more = "") => `{ function = republish, args { topic = "${topic}", ${more} } }`
+
+  it("each republish of a consumer's rule becomes a source, and only one keeps the group", async () => {
+    const actions = [republish("a/${device}"), republish("b/${payload.id}", `payload = "", qos = 1`)]
+    const { notes, tree } = await consumer("key AS device, json_decode(value) AS payload", ...actions)
+    assert.isUndefined(tree.message_rules)
+    const { s: first, "s-2": second } = tree.kafka_sources
+    assert.deepInclude(first, { group: "g", publish_topic: "a/${key}", publish_payload: "${value}", publish_qos: 0 })
+    assert.deepInclude(second, {
+      publish_topic: "b/${value.id}",
+      publish_payload: `{"device": \${key}, "payload": \${value}}`
+    })
+    assert.isUndefined(second.group)
+    assert.include(notes.join(), "Stop EMQX first")
+  })
+
+  it.each([
+    ["* WHERE key = 'a'", republish("a", `payload = "\${value}"`), "does more than republish"],
+    ["upper(value) AS payload", republish("a"), "does more than republish"],
+    ["*", "{ function = console }", "does more than republish"],
+    ["*", republish("a"), "a record of Kafka has no ${payload}"],
+    ["*", republish("${key}", `payload = "\${value}"`), "could choose any topic"]
+  ])("names and leaves out the consumer's rule SELECT %s with %s", async (select, action, why) => {
+    const { notes, tree } = await consumer(select, action)
+    assert.isEmpty({ ...tree.kafka_sources, ...tree.message_rules, ...tree.sinks })
+    assert.include(notes.join(), why)
   })
 })

@@ -15,7 +15,21 @@ export interface Action {
   readonly local: Section
 }
 
-const typeOf = (type: string): string => type === "webhook" ? "http" : type
+export interface ConvertedSink {
+  /** The keys of `[sinks.<name>]`. */
+  readonly settings: Record<string, unknown>
+  readonly template: string
+  /** The ways in which the sink behaves differently. */
+  readonly changes: ReadonlyArray<string>
+}
+
+const newerTypes = new Map([["webhook", "http"], ["kafka", "kafka_producer"]])
+
+const typeOf = (type: string): string => newerTypes.get(type) ?? type
+
+/** The older name of the table is `kafka`. */
+const kafkaParameters = (own: Section): Section | undefined =>
+  [own.at("kafka"), own.at("parameters")].find(({ exists }) => exists)
 
 /** The name by which a message rule refers to an action or a source, such as "mqtt:cloud". */
 export const referenceOf = (type: string, name: string): string => `${typeOf(type)}:${name}`
@@ -33,9 +47,10 @@ export const actionsOf = (root: Section, kind: "actions" | "sources"): ReadonlyM
   const connectors = new Map(tablesOf(root, "connectors").map(({ name, own, type }) => [referenceOf(type, name), own]))
   const older = tablesOf(root, "bridges").flatMap(({ name, own, type }): ReadonlyArray<Action> => {
     if (type !== "mqtt") {
-      return kind === "sources"
-        ? []
-        : [{ type, name, own, connector: own, parameters: own, local: own.at("local_topic") }]
+      const parameters = /_(?:producer|consumer)$/.test(type) ? kafkaParameters(own) ?? own : own
+      return (kind === "sources") === (type === "kafka_consumer")
+        ? [{ type, name, own, connector: own, parameters, local: own.at("local_topic") }]
+        : []
     }
     const half = own.at(kind === "actions" ? "egress" : "ingress")
     const local = half.at(kind === "actions" ? "local.topic" : "local")
@@ -45,7 +60,7 @@ export const actionsOf = (root: Section, kind: "actions" | "sources"): ReadonlyM
     const connector = connectors.get(referenceOf(type, own.get("connector") ?? "")) ?? own.at("connector.settings")
     const locals = kind === "sources" ? ["parameters.local"] : ["local_topic", "parameters.local.topic"]
     const local = locals.map((key) => own.at(key)).find(({ exists }) => exists) ?? own.at("local_topic")
-    return { type, name, own, connector, parameters: own.at("parameters"), local }
+    return { type, name, own, connector, parameters: kafkaParameters(own) ?? own.at("parameters"), local }
   })
   return new Map([...older, ...newer].map((one) => [referenceOf(one.type, one.name), one]))
 }

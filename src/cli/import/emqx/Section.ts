@@ -54,6 +54,11 @@ export class Section implements ForeignLine {
     return this.#value.text
   }
 
+  /** Like `value`, but `noteRest` still names it. */
+  get peek(): string | undefined {
+    return this.#value?._tag === "Text" ? this.#value.text : undefined
+  }
+
   get(key: string): string | undefined {
     return this.at(key).value
   }

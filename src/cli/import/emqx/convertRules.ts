@@ -2,11 +2,13 @@
 // code without I/O. A rule, action, source or connector that is not converted is named with the reason.
 import { eventOf, isAlarmSource, isEventSource } from "../../../messageRules/sources.ts"
 import { parseRule } from "../../../messageRules/sql/parseRule.ts"
+import type { Statement } from "../../../messageRules/sql/Syntax.ts"
 import { overlaps } from "../../../mqtt/topicRelations.ts"
 import { InputError } from "../../../std/InputError.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type Action, actionsOf, filterOfTemplate, isEnabled, payloadChange, referenceOf } from "./Action.ts"
 import { convertSink } from "./convertSink.ts"
+import { fieldsOfRule, isKafkaSource, KafkaSources } from "./KafkaSources.ts"
 import { MqttBridges, remoteTopic } from "./MqttBridges.ts"
 import type { Section } from "./Section.ts"
 import { maySelect, withCondition, withField, withOurReasons, withSources } from "./translateSql.ts"
@@ -19,6 +21,7 @@ interface Rule {
   readonly line: ForeignLine
   readonly sql: string
   readonly isEnabled: boolean
+  readonly onlyRepublishes?: boolean
   /** Each gets the SQL, and returns keys of a message rule, or undefined if it has named why there are none. */
   readonly actions: ReadonlyArray<(sql: string) => Output | undefined>
 }
@@ -48,6 +51,7 @@ class Converter {
   readonly #actions: ReadonlyMap<string, Action>
   readonly #sources: ReadonlyMap<string, Action>
   readonly #bridges: MqttBridges
+  readonly #kafkaSources: KafkaSources
   readonly #sinks = new Map<Action, Output | undefined>()
   readonly #used = new Set<Action>()
 
@@ -57,10 +61,14 @@ class Converter {
     this.#actions = actionsOf(root, "actions")
     this.#sources = actionsOf(root, "sources")
     this.#bridges = new MqttBridges(to)
+    this.#kafkaSources = new KafkaSources(to)
   }
 
   convert(): void {
     const rules = this.#root.at("rule_engine.rules").parts
+    for (const source of this.#sources.values()) {
+      if (isKafkaSource(source) && this.#kafkaSources.addMappings(source)) this.#used.add(source)
+    }
     for (const rule of rules) this.#write(this.#ruleOf(rule))
     for (const rule of this.#impliedRules()) this.#write(rule)
     for (const rule of rules) rule.noteRest(this.#to)
@@ -101,7 +109,8 @@ class Converter {
     const sql = rule.get("sql")?.trim() ?? ""
     const actions = rule.at("actions").parts.map((action) => (ours: string) => this.#output(action, ours))
     const line = { location: rule.location, text: `${rule.text}: ${sql.replace(/\s+/g, " ")}` }
-    return { name: rule.name, line, sql, isEnabled: rule.isOn("enable", true), actions }
+    const onlyRepublishes = rule.at("actions").parts.every((one) => one.at("function").peek?.endsWith("republish"))
+    return { name: rule.name, line, sql, isEnabled: rule.isOn("enable", true), onlyRepublishes, actions }
   }
 
   /** An action with a local topic gets its messages without a message rule, and a source with one publishes there. */
@@ -131,8 +140,12 @@ class Converter {
     const sources = parsed.sources.filter((name) => ofSource.test(name)).map((name) => {
       return [name, this.#sources.get(name.replace(ofSource, ""))] as const
     })
+    const ofKafka = sources.map(([, source]) => source).find(isKafkaSource)
+    if (ofKafka !== undefined) return this.#fromKafka(rule, parsed.statement, ofKafka)
     const [missing] = sources.find(([, source]) => source?.type !== "mqtt" || !source.connector.exists) ?? []
-    if (missing !== undefined) return to.note(rule.line, `the rule is left out, because ${missing} is no MQTT source`)
+    if (missing !== undefined) {
+      return to.note(rule.line, `the rule is left out, because ${missing} is no source for MQTT or Kafka`)
+    }
 
     let sql = sources.length === 0 ? rule.sql : withField(rule.sql, "retain", "flags.retain")
     if (parsed.sources.some((source) => isEventSource(source) && eventOf(source) === "client_disconnected")) {
@@ -180,6 +193,27 @@ class Converter {
         ...output,
         bytes: "raw"
       }, rule.line)
+    }
+  }
+
+  #fromKafka(rule: Rule, statement: Statement, source: Action): void {
+    const fields = rule.onlyRepublishes === true ? fieldsOfRule(statement) : undefined
+    if (fields === undefined) {
+      const advice = "Add a table [kafka_sources.NAME], and let the rule select from its MQTT topic"
+      return this.#to.note(rule.line, `the rule is left out, because it does more than republish records. ${advice}`)
+    }
+    this.#used.add(source)
+    for (const output of rule.actions.flatMap((action) => action(rule.sql) ?? [])) {
+      const { publish_qos: qos = 0, publish_retain: retain = false, publish_topic: topic = "", template = "" } = output
+      // A record has neither field, so EMQX takes QoS 0 and no RETAIN.
+      this.#kafkaSources.add(source, {
+        line: rule.line,
+        enabled: rule.isEnabled,
+        topic,
+        payload: template,
+        qos: qos === ofRepublish.qos && !fields.has("qos") ? 0 : qos,
+        retain: retain === ofRepublish.retain && !fields.has("retain") ? false : retain
+      }, fields)
     }
   }
 

@@ -1,16 +1,9 @@
-// Converts an action of EMQX that writes to a web service or a database, with its connector, to a sink and a template.
-// Plain code without I/O.
+// Converts an action of EMQX that writes to a web service, a database or Kafka, with its connector, to a sink and a
+// template. Plain code without I/O.
 import { InputError } from "../../../std/InputError.ts"
-import { type Action, payloadChange, tlsFilesOf } from "./Action.ts"
+import { type Action, type ConvertedSink, payloadChange, tlsFilesOf } from "./Action.ts"
+import { kafkaSink } from "./convertKafka.ts"
 import type { Section } from "./Section.ts"
-
-export interface ConvertedSink {
-  /** The keys of `[sinks.<name>]`. */
-  readonly settings: Record<string, unknown>
-  readonly template: string
-  /** The ways in which the sink behaves differently. */
-  readonly changes: ReadonlyArray<string>
-}
 
 type Convert = (action: Action) => ConvertedSink | InputError
 
@@ -141,7 +134,8 @@ const types: ReadonlyArray<readonly [name: RegExp, convert: Convert]> = [
   [/^(?:pgsql|timescale|matrix)$/, sql("postgres")],
   [/^mysql$/, sql("mysql")],
   [/^redis(?:_single)?$/, redis],
-  [/^influxdb(?:_api_v[12])?$/, influx]
+  [/^influxdb(?:_api_v[12])?$/, influx],
+  [/^(?:kafka|confluent|azure_event_hub)_producer$/, kafkaSink]
 ]
 
 export const convertSink = (action: Action): ConvertedSink | InputError =>
