@@ -427,7 +427,7 @@ export interface BrokerSettings {
     readonly type?: "postgres" | "mysql" | "influx" | "redis" | "http" | "file" | "kafka" | undefined
     /** The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host", "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service. */
     readonly url?: string | undefined
-    /** The password or the token for the database. InfluxDB takes a token. "file://PATH" = a file with it. */
+    /** The password or the token for the server. InfluxDB takes a token. "file://PATH" = a file with it. */
     readonly password?: string | undefined
     /** The token endpoint that issues access tokens for Kafka. The broker uses the client credentials grant. */
     readonly oauth_token_url?: string | undefined
@@ -445,7 +445,7 @@ export interface BrokerSettings {
     readonly method?: "post" | "put" | undefined
     /** How results are packed into requests. For "http": "single" = a request for each result. "list" = one request with a list of results in JSON. "lines" = one request with a line for each result. */
     readonly body?: "single" | "list" | "lines" | undefined
-    /** Whether the broker connects to the database with TLS. An https:// address always uses it. */
+    /** Whether the broker connects to the server with TLS. An https:// address always uses it. */
     readonly tls?: boolean | undefined
     /** Whether the broker checks the certificate of the server. false: any certificate of the server is accepted. Deno always checks those of https:// addresses. */
     readonly tls_verify?: boolean | undefined
@@ -617,7 +617,7 @@ export interface BrokerSettings {
     readonly sasl_mechanism?: "none" | "plain" | "scram-sha-256" | "scram-sha-512" | "oauthbearer" | undefined
     /** The user name for Kafka. */
     readonly username?: string | undefined
-    /** The password or the token for the database. InfluxDB takes a token. "file://PATH" = a file with it. */
+    /** The password or the token for the server. InfluxDB takes a token. "file://PATH" = a file with it. */
     readonly password?: string | undefined
     /** The token endpoint that issues access tokens for Kafka. The broker uses the client credentials grant. */
     readonly oauth_token_url?: string | undefined
@@ -629,7 +629,7 @@ export interface BrokerSettings {
     readonly oauth_scope?: string | undefined
     /** The SASL extensions that Kafka gets with the token, as in ["logicalCluster=lkc-1"]. */
     readonly oauth_extensions?: ReadonlyArray<string> | undefined
-    /** Whether the broker connects to the database with TLS. An https:// address always uses it. */
+    /** Whether the broker connects to the server with TLS. An https:// address always uses it. */
     readonly tls?: boolean | undefined
     /** Whether the broker checks the certificate of the server. false: any certificate of the server is accepted. Deno always checks those of https:// addresses. */
     readonly tls_verify?: boolean | undefined

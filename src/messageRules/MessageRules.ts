@@ -309,7 +309,7 @@ export class MessageRules implements Extension {
     const { log } = this.parts.services
     return {
       written: (taken) => {
-        rule.tally.written += taken.length
+        rule.rate.take(rule.tally.written += taken.length, performance.now())
         for (const { done } of taken) done()
       },
       refused: (taken, reason, logged) => {
@@ -357,6 +357,7 @@ export class MessageRules implements Extension {
     if (reason === undefined) log.info("message rule: the sink takes results again", { rule: name, sink })
     else {
       active.rule.tally.retried++
+      active.rule.lastError = { at: Date.now(), reason }
       if (active.sinkError === undefined) {
         log.warning("message rule: the sink takes nothing now, the results wait", {
           rule: name,

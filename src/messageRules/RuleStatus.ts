@@ -21,6 +21,8 @@ export interface RuleStatus extends Readonly<Omit<RuleTally, "discarded" | "tooL
   readonly sinkResponse: string | undefined
   /** The sink is tried again within this time. Undefined unless the rule backs off after a failure. */
   readonly retryMillis: number | undefined
+  readonly lastError: RunningRule["lastError"]
+  readonly writtenPerSecond: number
   /** The warnings about the rule, one line each. */
   readonly warnings: ReadonlyArray<string>
   /** If both are "", the results are published again. */
@@ -97,6 +99,8 @@ export class RuleStatuses {
       channel: notify,
       sinkResponse: response,
       retryMillis: retryMillis > 0 ? retryMillis : undefined,
+      lastError: health.rule.lastError,
+      writtenPerSecond: health.rule.rate.take(tally.written, performance.now()),
       warnings,
       ...counts,
       unreadable: notices.unreadable,

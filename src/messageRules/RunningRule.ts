@@ -6,6 +6,7 @@ import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { atOnce, type Work } from "../otp/inSlices.ts"
 import { BoundedMap } from "../std/BoundedMap.ts"
+import { RateMeter } from "../std/RateMeter.ts"
 import { type Envelope, labelOf, sealed } from "./Envelope.ts"
 import { messageLabelOf, type RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
@@ -93,6 +94,10 @@ export class RunningRule {
     withoutResult: 0,
     leftOut: 0
   }
+  /** Of `tally.written`. Each batch and each status takes a reading. */
+  readonly rate = new RateMeter({ intervals: 10, shortestMillis: 1_000, ageMillis: 1_000 })
+  /** The last failure of the sink. It stays when the sink works again. `at` is in ms since 1970. */
+  lastError: { readonly at: number; readonly reason: string } | undefined
   /** By topic: the last result, and when it came. */
   private readonly last = new BoundedMap<string, { readonly at: number; readonly json: string }>(rememberedTopics)
   /** The placeholders of the rule's templates. */

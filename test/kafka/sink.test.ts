@@ -1,7 +1,7 @@
 // The sink for Kafka against one real node. Java's consumer reads what it has written.
 import { Effect, Redacted } from "effect"
 import { randomBytes, randomUUID } from "node:crypto"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { trySink } from "../../src/manage/trials/handlers.ts"
 import type { ValueMap } from "../../src/messageRules/sql/Value.ts"
@@ -190,6 +190,8 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
         }
         await expect.poll(() => statuses()[0], patience).toMatchObject({ written: 600, state: "running" })
         expect(statuses()[0]?.retried).toBeGreaterThan(1)
+        expect(statuses()[0]?.lastError?.reason).toContain("sinks.s")
+        expect(statuses()[0]?.writtenPerSecond).toBeGreaterThan(0)
       })
       expect(proxy.faults).toEqual([])
       expect(proxy.batches[3]).toEqual(proxy.batches[0])
@@ -239,6 +241,19 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       await expectInOrder(topic, upTo(30))
     })
 
+    it("uses new partitions after a minute", async () => {
+      const topic = await kafka.createTopic()
+      const rows = results(...numbered(40, 20))
+      await withSink(to(topic), "${n}", async (write) => {
+        await write(rows.slice(0, 20))
+        await kafka.addPartitions(topic, 3)
+        const now = performance.now.bind(performance)
+        const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 61_000)
+        expect(await write(rows.slice(20)).finally(() => clock.mockRestore())).toBeUndefined()
+      })
+      expect(new Set((await kafka.consume(topic)).map(({ partition }) => partition)).size).toBe(3)
+    })
+
     it("goes on when the topic is made again with fewer partitions", async () => {
       const topic = await kafka.createTopic({ partitions: 6 })
       await withRulesFor(to(topic, { recordKey: "${topic}" }), [{ name: "r", sql: all }], async (broker, statuses) => {
@@ -261,6 +276,26 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       const failure = await writeOnce(to(topic), "${n}${pad}", ...rows)
       expect(reasonsOf(failure)).toEqual([[77, expect.stringContaining("MESSAGE_TOO_LARGE")]])
       await expectInOrder(topic, upTo(200, 77))
+    })
+
+    it("a dead letter keeps its key and headers for the retry", async () => {
+      const topic = await kafka.createTopic({ configs: { "max.message.bytes": 1_000 } })
+      const rule = { name: "r", sql: `SELECT payload FROM "t/#"`, template: "${payload}", bytes: "base64" } as const
+      const [clientId, payload] = ["c".repeat(200), Buffer.alloc(2_000, 255)]
+      await withRulesFor(to(topic), [rule], async (broker, statuses) => {
+        const client = await broker.connect(5, { clientId })
+        const message = { topic: "t/1", payload, qos: 0, dup: false, retain: false } as const
+        client.send({ cmd: "publish", ...message, properties: { userProperties: { p: "q" } } })
+        await expect.poll(() => statuses()[0]?.deadLetters, patience).toBe(1)
+        await kafka.configure(topic, { "max.message.bytes": 10_000 })
+        await broker.restart()
+        await expect.poll(() => {
+          broker.broker.messageRules.current?.retry("r")
+          return statuses()[0]?.written
+        }, patience).toBe(1)
+      })
+      const rows = (await kafka.consume(topic)).map((one) => [`${one.key}`, `${one.value}`, headersOf(one).at(-1)])
+      expect(rows).toEqual([[clientId, payload.toString("base64"), ["p", "q"]]])
     })
 
     it("refuses only the records without a key on a compacted topic, unless none can have one", async () => {

@@ -17,6 +17,8 @@ export interface SinkForm {
   readonly usual: { readonly [key: string]: string }
   /** A pasted URL with one of these schemes and a password chooses this type. */
   readonly schemes?: ReadonlyArray<string>
+  /** What a new message rule selects at first, if not the usual fields. */
+  readonly selection?: string
 }
 
 export type ColumnKind = "float" | "exact" | "boolean" | "json" | "text" | "time"
@@ -51,12 +53,12 @@ export const serverFields = {
     The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host",
     "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service.`,
   password: setting("password", "Password", secret, "")`
-    The password or the token for the database. InfluxDB takes a token. "file://PATH" = a file with it.`,
+    The password or the token for the server. InfluxDB takes a token. "file://PATH" = a file with it.`,
   headers: setting("headers", "Headers", secretHeaders, [])`
     The headers of each request; for "http" and "influx", as in ["X-Key: secret"]. Logs and dumps do not show the
     values.`,
   tls: setting("tls", "Use TLS", trueOrFalse, false, "trust")`
-    Whether the broker connects to the database with TLS. An https:// address always uses it.`,
+    Whether the broker connects to the server with TLS. An https:// address always uses it.`,
   tlsVerify: setting("tls_verify", "Verify the server's certificate", trueOrFalse, true, "trust")`
     Whether the broker checks the certificate of the server. false: any certificate of the server is accepted. Deno
     always checks those of https:// addresses.`,

@@ -180,6 +180,8 @@ export const formTexts = {
     refused: "Refused",
     retry: (count: number) => ({ verb: "Retry", title: `Try ${counted(count, "refused result")} again?` }),
     remove: { verb: "Remove", title: "Remove this message rule?", effect: keepsQueue },
+    lastError: (time: string, reason: string) => `Last error, ${time}: ${reason}`,
+    oldest: (span: string) => `oldest ${span}`,
     nextAttempt: (span: string) => `The broker tries again within ${span}.`,
     target: "Write results to",
     targets: {
@@ -211,7 +213,7 @@ export const formTexts = {
   },
   sinks: {
     title: "Sinks",
-    none: "There is no sink. A sink is a database, a file or a web service to which message rules write.",
+    none: "There is no sink. A sink is a database, Kafka, a file or a web service to which message rules write.",
     add: "Add sink",
     new: "New sink",
     name: "Name of the sink",

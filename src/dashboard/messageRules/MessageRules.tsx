@@ -1,6 +1,7 @@
 // The message rules and their sinks, and what the sinks have done with the results.
 import type { Config } from "../../manage/config/api.ts"
-import type { MessageRulesList } from "../../manage/messageRules/api.ts"
+import type { ListedMessageRule, MessageRulesList } from "../../manage/messageRules/api.ts"
+import { numberText, spanText } from "../format/numbers.ts"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { PartFigures } from "../overview/Figures.tsx"
 import { useLive } from "../state/live.ts"
@@ -36,6 +37,13 @@ const RulePage = ({ name }: FormProps) => (
   <>
     {name !== undefined && <DeadLetters name={name} />}
     <RuleForm name={name} />
+  </>
+)
+
+const waitingOf = ({ oldest_seconds: oldest, stored }: ListedMessageRule) => (
+  <>
+    {numberText(stored)}
+    {oldest !== null && oldest >= 1 && <p class="quiet small">{t.oldest(spanText(oldest))}</p>}
   </>
 )
 
@@ -83,7 +91,7 @@ const Lists = () => {
             },
             { title: t.matched, kind: "number minor", cell: (row) => row.matched },
             { title: t.written, kind: "number minor", cell: (row) => row.written },
-            { title: c.waiting, kind: "number", cell: (row) => row.stored },
+            { title: c.waiting, kind: "number", cell: waitingOf },
             { title: t.refused, kind: "number minor", cell: (row) => row.set_aside },
             { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> }
           ]}

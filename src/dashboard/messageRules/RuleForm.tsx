@@ -1,7 +1,7 @@
 // The form for a message rule. It shows the results for recent messages while the user types, makes a new sink in the
 // same change, and proposes the table and the template for a database.
 import type { ComponentChildren } from "preact"
-import { useState } from "preact/hooks"
+import { useRef, useState } from "preact/hooks"
 import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
 import type { ProposedTable, RuleDryRun, RuleRemark } from "../../manage/trials/api.ts"
 import { nameFor } from "../format/names.ts"
@@ -34,10 +34,10 @@ const forTopic = ["publish_topic", "publish_qos", "publish_retain"]
 const repeatMillis = 2_000
 
 /** The payloads of Sparkplug B are binary, so the first SQL for them has one result for each metric. */
-const sqlFor = (filter: string): string => {
+const sqlFor = (filter: string, fields = "topic, payload, clientid, timestamp"): string => {
   const selection = filter.startsWith("spBv1.0/")
     ? "FOREACH spb_metrics(payload) AS metric\nDO topic, metric.name AS name, metric.value AS value, timestamp"
-    : "SELECT topic, payload, clientid, timestamp"
+    : `SELECT ${fields}`
   return `${selection}\nFROM "${filter.replaceAll(`"`, `""`)}"`
 }
 
@@ -73,7 +73,11 @@ export const RuleForm = ({ name }: FormProps) => {
   const proposesTable = isDatabase && wantsTable && mayChange()
   const [typedTable, setTable] = useState<string>()
   const table = typedTable ?? typed.name.toLowerCase().replaceAll("-", "_")
-  const tried = { sql: typed.text("sql"), messages: example ? [example] : [] }
+  // The SQL of a new message rule follows the type of its sink until the user changes it.
+  const isUntouched = useRef(typed.isNew)
+  const isFirstSql = isUntouched.current &&= typed.text("sql") === sqlFor(filter)
+  const sql = isFirstSql ? sqlFor(filter, sinkForms()[type ?? ""]?.selection) : typed.text("sql")
+  const tried = { sql, messages: example ? [example] : [] }
   const [splits, setSplits] = useState(true)
   const latest = useDryRun<ProposedTable>(
     "POST",
@@ -92,6 +96,7 @@ export const RuleForm = ({ name }: FormProps) => {
   const entries = {
     ...template === undefined ? {} : { template },
     ...typed.entries,
+    ...isFirstSql ? { sql } : {},
     sink: sink?.name ?? "",
     notify,
     ...notify === "" ? {} : { publish_topic: "" }

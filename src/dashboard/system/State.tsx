@@ -1,7 +1,7 @@
 // The state of a bridge, a message rule, a plugin or a member, with its reason and its start.
 import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
 import { sumOf } from "../../std/collections.ts"
-import { numberText, spanText } from "../format/numbers.ts"
+import { numberText, spanText, timeText } from "../format/numbers.ts"
 import { texts } from "../texts.ts"
 import { Badge, type Tone } from "../widgets/notices.tsx"
 import { Paragraph, Time } from "../widgets/Text.tsx"
@@ -27,11 +27,14 @@ export const State = (
 
 /** The state of a message rule, with the response of its sink and the time until the next attempt. */
 export const RuleState = (
-  { of: { reason, retry_seconds, sink_answer, state } }: { readonly of: ListedMessageRule }
+  { of: { last_error, reason, retry_seconds, sink_answer, state } }: { readonly of: ListedMessageRule }
 ) => (
   <>
     <State state={state} reason={sink_answer ? `${reason}: ${sink_answer}` : reason} />
     {retry_seconds !== undefined && <p class="quiet">{texts.messageRules.nextAttempt(spanText(retry_seconds))}</p>}
+    {state === "running" && last_error !== undefined && (
+      <p class="quiet small">{texts.messageRules.lastError(timeText(last_error.at), last_error.reason)}</p>
+    )}
   </>
 )
 

@@ -30,6 +30,8 @@ export const ListedMessageRule = Schema.Struct({
   sink_answer: Schema.optional(Schema.String),
   /** The sink is tried again within this time. It is missing unless the rule pauses after a failure. */
   retry_seconds: Schema.optional(Schema.Int),
+  /** The last failure of the sink since the start, also if it works again. */
+  last_error: Schema.optional(Schema.Struct({ at: Schema.Finite, reason: Schema.String })),
   /** The parts of the rule that cannot do what their writer meant. */
   warnings: Schema.optional(Schema.Array(Schema.String)),
   /** Empty if the rule publishes its results as messages, or sends them to a channel. */
@@ -39,6 +41,8 @@ export const ListedMessageRule = Schema.Struct({
   /** Results since the start: matched = written + set_aside + dropped + stored, once nothing is on its way. */
   matched: Schema.Int,
   written: Schema.Int,
+  /** A moving average. */
+  written_per_second: Schema.optional(Schema.Finite),
   /** Attempts that have failed because of the sink. */
   retried: Schema.Int,
   /** Results that the sink refuses permanently. They are kept until somebody tries them again or deletes them. */
@@ -98,13 +102,16 @@ const together = (one: ListedMessageRule, other: ListedMessageRule): ListedMessa
   const worse = severity[other.state] > severity[one.state] ? other : one
   const oldest = Math.max(one.oldest_seconds ?? -1, other.oldest_seconds ?? -1)
   const last = (other.last_unreadable?.at ?? 0) > (one.last_unreadable?.at ?? 0) ? other : one
+  const { last_error } = (other.last_error?.at ?? 0) > (one.last_error?.at ?? 0) ? other : one
   return {
     ...worse,
+    ...(last_error === undefined ? {} : { last_error }),
     warnings: [...new Set([...one.warnings ?? [], ...other.warnings ?? []])],
     unreadable: (one.unreadable ?? 0) + (other.unreadable ?? 0),
     ...(last.last_unreadable === undefined ? {} : { last_unreadable: last.last_unreadable }),
     matched: one.matched + other.matched,
     written: one.written + other.written,
+    written_per_second: Math.round(((one.written_per_second ?? 0) + (other.written_per_second ?? 0)) * 10) / 10,
     retried: one.retried + other.retried,
     set_aside: one.set_aside + other.set_aside,
     without_result: one.without_result + other.without_result,

@@ -58,10 +58,14 @@ const detailLines = (rule: ListedMessageRule): ReadonlyArray<string> => {
     ["sink", sinkText(rule)],
     ["matched", `${rule.matched} results`],
     ["written", String(rule.written)],
+    ...rule.written_per_second === undefined ? [] : [["rate", `${rule.written_per_second} a second`]],
     ["stored", rule.stored === 0 ? "none" : `${rule.stored}, ${bytesText(rule.stored_bytes)}${oldest}`],
     ["set aside", String(rule.set_aside)],
     ["dropped", dropped.length === 0 ? "none" : dropped.map(([reason, count]) => `${count} ${reason}`).join(", ")],
     ["failed attempts", String(rule.retried)],
+    ...rule.last_error === undefined
+      ? []
+      : [["last error", `${timeText(rule.last_error.at)} ${plain(rule.last_error.reason)}`]],
     ["without a result", `${rule.without_result} messages`],
     ["left out", `${rule.left_out} results`],
     ...unreadableRows(rule)

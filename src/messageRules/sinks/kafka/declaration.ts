@@ -27,7 +27,10 @@ export const declaration = sinkType({
     compression: setting("compression", "Compression", choice(["none", "gzip", "snappy", "lz4", "zstd"]), "none")`
       How batches for Kafka are compressed: "none", "gzip", "snappy", "lz4" or "zstd".`
   },
-  form: { usual: { brokers: "kafka-1:9092", topic: "readings" } },
+  form: {
+    usual: { brokers: "kafka-1:9092", topic: "readings", tls: "", sasl_mechanism: "", username: "", password: "" },
+    selection: "*"
+  },
   templates: ({ recordHeaders, recordKey, recordTimestamp, topic }) => [
     topic,
     recordKey,

@@ -81,9 +81,12 @@ const textOfMessage = (result: Envelope, name: string, label: string): string =>
 const clientIdOf = (result: Envelope): string => textOfMessage(result, "clientid", result.clientId)
 const topicOf = (result: Envelope): string => textOfMessage(result, "topic", result.topic)
 
+/** 1971. An earlier time is in seconds, or from a clock that was not set. Kafka's retention would delete its record. */
+const earliestMillis = 31_536_000_000
+
 const timeOf = (result: Envelope): number => {
   const time = ofMessage(result, "timestamp")
-  return typeof time === "number" && Number.isSafeInteger(time) && time >= 0 ? time : Date.now()
+  return typeof time === "number" && Number.isSafeInteger(time) && time >= earliestMillis ? time : Date.now()
 }
 
 const pairsName = "User-Property-Pairs"
@@ -165,9 +168,6 @@ const topicFiller = (template: Template): (result: Envelope) => string => {
     return topic
   }
 }
-
-/** 1971. An earlier time is most likely in seconds, and Kafka's retention would delete its record at once. */
-const earliestMillis = 31_536_000_000
 
 const millisOf = (filled: Bytes): number => {
   const millis = typeof filled === "string" && /^\d{1,15}$/.test(filled) ? Number(filled) : 0
