@@ -421,7 +421,7 @@ export interface BrokerSettings {
     /** The size of the refused results that the rule keeps, "1KiB" to "1GiB". They are in memory and on disk. */
     readonly set_aside_bytes?: string | number | undefined
   }> | undefined
-  /** Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can use it. */
+  /** Message rules write to sinks. Each table [sinks.NAME] is one database, Kafka topic, web service or file, and several rules can use it. */
   readonly sinks?: Named<{
     /** Where the results go: "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol), "redis", "http", "file" or "kafka". Required. */
     readonly type?: "postgres" | "mysql" | "influx" | "redis" | "http" | "file" | "kafka" | undefined

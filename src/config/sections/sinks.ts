@@ -65,8 +65,8 @@ export const sinks = namedSection({
   hasUniformTables: true,
   isLive: true,
   explanation: `
-    Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can
-    use it.`,
+    Message rules write to sinks. Each table [sinks.NAME] is one database, Kafka topic, web service or file, and
+    several rules can use it.`,
   conditions: entries.flatMap(([property, one]) => {
     const types = sinkTypes.filter((name) => property in sinkDeclarations[name].fields)
     return types.length === 0 ? [] : [onlyIf(type, types, one)]
