@@ -3,6 +3,7 @@
 import { Buffer, isUtf8 } from "node:buffer"
 import { createHash } from "node:crypto"
 import type { WithPayload } from "../mqtt/hashPayload.ts"
+import type { Crossed } from "../mqtt/kafkaPath.ts"
 import { Message } from "../mqtt/Message.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
 import { lazyOf } from "../platform/json/LazyJson.ts"
@@ -20,6 +21,8 @@ export interface Envelope {
   readonly hops: number
   /** The owner, if the result becomes a retained or delayed message. Results for sinks have none. */
   readonly owner?: string | undefined
+  /** The Kafka topics that the message has crossed. */
+  readonly crossed?: Crossed | undefined
   readonly fields: ValueMap
   /** What the sink needs of the message beside the fields (`Writer.keep`). It has no bytes. */
   readonly context?: ValueMap | undefined
@@ -44,8 +47,10 @@ export const labelOf = (text: string): string =>
  * The form in which a result is stored as JSON. Bytes are in base64, and `bytes` has their positions among all texts of
  * the fields. A broker that does not know that key reads them as texts.
  */
-export const storedForm = ({ clientId, context, fields, hops, id, owner, topic }: Envelope): ValueMap => {
-  const plain: ValueMap = owner !== undefined
+export const storedForm = ({ clientId, context, crossed, fields, hops, id, owner, topic }: Envelope): ValueMap => {
+  const plain: ValueMap = crossed !== undefined
+    ? { id, clientId, topic, hops, fields, crossed, ...context && { context } }
+    : owner !== undefined
     ? { id, clientId, topic, hops, fields, owner }
     : context !== undefined
     ? { id, clientId, topic, hops, fields, context }
@@ -94,7 +99,7 @@ export const opened = ({ buffer, end, payloadLength }: WithPayload): Envelope | 
 
 export const envelopeOf = (value: Value): Envelope | undefined => {
   if (!isMap(value)) return undefined
-  const { bytes, clientId, context, fields = null, hops, id, owner, topic } = value
+  const { bytes, clientId, context, crossed, fields = null, hops, id, owner, topic } = value
   if (!isMap(fields)) return undefined
   const isEncoded = isList(bytes) && bytes.length > 0
   return {
@@ -103,6 +108,7 @@ export const envelopeOf = (value: Value): Envelope | undefined => {
     topic: textOf(topic ?? null),
     hops: typeof hops === "number" ? hops : 0,
     owner: typeof owner === "string" ? owner : undefined,
+    crossed: isList(crossed) ? crossed.map(textOf) : undefined,
     fields: isEncoded ? decoded(fields, bytes) : fields,
     context: isMap(context) ? context : undefined,
     hasBytes: isEncoded

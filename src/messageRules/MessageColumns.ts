@@ -95,6 +95,11 @@ export class MessageColumns implements Columns {
     return messageOwner(this.message) || undefined
   }
 
+  get crossed(): ReadonlyArray<string> | undefined {
+    const { origin } = this.message
+    return typeof origin === "string" ? undefined : origin.crossed
+  }
+
   get size(): number {
     const { end, publisher, start } = this.message
     return end - start + publisher.length

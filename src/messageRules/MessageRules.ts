@@ -282,7 +282,12 @@ export class MessageRules implements Extension {
       const notifier = this.parts.notifier.current
       if ("write" in target) {
         const writer = encodingBytes(target, one, rule.notices)
-        active.writer = new ResultWriter({ ...batching, window }, writer, this.parts.run, this.ownerOf(active, one))
+        active.writer = new ResultWriter(
+          { ...batching, window },
+          writer,
+          this.parts.run,
+          this.ownerOf(active, one, writer)
+        )
       } else if (notifier !== undefined) {
         const parts = { notifier, settings: one, template: target, tally: rule.tally, window }
         active.notices = new NoticeWriter(parts, present?.notices)
@@ -304,12 +309,14 @@ export class MessageRules implements Extension {
     })
   }
 
-  private ownerOf(active: Active, one: MessageRuleSettings): WriterOwner {
+  private ownerOf(active: Active, one: MessageRuleSettings, { isLoop }: Writer): WriterOwner {
     const { rule } = active
     const { log } = this.parts.services
     return {
       written: (taken) => {
-        rule.rate.take(rule.tally.written += taken.length, performance.now())
+        const loops = isLoop === undefined ? 0 : taken.filter(({ result }) => isLoop(result)).length
+        rule.tally.loops += loops
+        rule.rate.take(rule.tally.written += taken.length - loops, performance.now())
         for (const { done } of taken) done()
       },
       refused: (taken, reason, logged) => {
@@ -348,7 +355,8 @@ export class MessageRules implements Extension {
       return Effect.map(readTemplates(one), (templates) => republishing(one, templates, parts))
     }
     active.scope = Scope.makeUnsafe()
-    return Scope.provide(openWriter(one, parsed, active.sink, services.settings.node), active.scope)
+    const host = { dataDir: services.settings.node.dataDir, brokerName: () => services.router.marks.ownName }
+    return Scope.provide(openWriter(one, parsed, active.sink, host), active.scope)
   }
 
   private failing(active: Active, reason: string | undefined, retryMillis: number, response?: string): void {

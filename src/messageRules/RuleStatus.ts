@@ -12,7 +12,7 @@ import type { RuleTally, RunningRule } from "./RunningRule.ts"
 /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */
 export type RuleState = "running" | "troubled" | "disabled" | "faulty"
 
-export interface RuleStatus extends Readonly<Omit<RuleTally, "discarded" | "tooLarge">> {
+export interface RuleStatus extends Readonly<Omit<RuleTally, "discarded" | "loops" | "tooLarge">> {
   readonly name: string
   readonly state: RuleState
   /** Why it is in this state, in words. "" = running. */
@@ -90,7 +90,7 @@ export class RuleStatuses {
       .map((session) => this.waitingIn(session).look(session))
     const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
     const retryMillis = (health.retryAt ?? 0) - performance.now()
-    const { discarded, tooLarge, ...counts } = tally
+    const { discarded, loops, tooLarge, ...counts } = tally
     return {
       name,
       state: stateOf(health, sinkError),
@@ -109,6 +109,7 @@ export class RuleStatuses {
       dropped: {
         ...this.drops.of(ruleZone(name)),
         ...(discarded === 0 ? {} : { discarded }),
+        ...(loops === 0 ? {} : { loop: loops }),
         ...(tooLarge === 0 ? {} : { too_large: tooLarge })
       },
       stored: sumOf(waiting, ({ queuedMessages }) => queuedMessages),

@@ -25,6 +25,8 @@ export interface RuleTally {
   retried: number
   /** Messages that are dropped because the rule has reached a limit. Each counts as one result. */
   tooLarge: number
+  /** Results that are not written, because their message has been at the target before. */
+  loops: number
   /** Refused results that the operator has deleted, or that were dropped at the limit. */
   discarded: number
   /** Messages of the rule's topics for which there was no result. */
@@ -90,6 +92,7 @@ export class RunningRule {
     written: 0,
     retried: 0,
     tooLarge: 0,
+    loops: 0,
     discarded: 0,
     withoutResult: 0,
     leftOut: 0
@@ -174,7 +177,9 @@ export class RunningRule {
     const id = textOf(scope.get("id"))
     const selected = this.rule.forTemplates(result, this.paths, scope)
     const { context, fields = selected } = this.keep?.(selected, scope.columns) ?? asSelected
-    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, context, owner: this.resultOwner(scope) }
+    const owner = this.resultOwner(scope)
+    const { crossed } = scope.columns
+    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, context, crossed, owner }
     const message = sealed(envelope, now, this.settings.maxAgeMillis)
     this.limitResults(message.payloadLength)
     return message
@@ -188,7 +193,8 @@ export class RunningRule {
     const topic = labelOf(label.topic)
     const clientId = labelOf(label.clientId)
     const owner = this.resultOwner(scope)
-    const labelBytes = sql.length + topic.length + clientId.length + (owner?.length ?? 0)
+    const { crossed } = scope.columns
+    const labelBytes = sql.length + topic.length + clientId.length + (owner?.length ?? crossed?.join().length ?? 0)
     const proportional = proportionalBytes(messageSize(scope.columns), results.length, labelBytes)
     let bytes = 0
     const messages: Array<Message> = []
@@ -198,7 +204,7 @@ export class RunningRule {
       const own = `${id}-${messages.length + 1}`
       const named = partOf(selected, "id") === id ? { ...selected, id: own } : selected
       const { context, fields = named } = this.keep?.(named, scope.columns) ?? asSelected
-      const message = sealed({ id: own, clientId, topic, hops, fields, context, owner }, now, maxAgeMillis)
+      const message = sealed({ id: own, clientId, topic, hops, fields, context, crossed, owner }, now, maxAgeMillis)
       bytes += message.payloadLength
       this.limitResults(bytes)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")

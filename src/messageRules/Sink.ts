@@ -70,6 +70,8 @@ export interface Writer {
   readonly write: (results: ReadonlyArray<Envelope>) => Effect.Effect<void, SinkFailed>
   /** True if only one batch may be under way, so that all results stay in order, not only those of one client. */
   readonly isSerial?: boolean
+  /** True for a result that `write` has left out, because its message has been at the target before. */
+  readonly isLoop?: (result: Envelope) => boolean
   /** Chooses what is stored of a result and its message. Undefined: the fields of the result. */
   readonly keep?: Keep | undefined
   /**
@@ -103,6 +105,8 @@ export interface Sink {
 export interface SinkHost {
   /** Relative paths of files start here. */
   readonly dataDir: string
+  /** The lasting name of this broker or cluster. Checks and dry runs have none. */
+  readonly brokerName?: () => string
 }
 
 export type OpenSink = (settings: SinkSettings, host: SinkHost) => Effect.Effect<Sink, SinkFailed, Scope.Scope>

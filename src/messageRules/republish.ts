@@ -91,7 +91,9 @@ export const republishing = (
         payload: template === "" ? bytesOf(jsonOf(fields)) : filledBytes(payload, fields),
         qos,
         retain,
-        publisher: originWithOwner(`rule:${name}`, result.owner),
+        publisher: result.crossed === undefined
+          ? originWithOwner(`rule:${name}`, result.owner)
+          : { clientId: `rule:${name}`, userName: undefined, address: undefined, crossed: result.crossed },
         properties: null,
         now: parts.scheduler.now
       })

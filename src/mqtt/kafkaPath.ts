@@ -3,6 +3,8 @@
 // message, where no client can write. A user property with the header's name means nothing.
 
 export const pathHeader = "emqttd-path"
+/** The header with the MQTT topic of the message. */
+export const topicHeader = "mqtt-topic"
 
 /** The Kafka topics that a message has crossed, as `crossingOf` names them, the oldest first. */
 export type Crossed = ReadonlyArray<string>
@@ -21,14 +23,12 @@ export interface KafkaPath {
   readonly broker: string
   /** Ends with the topic that the broker has written to. */
   readonly crossed: Crossed
-  /** The MQTT topic of the message. */
-  readonly topic: string
 }
 
-/** As in "7f3a9c01 CLUSTER/orders,CLUSTER/audit sensors/17". */
-export const pathText = ({ broker, crossed, topic }: KafkaPath): string => `${broker} ${crossed.join()} ${topic}`
+/** As in "7f3a9c01 CLUSTER/orders,CLUSTER/audit". */
+export const pathText = ({ broker, crossed }: KafkaPath): string => `${broker} ${crossed.join()}`
 
 export const parsePath = (text: string): KafkaPath | undefined => {
-  const [, broker, crossed = "", topic = ""] = /^(\S{1,64}) (\S{1,8192}) (.*)$/s.exec(text) ?? []
-  return broker === undefined ? undefined : { broker, crossed: crossed.split(",").slice(-maxCrossings), topic }
+  const [, broker, crossed = ""] = /^(\S{1,64}) (\S{1,8192})$/.exec(text) ?? []
+  return broker === undefined ? undefined : { broker, crossed: crossed.split(",").slice(-maxCrossings) }
 }

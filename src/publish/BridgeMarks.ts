@@ -100,6 +100,10 @@ export class BridgeMarks implements Marks {
     return this.seen.add(mark, this.fingerprintOf(mark, message), message) || this.repeated(message, arrivedBefore)
   }
 
+  get ownName(): string {
+    return this.parts.names().current
+  }
+
   isOwnName(name: string): boolean {
     const { current, former } = this.parts.names()
     return name === current || former.includes(name)

@@ -58,6 +58,8 @@ export interface Marks {
    * get the same message over two bridges.
    */
   enterFromNode(message: Message): boolean
+  /** The name of this broker or cluster in marks. The first use makes it. */
+  readonly ownName: string
   /** True if this broker or cluster has this name in marks, or had it before. */
   isOwnName(name: string): boolean
   /**
@@ -73,6 +75,7 @@ export const noMarks: Marks = {
   mark: () => {},
   enter: () => true,
   enterFromNode: () => true,
+  ownName: "",
   isOwnName: () => false,
   concernsOthers: null,
   batch: 0

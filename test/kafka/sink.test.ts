@@ -77,7 +77,10 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       })
       const records = await kafka.consume(topic)
       expect(records.map(({ key, value }) => [String(key), value])).toEqual(payloads.map((one) => ["meter", one]))
-      const own = [["mqtt-message-id", expect.stringMatching(/^[\da-f]{32}$/)], ["mqtt-topic", "t/1"]]
+      const own = [["mqtt-message-id", expect.stringMatching(/^[\da-f]{32}$/)], ["mqtt-topic", "t/1"], [
+        "emqttd-path",
+        expect.stringContaining(topic)
+      ]]
       expect(records.map(headersOf)).toEqual([
         [...own, ["a", "1"], ["a", "2"], ["user-mqtt-topic", "forged"]],
         own,
@@ -111,7 +114,7 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       expect(new Set(records.map(({ key }) => String(key)))).toEqual(new Set([clientId]))
       expect(new Set(records.map((one) => headersOf(one)[0]?.[1])).size).toBe(4)
       const rows = records.map((one) => [JSON.parse(String(one.value)), ...headersOf(one).slice(1)])
-      const headers = [["mqtt-topic", long], ["p", "q"]]
+      const headers = [["mqtt-topic", long], ["emqttd-path", expect.stringContaining(topic)], ["p", "q"]]
       expect(rows).toEqual(expect.arrayContaining([
         [{ list: [{ a: 1 }, { a: 2 }], topic: "own" }, ...headers],
         [{ a: 1 }, ...headers],
@@ -140,7 +143,7 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       const [record] = await kafka.consume(topic)
       expect(record).toMatchObject({ key: Buffer.from("7"), timestamp: 1_700_000_000_123 })
       expect(JSON.parse(String(record?.value))).toEqual({ on: expect.stringMatching(/./), v: "x" })
-      expect(record && headersOf(record).slice(2)).toEqual([["qos", "at 0"], ["none", null]])
+      expect(record && headersOf(record).slice(3)).toEqual([["qos", "at 0"], ["none", null]])
     })
 
     it("picks the partition that Java's client picks", async () => {

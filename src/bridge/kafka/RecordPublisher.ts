@@ -5,7 +5,7 @@ import { Effect, Semaphore } from "effect"
 import type { KafkaSourceSettings } from "../../config/sections/kafkaSources.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
-import { crossingOf, parsePath, pathHeader } from "../../mqtt/kafkaPath.ts"
+import { crossingOf, parsePath, pathHeader, topicHeader } from "../../mqtt/kafkaPath.ts"
 import { type Identity, Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { until } from "../../otp/until.ts"
@@ -194,10 +194,10 @@ export class RecordPublisher {
     if (mapped instanceof InputError) return mapped
     const { leftOut, payload, qos, retain, topic, userProperties } = mapped
     const crossing = crossingOf(this.clusterId, letter?.topic ?? settings.topic)
-    const header = record.headers.findLast(([name]) => name.length === pathHeader.length && `${name}` === pathHeader)
-    const path = header?.[1] == null ? undefined : parsePath(header[1].toString())
+    const path = parsePath(headerOf(record, pathHeader))
+    // Another program may have copied the headers into a record of its own.
     const isDirect = path?.crossed.at(-1) === crossing
-    if (isDirect && path.topic === topic && router.marks.isOwnName(path.broker)) return "loop"
+    if (isDirect && headerOf(record, topicHeader) === topic && router.marks.isOwnName(path.broker)) return "loop"
     if (retain && !limits.retainAvailable) return new InputError("connection.retain_available is false")
     if (payload.length > limits.maxPacketSize) {
       return new InputError(`it has ${payload.length} bytes, more than connection.max_packet_size`)
@@ -253,3 +253,7 @@ const outcomeOf = ({ quota, reasonCode }: Acknowledgement): Outcome =>
     : reasonCode >= 0x80
     ? new InputError(`the broker refuses it: ${reasonName(reasonCode)}`)
     : "published"
+
+/** The first one counts, because a sink writes its own headers first. */
+const headerOf = ({ headers }: KafkaRecord, wanted: string): string =>
+  headers.find(([name]) => name.length === wanted.length && name.toString() === wanted)?.[1]?.toString() ?? ""

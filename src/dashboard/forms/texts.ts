@@ -70,6 +70,8 @@ export const formTexts = {
       ["suback", "Subscribe"],
       ["publish", "Publish"],
       ["connect", "Connect"],
+      ["group", "Group"],
+      ["record", "Record"],
       ["send", "Send"],
       ["template", "Template"],
       ["discovery", "Discovery"],
@@ -154,6 +156,7 @@ export const formTexts = {
   bridges: {
     none: "There is no bridge. A bridge carries messages between this broker and another one.",
     add: "Add bridge",
+    addKafka: "Add Kafka source",
     new: "New bridge",
     one: (name: string) => `Bridge ${name}`,
     out: "Out/s",

@@ -7,8 +7,8 @@ import { Badge, type Tone } from "../widgets/notices.tsx"
 import { Paragraph, Time } from "../widgets/Text.tsx"
 
 const toneOf = (state: string): Tone => {
-  if (["connected", "running", "alive"].includes(state)) return "good"
-  if (["connecting", "suspect"].includes(state)) return "warn"
+  if (["connected", "running", "reading", "alive"].includes(state)) return "good"
+  if (["connecting", "starting", "paused", "suspect"].includes(state)) return "warn"
   return ["waiting", "troubled", "faulty", "off", "dead"].includes(state) ? "bad" : "idle"
 }
 

@@ -1,4 +1,4 @@
-// The connections to other brokers, and the form for one of them.
+// The connections to other brokers, and the form for one of them. The page also has the Kafka sources, if there are any.
 import { useDraft } from "../../dashboard/forms/basis.tsx"
 import { Editor } from "../../dashboard/forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "../../dashboard/forms/Fields.tsx"
@@ -8,13 +8,17 @@ import { PartFigures } from "../../dashboard/overview/Figures.tsx"
 import { inPath } from "../../dashboard/state/api.ts"
 import { change, useLive } from "../../dashboard/state/live.ts"
 import { addPart } from "../../dashboard/state/parts.ts"
+import { route } from "../../dashboard/state/route.ts"
+import { useShared } from "../../dashboard/state/Shared.ts"
 import { Counts, State } from "../../dashboard/system/State.tsx"
 import { texts } from "../../dashboard/texts.ts"
 import { Card } from "../../dashboard/widgets/Card.tsx"
 import { ctl } from "../../dashboard/widgets/Copy.tsx"
 import { Action } from "../../dashboard/widgets/Dialog.tsx"
+import { onDemand } from "../../dashboard/widgets/onDemand.tsx"
 import { Table } from "../../dashboard/widgets/Table.tsx"
 import { Text } from "../../dashboard/widgets/Text.tsx"
+import type { KafkaSourcesList } from "../kafkaSources/api.ts"
 import type { BridgeDryRun } from "../trials/api.ts"
 import type { BridgesList, ListedBridge } from "./api.ts"
 
@@ -26,21 +30,34 @@ const actionFor = ({ name, state }: ListedBridge) => {
   return <Action words={t[order]} subject={name} run={() => change("POST", `bridges/${inPath(name)}/${order}`)} />
 }
 
-const Bridges = () => (
-  <ListOrForm kind="bridges" form={BridgeForm}>
-    <List />
-  </ListOrForm>
-)
+const ofKafka = { table: "kafka_sources" }
+const SourceList = onDemand(async () => (await import("../kafkaSources/KafkaSources.tsx")).SourceList)
+const SourceForm = onDemand(async () => (await import("../kafkaSources/KafkaSources.tsx")).SourceForm)
+
+const Bridges = () => {
+  const isKafka = useShared(route).parameters.get("table") === ofKafka.table
+  return (
+    <ListOrForm kind={isKafka ? ofKafka.table : "bridges"} form={isKafka ? SourceForm : BridgeForm}>
+      <List />
+    </ListOrForm>
+  )
+}
 
 const List = () => {
   const response = useLive<BridgesList>("bridges")
+  const sources = useLive<KafkaSourcesList>("kafka-sources").value?.sources ?? []
   return (
     <>
       <Card
         title={texts.parts.bridges}
         count={response.value?.bridges.length}
         command={ctl("bridges", "list")}
-        tools={<AddButton verb={t.add} />}
+        tools={
+          <>
+            <AddButton verb={t.addKafka} parameters={ofKafka} isMinor />
+            <AddButton verb={t.add} />
+          </>
+        }
       >
         <Table
           stacks
@@ -60,6 +77,7 @@ const List = () => {
           actions={actionFor}
         />
       </Card>
+      {sources.length > 0 && <SourceList of={sources} />}
       <PartFigures kind="bridge" of={response.value?.bridges} />
     </>
   )

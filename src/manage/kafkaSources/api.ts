@@ -122,12 +122,12 @@ export const KafkaSourcesApi = group("kafkaSources", {
   })),
   HttpApiEndpoint.get("deadLetters", "/:name/dead-letters", {
     ...ofOne,
-    query: { skip: Schema.optional(Schema.FiniteFromString) },
+    query: { skip: Schema.optional(Schema.FiniteFromString), limit: Schema.optional(Schema.FiniteFromString) },
     success: KafkaDeadLetters
   }).pipe(declared({
     summary: "List the dead letters of a Kafka source",
     description:
-      "Returns the records that could not become messages, the oldest 100 of each node. skip leaves out this number on each node.",
+      "Returns the records that could not become messages, the oldest 100 of each node. limit returns fewer. skip leaves out this number on each node.",
     showsPayloads: true,
     combining: merged("members", combinedLetters, whole)
   })),

@@ -22,7 +22,8 @@ export const handlers: Handlers<typeof KafkaSourcesApi> = (node) => {
     deadLetters: ({ params, query }) =>
       Effect.map(sourceOf(params.name), ({ letters }) => {
         const skip = Math.max(0, query.skip ?? 0)
-        return { total: letters.count, dead_letters: letters.slice(skip, skip + maxListed).map(letterOf) }
+        const limit = Math.max(0, Math.min(query.limit ?? maxListed, maxListed))
+        return { total: letters.count, dead_letters: letters.slice(skip, skip + limit).map(letterOf) }
       }),
     retry: Effect.fnUntraced(function* ({ params: { name } }) {
       const source = yield* sourceOf(name)

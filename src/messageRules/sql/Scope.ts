@@ -17,6 +17,8 @@ export interface Columns {
   readonly size?: number
   /** The owner of the message. Events have no owner. */
   readonly owner?: string | undefined
+  /** The Kafka topics that the message has crossed. */
+  readonly crossed?: ReadonlyArray<string> | undefined
   /** The names from the last birth, if the topic is one of Sparkplug B. */
   metricNames?(): MetricNames | undefined
 }

@@ -1,6 +1,8 @@
 // The Kafka source with one real node. Java's client writes the records. The tests wait side by side.
 import { Effect, Redacted } from "effect"
 import { afterAll, assert, beforeAll, describe, it } from "vitest"
+import { messageRuleDefaults } from "../../../src/config/sections/messageRules.ts"
+import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
 import { storeFailure } from "../../../src/store/Engine.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -50,7 +52,7 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeo
     assert.deepEqual(await payloads(reader, 1), [""])
     await isCommitted(topic, 11)
     assert.deepEqual([...at.broker.services.retainer.topics()], ["in/a/b"])
-    assert.include(statusOf(at).tally, { published: 11, headersLeftOut: 15, errors: 0 })
+    assert.include(statusOf(at).tally, { published: 11, headersLeftOut: 15 })
     assert.strictEqual(statusOf(at).lag, 0)
   })
 
@@ -75,6 +77,7 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeo
     const topic = await kafka.createTopic()
     let disk = Promise.resolve()
     const { at, reader } = await startSource(test, sourceOf(kafka, topic))
+    await reaches(at, "reading")
     beforeCommits(at, Effect.promise(() => disk))
     await reader.disconnect()
     for (const [offset, key] of ["a", "#"].entries()) {
@@ -275,6 +278,57 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeo
     await kafka.allow("app", "read", "group", topic)
     await reaches(at, "reading")
     assert.deepEqual(await payloads(reader, 1), ["1"])
+  })
+
+  it("and a sink go to Kafka and back, and on to other topics, but never in a loop", async (test) => {
+    const [a, b] = [await kafka.createTopic(), await kafka.createTopic()]
+    const sources = [
+      sourceOf(kafka, a, { name: "same", publishTopic: "${headers.mqtt-topic}", publishFilter: "in/#" }),
+      sourceOf(kafka, a, { name: "back", publishTopic: "back/${headers.mqtt-topic}" })
+    ].map((one) => ({ ...one, group: `${a}-${one.name}`, start: "beginning" }))
+    const rule = (name: string, filter: string, more: object) => ({
+      ...messageRuleDefaults,
+      name,
+      sql: `SELECT * FROM "${filter}"`,
+      ...more
+    })
+    const { at, reader } = await startSource(test, sources[0] ?? assert.fail(), (settings) => ({
+      ...settings,
+      sinks: Object.entries({ a, b }).map(([name, topic]) => ({
+        ...sinkDefaults,
+        name,
+        type: "kafka",
+        brokers: kafka.brokers(),
+        topic
+      })),
+      message_rules: [
+        rule("all", "#", { sink: "a" }),
+        rule("again", "back/#", { publishTopic: "again", template: "${payload}" }),
+        rule("on", "again", { sink: "b" })
+      ]
+    }))
+    await reload(at, { kafka_sources: sources })
+    const client = await at.connect(5)
+    const loops = () => at.broker.messageRules.current?.list()[0]?.dropped["loop"]
+    await client.publish("in/1", "x", { qos: 1 })
+    assert.deepEqual((await take(reader, 3)).map(({ topic }) => topic), ["in/1", "back/in/1", "again"])
+    await eventually("both sides skip it", () => loops() === 2 && statusOf(at).tally.loops === 1)
+    const [first, ...more] = await kafka.consume(a)
+    assert.isEmpty(more)
+    await eventually("it reaches the other topic", async () => (await kafka.consume(b)).length === 1)
+
+    const path = `${first?.headers.find(([name]) => name === "emqttd-path")?.[1]}`
+    await client.publish("in/2", "forged", {
+      qos: 1,
+      properties: { userProperties: { "emqttd-path": path, "mqtt-topic": "back/in/2" } }
+    })
+    assert.deepEqual((await take(reader, 3)).map(({ topic }) => topic), ["in/2", "back/in/2", "again"])
+
+    const ofAnotherBroker = [["mqtt-topic", "in/3"], ["emqttd-path", path.replace(/^\S+/, "other")]] as const
+    await kafka.produce(a, [{ value: "y", headers: ofAnotherBroker }])
+    assert.sameMembers((await take(reader, 3)).map(({ topic }) => topic), ["in/3", "back/in/3", "again"])
+    await eventually("the sink skips all three", () => loops() === 7)
+    assert.lengthOf(await kafka.consume(a), 3)
   })
 
   it("runs on one node of a cluster, and the others take over after a stop and a crash", async ({ onTestFinished }) => {

@@ -1,6 +1,7 @@
 // Makes a Kafka record of a result, and chooses what a rule stores for that. Pure.
 import { Result } from "effect"
 import type { SinkSettings } from "../../../config/Settings.ts"
+import { pathHeader, topicHeader } from "../../../mqtt/kafkaPath.ts"
 import { isTopicName } from "../../../platform/kafka/KafkaClient.ts"
 import type { Bytes, NewRecord } from "../../../platform/kafka/recordBatch.ts"
 import { type Envelope, hasBytes, labelOf, templateFields } from "../../Envelope.ts"
@@ -37,7 +38,6 @@ export interface RecordTemplates {
   readonly timestamp: Template | "now" | undefined
 }
 
-export const topicHeader = "mqtt-topic"
 export const idHeader = "mqtt-message-id"
 
 const topicRule = "a topic has 1 to 249 of the characters a-z, A-Z, 0-9, dot, _ and -"
@@ -193,12 +193,13 @@ export const recordsOf = (
   const [topicFor, keyFor, valueFor] = [topicFiller(topic), key && filler(key), valueFiller(value, isMessage)]
   const timeFor = typeof timestamp === "object" ? filler(timestamp) : undefined
   const headersFor = headers.map(([name, template]) => [name, filler(template)] as const)
-  const ownHeaders = new Set([topicHeader, idHeader, ...headers.map(([name]) => name)])
+  const ownHeaders = new Set([topicHeader, idHeader, pathHeader, ...headers.map(([name]) => name)])
 
-  const headersOf = (result: Envelope): NewRecord["headers"] => {
+  const headersOf = (result: Envelope, path: string): NewRecord["headers"] => {
     const mqttTopic = topicOf(result)
     const all: Array<NewRecord["headers"][number]> = [[idHeader, result.id]]
     if (mqttTopic !== "") all.push([topicHeader, mqttTopic])
+    all.push([pathHeader, path])
     for (const [name, fill] of headersFor) all.push([name, fill(result)])
     const pairs = partOf(ofMessage(result, "pub_props"), pairsName)
     if (!isList(pairs)) return all
@@ -210,18 +211,19 @@ export const recordsOf = (
     return all
   }
 
-  const recordOf = (result: Envelope): Outgoing => {
+  const recordOf = (result: Envelope, pathOf: (result: Envelope, topic: string) => string): Outgoing => {
+    const topic = topicFor(result)
     const filledKey = keyFor?.(result) ?? null
     const ownTime = timestamp === "now" ? Date.now() : timeOf(result)
     const filledTime = timeFor?.(result) ?? null
     const time = filledTime === null || filledTime === String(ownTime) ? ownTime : millisOf(filledTime)
     return {
       id: result.id,
-      topic: topicFor(result),
+      topic,
       route: filledKey ?? clientIdOf(result),
       key: filledKey,
       value: valueFor(result),
-      headers: headersOf(result),
+      headers: headersOf(result, pathOf(result, topic)),
       timestamp: time,
       hasOwnTime: time === ownTime
     }
@@ -238,5 +240,5 @@ export const recordsOf = (
   const named = [...new Set(paths.map(([name]) => String(name)))].filter((name) => !given.has(name))
   const needsAll = paths.some(({ length }) => length === 0)
   const keep = !isMessage ? keepingContext : needsAll ? undefined : keepingMessage(named)
-  return { recordOf, encodesBytes, keep }
+  return { recordOf, topicFor, encodesBytes, keep }
 }

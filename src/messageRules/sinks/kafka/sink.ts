@@ -8,13 +8,19 @@ import { type OpenSink, type Refusal, SinkFailed, wrongSetting } from "../../Sin
 import { parseTemplate } from "../../template.ts"
 import { Unfit } from "../writeFitting.ts"
 import { asSinkFailed, type Delivery, Producer } from "./Producer.ts"
+import { RecordPaths } from "./RecordPaths.ts"
 import { type Outgoing, parseTemplates, recordsOf } from "./recordsOf.ts"
 import { TopicAccess } from "./TopicAccess.ts"
 
-/** `formed` has the record of each result, or the reason why it has none. */
-const outcome = (table: string, formed: ReadonlyArray<Outgoing | string>, delivery: Delivery): SinkFailed => {
+/** `formed` has the record of each result, or the reason why it has none. A loop has neither. */
+const outcome = (
+  table: string,
+  formed: ReadonlyArray<Outgoing | string | undefined>,
+  delivery: Delivery
+): SinkFailed => {
   const [refused, left] = [new Map<number, Refusal>(), new Set<number>()]
   formed.forEach((one, index) => {
+    if (one === undefined) return
     const refusal = typeof one === "string" ? one : delivery.refused.get(one)
     if (refusal !== undefined) refused.set(index, refusal)
     else if (typeof one !== "string" && delivery.left.has(one)) left.add(index)
@@ -26,7 +32,7 @@ const outcome = (table: string, formed: ReadonlyArray<Outgoing | string>, delive
   return new SinkFailed({ kind: kind === "data" ? "setting" : kind, message, response, refused, left })
 }
 
-export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
+export const openSink: OpenSink = Effect.fnUntraced(function* (settings, host) {
   const table = `sinks.${settings.name}`
   if (settings.key.includes("${")) {
     return yield* wrongSetting(`${table}.key is the private key for TLS. The key of a record is record_key`)
@@ -45,11 +51,12 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
     probe: Effect.mapError(access.probe(), (failure) => asSinkFailed(settings.name, failure)),
     writer: (template, statement) =>
       Result.map(parseTemplate(template), (value) => {
-        const { recordOf, ...parts } = recordsOf(templates, template === "" ? undefined : value, statement)
+        const { recordOf, topicFor, ...parts } = recordsOf(templates, template === "" ? undefined : value, statement)
         const producer = new Producer(client, access, settings)
+        const paths = new RecordPaths(client, topicFor, host)
         const form = (result: Envelope): Outgoing | string => {
           try {
-            return recordOf(result)
+            return recordOf(result, paths.textOf)
           } catch (error) {
             if (error instanceof Unfit) return `${table}: ${error.message}`
             throw error
@@ -59,14 +66,14 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
           ...parts,
           isSerial: true,
           adviceIfAllRefused: "check the templates of the sink and the settings of its topic",
-          write: (results) => {
-            const formed = results.map(form)
-            const records = formed.filter((one) => typeof one !== "string")
-            return Effect.flatMap(producer.write(records), (delivery) => {
-              const isWritten = delivery.left.size === 0 && delivery.refused.size === 0
-              return isWritten && records.length === formed.length ? Effect.void : outcome(table, formed, delivery)
-            })
-          }
+          isLoop: paths.isLoop,
+          write: Effect.fnUntraced(function* (results) {
+            yield* Effect.mapError(paths.prepare(settings.timeoutMillis), (one) => asSinkFailed(settings.name, one))
+            const formed = results.map((result) => paths.isLoop(result) ? undefined : form(result))
+            const delivery = yield* producer.write(formed.filter((one) => typeof one === "object"))
+            const isWritten = delivery.left.size === 0 && delivery.refused.size === 0
+            if (!isWritten || formed.some((one) => typeof one === "string")) yield* outcome(table, formed, delivery)
+          })
         }
       })
   }

@@ -1,0 +1,63 @@
+// A newcomer makes a Kafka source in the dashboard, against real Kafka, and deals with its dead letters there and in ctl.
+import { assert, it, onTestFinished } from "@effect/vitest"
+import mqtt from "mqtt"
+import { expect } from "vitest"
+import { Kafka, kafkaStartMillis, missingKafka } from "../support/Kafka.ts"
+import { FreshNode } from "./FreshNode.ts"
+import { openPage } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
+
+it.skipIf(chromiumMissing ?? missingKafka)("the form tests a Kafka source without a change, and saves it", async () => {
+  const node = await FreshNode.make()
+  onTestFinished(() => node.remove())
+  const [browser, kafka] = await Promise.all([startBrowser(), Kafka.shared(), node.start(node.portFlags)])
+  onTestFinished(() => Promise.all([browser.close(), kafka.stop()]).then())
+  const topic = await kafka.createTopic()
+  await kafka.produce(topic, [{ key: "a/<b>", value: "<i>refused</i>" }, { key: null, value: Buffer.of(255) }, {
+    key: "17",
+    value: "on"
+  }])
+  const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${node.port}`, { reconnectPeriod: 0 })
+  onTestFinished(() => void client.end(true))
+  const received: Array<string> = []
+  await client.on("message", (topic, payload) => received.push(`${topic} ${payload}`)).subscribeAsync("devices/#")
+  const ui = await openPage(browser, node.url, await node.loginLink())
+  await ui.sees("Health: ")
+
+  await ui.show("bridges")
+  await ui.press("Add Kafka source")
+  await ui.enter({
+    "Name": topic,
+    "Kafka brokers": kafka.brokers().join(),
+    "Kafka topic": topic,
+    "MQTT topic": "${key}"
+  })
+  await ui.press("Test")
+  await ui.sees(/a record could choose any topic/)
+  await ui.enter({ "MQTT topic": "devices/${key}/set", "Where to start": "beginning" })
+  await expect.poll(async () => {
+    await ui.press("Test")
+    await ui.sees(/^(?:Passed|Failed)$/)
+    return ui.page.locator(".steps").innerText()
+  }, { timeout: 60_000 }).toContain("would go to devices/17/set, with 2 bytes")
+  await ui.page.screenshot({ path: "/tmp/k-source/1.png", fullPage: true }) // SHOT
+  assert.isEmpty(await kafka.committed(`emqttd-${topic}`, topic))
+  assert.isEmpty(received)
+  await ui.press("Save")
+  await ui.sees(/^Saved as revision/)
+  await expect.poll(() => received, { timeout: 60_000 }).toEqual(["devices/17/set on"])
+  await ui.sees("reading")
+  await ui.page.screenshot({ path: "/tmp/k-source/2.png", fullPage: true }) // SHOT
+
+  await ui.show(`bridges?table=kafka_sources&open=${topic}`)
+  await ui.sees("<i>refused</i>")
+  await ui.page.screenshot({ path: "/tmp/k-source/3.png", fullPage: true }) // SHOT
+  await node.ask("config", "set", `kafka_sources.${topic}.publish_filter=devices/#`)
+  await ui.press("Retry")
+  await ui.page.getByRole("dialog").getByRole("button", { name: "Retry" }).click()
+  await expect.poll(() => received.at(-1), { timeout: 60_000 }).toBe("devices/a/<b>/set <i>refused</i>")
+  for (const command of ["list", "show", "test", "dead-letters", "retry", "discard"]) {
+    console.log(await node.ask("kafka-sources", command, ...command === "list" ? [] : [topic])) // SHOT
+  }
+  await ui.close()
+}, kafkaStartMillis)
