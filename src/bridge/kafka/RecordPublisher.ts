@@ -193,7 +193,7 @@ export class RecordPublisher {
     const mapped = mapping.map(record, entry)
     if (mapped instanceof InputError) return mapped
     const { leftOut, payload, qos, retain, topic, userProperties } = mapped
-    const crossing = crossingOf(this.clusterId, letter?.topic ?? settings.topic)
+    const crossing = crossingOf(letter?.clusterId ?? this.clusterId, letter?.topic ?? settings.topic)
     const path = parsePath(headerOf(record, pathHeader))
     // Another program may have copied the headers into a record of its own.
     const isDirect = path?.crossed.at(-1) === crossing
@@ -237,7 +237,7 @@ export class RecordPublisher {
     const record = given instanceof InputError ? undefined : given
     // A topic that is made again has the same offsets.
     const id = `${topic}/${partition}/${offset}/${record?.timestamp ?? 0}`
-    const dropped = letters.add({ id, topic, partition, offset, reason, record })
+    const dropped = letters.add({ id, clusterId: this.clusterId, topic, partition, offset, reason, record })
     tally.refused++
     if (dropped > 0) log.alerts.report(kafkaRecordsMissed, name, "its dead letter queue was full", dropped)
     const fields = { source: name, partition, offset, reason }

@@ -11,6 +11,7 @@ export interface DeadLetter {
   /** In ms since 1970. */
   readonly at: number
   readonly reason: string
+  readonly clusterId: string
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -32,14 +33,23 @@ const fieldsOf = ({ headers, key, timestamp, value }: KafkaRecord): ValueMap => 
 })
 
 const letterOf = ({ at, reason, result: { fields, id, topic } }: RefusedResult): DeadLetter => {
-  const { headers, key, offset, partition, timestamp, value } = fields
+  const { cluster, headers, key, offset, partition, timestamp, value } = fields
   const record = !isList(headers) ? undefined : {
     timestamp: Number(timestamp),
     key: restored(key),
     value: restored(value),
     headers: headers.filter(isList).map(([name = "", data]): Header => [bytesOf(name), restored(data)])
   }
-  return { id, at, reason, topic, partition: Number(partition), offset: Number(offset), record }
+  return {
+    id,
+    at,
+    reason,
+    clusterId: String(cluster),
+    topic,
+    partition: Number(partition),
+    offset: Number(offset),
+    record
+  }
 }
 
 export class SourceLetters {
@@ -64,11 +74,11 @@ export class SourceLetters {
   }
 
   /** A record that is read again replaces its dead letter. Returns the number of older ones that were dropped. */
-  add({ id, offset, partition, reason, record, topic }: Omit<DeadLetter, "at">): number {
+  add({ clusterId, id, offset, partition, reason, record, topic }: Omit<DeadLetter, "at">): number {
     const { maxDeadLetterBytes: setAsideBytes, maxDeadLetters: setAsideMessages } = this.settings
     // JSON needs up to six characters for a byte.
     const isKept = record !== undefined && sizeOf(record) <= setAsideBytes / 8
-    const fields = { partition, offset, ...isKept ? fieldsOf(record) : {} }
+    const fields = { cluster: clusterId, partition, offset, ...isKept ? fieldsOf(record) : {} }
     const result = { id, clientId: "", topic, hops: 0, fields }
     return this.letters.add({ name: this.name, setAsideBytes, setAsideMessages }, { at: Date.now(), reason, result })
   }

@@ -59,6 +59,7 @@ export class TopicReader {
   private failure: string | undefined
   private failures = 0
   private hadMembers = false
+  private sent: Array<ReadonlyArray<number>> = [[]]
   private rivals = 0
   /** By `performance.now`. */
   private readonly last = { survey: -Infinity, commit: -Infinity, checkpoint: -Infinity }
@@ -157,7 +158,14 @@ export class TopicReader {
       const committed = yield* requests.committed(leaders.length)
       const planned = () => {
         const known = this.knownOf(layout)
-        const plan = planOffsets({ topicId, committed, known, run: this.id, hadMembers: this.hadMembers })
+        const plan = planOffsets({
+          topicId,
+          committed,
+          known,
+          run: this.id,
+          sent: this.sent,
+          hadMembers: this.hadMembers
+        })
         return {
           plan,
           isSeek: known?.isLive !== true || plan.isTopicNew || !isDeepStrictEqual(plan.offsets, known.offsets)
@@ -172,7 +180,9 @@ export class TopicReader {
       if (!isCommitted || performance.now() - this.last.commit >= recommitMillis) {
         // Dead letters, and retained messages with QoS 0, have no acknowledgement of their own.
         yield* awaitBatch(journal, journal.barrier())
+        this.sent[1] = offsets
         yield* requests.commit(offsets, metadata)
+        this.sent = [offsets]
         this.last.commit = performance.now()
       }
       this.hadMembers = false

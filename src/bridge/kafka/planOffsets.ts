@@ -27,6 +27,8 @@ export interface Situation {
   readonly known: Known | undefined
   /** Tells this run of the source from all others. */
   readonly run: string
+  /** The offsets of its last commit, and of a later one that may have failed. A server may drop their text. */
+  readonly sent: ReadonlyArray<ReadonlyArray<number>>
   /** True if the group has had members since the last commit. What they have read is not published yet. */
   readonly hadMembers: boolean
 }
@@ -46,7 +48,7 @@ export interface Plan {
 
 const differ = (one: string, other: string): boolean => one !== "" && other !== "" && one !== other
 
-export const planOffsets = ({ committed, hadMembers, known, run, topicId }: Situation): Plan => {
+export const planOffsets = ({ committed, hadMembers, known, run, sent, topicId }: Situation): Plan => {
   const isTopicNew = differ(known?.topicId ?? "", topicId)
   const own = isTopicNew ? [] : known?.offsets ?? []
   const found = { areExpired: false, reset: 0, passedOver: 0, hasRival: false }
@@ -66,6 +68,7 @@ export const planOffsets = ({ committed, hadMembers, known, run, topicId }: Situ
       found.hasRival ||= ofRun !== run
       return position
     }
+    if (sent.some((offsets) => offsets[partition] === one.offset)) return position
     if (one.offset !== position) found.reset++
     found.passedOver += Math.max(0, one.offset - position)
     return one.offset

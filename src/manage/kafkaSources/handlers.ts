@@ -39,8 +39,14 @@ const noSource = (name: string): string => `the settings have no Kafka source ${
 const shown = (bytes: Buffer | null): Bytes =>
   bytes && (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString("base64") })
 
-const letterOf = ({ id: _, record, ...letter }: DeadLetter): KafkaDeadLetters["dead_letters"][number] => ({
-  ...letter,
+const letterOf = (
+  { at, offset, partition, reason, record, topic }: DeadLetter
+): KafkaDeadLetters["dead_letters"][number] => ({
+  at,
+  reason,
+  topic,
+  partition,
+  offset,
   record: record === undefined ? null : {
     timestamp: record.timestamp,
     key: shown(record.key),
