@@ -40,24 +40,28 @@ it.skipIf(chromiumMissing ?? missingKafka)("the form tests a Kafka source withou
     await ui.sees(/^(?:Passed|Failed)$/)
     return ui.page.locator(".steps").innerText()
   }, { timeout: 60_000 }).toContain("would go to devices/17/set, with 2 bytes")
-  await ui.page.screenshot({ path: "/tmp/k-source/1.png", fullPage: true }) // SHOT
   assert.isEmpty(await kafka.committed(`emqttd-${topic}`, topic))
   assert.isEmpty(received)
   await ui.press("Save")
   await ui.sees(/^Saved as revision/)
   await expect.poll(() => received, { timeout: 60_000 }).toEqual(["devices/17/set on"])
   await ui.sees("reading")
-  await ui.page.screenshot({ path: "/tmp/k-source/2.png", fullPage: true }) // SHOT
 
   await ui.show(`bridges?table=kafka_sources&open=${topic}`)
   await ui.sees("<i>refused</i>")
-  await ui.page.screenshot({ path: "/tmp/k-source/3.png", fullPage: true }) // SHOT
+  for (const isNarrow of [false, true]) await ui.checkAccessibility("a Kafka source", { isNarrow })
   await node.ask("config", "set", `kafka_sources.${topic}.publish_filter=devices/#`)
   await ui.press("Retry")
   await ui.page.getByRole("dialog").getByRole("button", { name: "Retry" }).click()
   await expect.poll(() => received.at(-1), { timeout: 60_000 }).toBe("devices/a/<b>/set <i>refused</i>")
-  for (const command of ["list", "show", "test", "dead-letters", "retry", "discard"]) {
-    console.log(await node.ask("kafka-sources", command, ...command === "list" ? [] : [topic])) // SHOT
-  }
+
+  const ctl = (command: string, ...flags: ReadonlyArray<string>) => node.ask("kafka-sources", command, topic, ...flags)
+  assert.match(await node.ask("kafka-sources", "list"), / 2 +1 +reading$/m)
+  assert.match(await ctl("show"), /^publishes to +devices\/#$/m)
+  assert.include(await ctl("test"), "has offsets, with a lag of 0")
+  assert.include(await ctl("dead-letters"), `key null, value {"base64":"/w=="}`)
+  assert.include(await ctl("retry"), "published: 0, left: 1")
+  assert.include(await ctl("discard"), "deleted: 1")
+  assert.deepStrictEqual(JSON.parse(await ctl("dead-letters", "--json")), { total: 0, dead_letters: [] })
   await ui.close()
 }, kafkaStartMillis)

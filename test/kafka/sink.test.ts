@@ -119,7 +119,7 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
         [{ list: [{ a: 1 }, { a: 2 }], topic: "own" }, ...headers],
         [{ a: 1 }, ...headers],
         [{ a: 2 }, ...headers],
-        [expect.objectContaining({ event: "client.connected" })]
+        [expect.objectContaining({ event: "client.connected" }), headers[1]]
       ]))
     })
 
