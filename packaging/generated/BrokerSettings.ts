@@ -664,7 +664,7 @@ export interface BrokerSettings {
     /** The size of the dead letters that the source keeps, "64KiB" to "1GiB". Of a record above an eighth of this size, it keeps only the partition and the offset. */
     readonly max_dead_letter_bytes?: string | number | undefined
   }> | undefined
-  /** Limits for the connections that somebody sets up or tests through the API, the dashboard or `emqttd ctl`: bridges, sinks, channels, the heartbeat, and the services for users and access rules (docs/reference/security.md). The broker checks the address after it has resolved the name. Addresses in this file have no limits. */
+  /** Limits for the connections that somebody sets up or tests through the API, the dashboard or `emqttd ctl`: bridges, sinks, Kafka sources, channels, the heartbeat, and the services for users and access rules (docs/reference/security.md). The broker checks the address after it has resolved the name. Addresses in this file have no limits. */
   readonly outbound?: {
     /** Networks to which the broker may connect, such as ["10.0.0.0/8"]. Empty = all. */
     readonly allow?: ReadonlyArray<string> | undefined

@@ -7,7 +7,7 @@ export const outbound = section({
   isFileOnly: true,
   explanation: `
     Limits for the connections that somebody sets up or tests through the API, the dashboard or \`emqttd ctl\`: bridges,
-    sinks, channels, the heartbeat, and the services for users and access rules (docs/reference/security.md). The broker
+    sinks, Kafka sources, channels, the heartbeat, and the services for users and access rules (docs/reference/security.md). The broker
     checks the address after it has resolved the name. Addresses in this file have no limits.`,
   fields: {
     allow: setting("allow", "Allowed networks", cidrList, [])`
