@@ -96,10 +96,11 @@ describe.skipIf(missingKafka !== undefined)("Kafka under load", { timeout: 900_0
       await broker.kill()
       broker = await scene.farm.start("a@test")
     }
-    return { ...scene, crash, log: () => broker.process.stderr }
+    const ruleStatus = async () => (await broker.ctlInProcess("message-rules", "show", "up", "--json")).stdout
+    return { ...scene, crash, ruleStatus }
   }
 
-  /** The node leads partitions of both topics, and these move to both other nodes. */
+  /** Otherwise its failure would show nothing. */
   const expectToLead = async (node: number, topics: ReadonlyArray<string>) => {
     for (const topic of topics) expect((await kafka.describe(topic)).map(({ leader }) => leader)).toContain(node)
   }
@@ -134,14 +135,13 @@ describe.skipIf(missingKafka !== undefined)("Kafka under load", { timeout: 900_0
   })
 
   it("the partitions drop below the in-sync minimum", async ({ task }) => {
-    const { down, log, up, verify } = await withOneBroker()
+    const { down, ruleStatus, up, verify } = await withOneBroker()
     for (const topic of [up, down]) await kafka.configure(topic, { "min.insync.replicas": 3 })
     await kafka.kill(3)
-    const refuses = () => kafka.describe(up).then((all) => all.every(({ inSync }) => inSync.length === 2))
-    await expect.poll(refuses, patience).toBe(true).then(() => delay(10_000)).finally(() => kafka.restart(3))
+    const isRefused = async () => await expect.poll(ruleStatus, patience).toContain("NOT_ENOUGH_REPLICAS")
+    await isRefused().finally(() => kafka.restart(3))
     await recover([up, down])
     expect(await verify(task.name)).toEqual(noDuplicates)
-    expect(log()).toContain("sinks.kafka")
   })
 
   it("our broker is killed, also while a leader is frozen", async ({ task }) => {
@@ -179,8 +179,8 @@ describe.skipIf(missingKafka !== undefined)("Kafka under load", { timeout: 900_0
     await reader.kill()
     await flows()
     expect(await readerOf(other)).not.toBe(name)
-    await farm.start(name, "--cluster-listen", reader.address, "--cluster", other.address)
-    await expect.poll(() => readerOf(other), patience).toBe(name)
+    const returned = await farm.start(name, "--cluster-listen", reader.address, "--cluster", other.address)
+    await returned.linkedTo(other.name)
     expect((await verify(task.name)).sink).toBe(0)
   })
 })

@@ -182,7 +182,7 @@ public class KafkaTool {
       "bootstrap.servers", servers, "isolation.level", "read_committed", "fetch.max.wait.ms", 20, "max.poll.records", 10_000,
       "auto.offset.reset", "earliest", "request.timeout.ms", 5000);
     try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
-      var partitions = describe(topic).stream().map(one -> new TopicPartition(topic, one.partition())).toList();
+      var partitions = consumer.partitionsFor(topic).stream().map(one -> new TopicPartition(topic, one.partition())).toList();
       consumer.assign(partitions);
       var ends = consumer.endOffsets(partitions);
       var records = new ArrayList<Object>();
