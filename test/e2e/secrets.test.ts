@@ -65,7 +65,9 @@ const planted = (web: string, away: string) => {
         sasl_mechanism: "oauthbearer",
         oauth_token_url: `${web}/token`,
         oauth_client_id: "me",
-        oauth_client_secret: "SESAMEkafka"
+        oauth_client_secret: "SESAMEkafka",
+        // Every consumer reads these, so they are no secret.
+        record_headers: ["site: hall"]
       }
     },
     kafka_sources: Object.fromEntries(
