@@ -13,6 +13,7 @@ import { streamDefaults } from "../../src/config/sections/streams.ts"
 import { channelDefaults } from "../../src/config/sections/channels.ts"
 import { issuerDefaults } from "../../src/access/authenticators/jwt/declaration.ts"
 import { watchDefaults } from "../../src/config/sections/watches.ts"
+import { kafkaSourceDefaults } from "../../src/config/sections/kafkaSources.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import { renderJson, renderToml, settingsTree } from "../../src/config/renderSettings.ts"
@@ -26,7 +27,7 @@ const manual = read("etc/emqttd.toml")
 const isSetting = /^#([a-z][a-z0-9_]* = )/
 /** There is no bridge by default, so the headers of their tables are comments too. */
 const isTableHeader =
-  /^#(\[{1,2}(?:bridges\.cloud|quotas\.|shared\.|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|channels\.|watches\.|jwt_issuers\.|plugin_settings\.))/
+  /^#(\[{1,2}(?:bridges\.cloud|quotas\.|shared\.|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|kafka_sources\.|channels\.|watches\.|jwt_issuers\.|plugin_settings\.))/
 const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
   .join("\n").replace(/^addresses = \[\]/m, 'addresses = ["mqtt://broker.invalid"]').replace(
     /^(filter|name|to) = ""/gm,
@@ -55,6 +56,7 @@ const complete: Settings = {
   streams: [{ ...streamDefaults, name: "sensors" }],
   message_rules: [{ ...messageRuleDefaults, name: "temperatures", sql: "" }],
   sinks: [{ ...sinkDefaults, name: "database", type: "postgres" }],
+  kafka_sources: [{ ...kafkaSourceDefaults, name: "commands" }],
   channels: [{ ...channelDefaults, name: "phone", url: "https://hook.invalid" }],
   watches: [{ ...watchDefaults, name: "meters", devices: ["a"], offlineMillis: 60_000 }],
   jwt_issuers: [{ ...issuerDefaults, name: "partner" }],
@@ -101,6 +103,7 @@ describe("etc/emqttd.toml", () => {
         .replace("bridges.cloud", "bridges.*").replace("channels.phone", "channels.*")
         .replace("watches.meters", "watches.*").replace("jwt_issuers.partner", "jwt_issuers.*")
         .replace("message_rules.temperatures", "message_rules.*").replace("sinks.database", "sinks.*")
+        .replace("kafka_sources.commands", "kafka_sources.*")
         .replace("plugin_settings.humidity", "plugin_settings.*").replace("streams.sensors", "streams.*") ?? table
       if (!isSetting.test(line)) continue
       documented.push(`${table}.${/^#([a-z0-9_]+)/.exec(line)?.[1]}`)

@@ -31,8 +31,8 @@ const actionFor = ({ name, state }: ListedBridge) => {
 }
 
 const ofKafka = { table: "kafka_sources" }
-const SourceList = onDemand(async () => (await import("../kafkaSources/KafkaSources.tsx")).SourceList)
-const SourceForm = onDemand(async () => (await import("../kafkaSources/KafkaSources.tsx")).SourceForm)
+const SourceList = onDemand(async () => (await import("../../dashboard/kafkaSources/KafkaSources.tsx")).SourceList)
+const SourceForm = onDemand(async () => (await import("../../dashboard/kafkaSources/KafkaSources.tsx")).SourceForm)
 
 const Bridges = () => {
   const isKafka = useShared(route).parameters.get("table") === ofKafka.table

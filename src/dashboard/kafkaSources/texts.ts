@@ -1,5 +1,5 @@
 // The texts of the Kafka sources in the dashboard.
-import { counted } from "../../dashboard/format/numbers.ts"
+import { counted } from "../format/numbers.ts"
 
 export const kafkaTexts = {
   title: "Kafka sources",
