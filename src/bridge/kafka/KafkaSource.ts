@@ -19,7 +19,7 @@ export interface SourceParts
   readonly scope: Scope.Scope
 }
 
-const lastTenSeconds = { intervals: 10, shortestMillis: 1_000, ageMillis: 1_000 }
+const lastSeconds = { intervals: 2, shortestMillis: 3_000, ageMillis: 1_000 }
 const restartMillis = 10_000
 /** A retry of dead letters gives up if the broker takes no slice of them in this time. */
 const retryMillis = 10_000
@@ -45,7 +45,7 @@ export class KafkaSource {
     this.target = target
     this.filter = mapping.filter
     this.tally = former?.tally ?? new SourceTally()
-    this.rate = former?.rate ?? new RateMeter(lastTenSeconds)
+    this.rate = former?.rate ?? new RateMeter(lastSeconds)
     this.letters = new SourceLetters(parts.deadLetters, settings)
     this.publisher = new RecordPublisher({ ...parts, settings, mapping, letters: this.letters, tally: this.tally })
   }

@@ -14,6 +14,7 @@ import { later, type PublishResult, refusedWith, unstorable } from "../../publis
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../publish/PublishQueue.ts"
 import { AckMode, brokerSource, type Source } from "../../publish/Source.ts"
 import { InputError } from "../../std/InputError.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
 import { kafkaDeadLetters, kafkaRecordsMissed } from "./alerts.ts"
 import type { KafkaRecord } from "./batches.ts"
 import type { Mapping, Place } from "./Mapping.ts"
@@ -87,8 +88,11 @@ export class RecordPublisher {
   /** Waits for as long as the broker has no room. */
   publish(entries: ReadonlyArray<Entry>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
+      const { journal } = this.parts.services
       for (let rest = entries; rest.length > 0;) {
         yield* until(() => this.parts.obstacle() === undefined, lookMillis)
+        // Dead letters have no acknowledgement that could slow the source down. A failure is the next obstacle.
+        if (journal.isFull) yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
         const { done, slow } = yield* this.attempt(rest)
         rest = rest.slice(done)
         if (slow !== undefined) yield* this.subscribers.waitFor(slow)

@@ -111,7 +111,13 @@ export class TopicReader {
   private report(reason: string): void {
     const { onError, services: { log }, settings: { name } } = this.parts
     onError(reason)
-    log.about(name, "warning", "kafka source: a request has failed", { source: name, reason }, kafkaSourceDown)
+    log.about(
+      `${name} ${reason}`,
+      "warning",
+      "kafka source: a request has failed",
+      { source: name, reason },
+      kafkaSourceDown
+    )
   }
 
   // --- offsets -------------------------------------------------------------------------------------------------------

@@ -1,5 +1,7 @@
 // The Kafka source with one real node. Java's client writes the records. The tests wait side by side.
 import { Effect, Redacted } from "effect"
+import { mkdirSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
 import { afterAll, assert, beforeAll, describe, it } from "vitest"
 import { messageRuleDefaults } from "../../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
@@ -216,6 +218,28 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeo
     assert.strictEqual(await Effect.runPromise(at.broker.kafkaSources.current?.get("s")?.retry ?? Effect.succeed(0)), 1)
     assert.deepInclude((await take(await at.durable(5, "reader"), 1))[0], { topic: "in/a/b/set", payload: binary })
     assert.deepEqual(letters().map(({ offset }) => offset), [1, 2])
+  })
+
+  it("passes plugins in order, and a limit of retained messages holds up no tombstone", async (test) => {
+    const topic = await kafka.createTopic()
+    const source = sourceOf(kafka, topic, { publishRetain: true, maxDeadLetters: 1 })
+    const { at, reader } = await startSource(test, source, (settings) => {
+      const directory = join(settings.node.dataDir, "plugins")
+      mkdirSync(directory)
+      const hook = `async onMessage({ topic }) { if (topic === "in/no") return { refuse: true } }`
+      writeFileSync(join(directory, "p.js"), `export default { api: 1, topics: ["in/#"], hooks: { ${hook} } }`)
+      return {
+        ...settings,
+        plugins: { ...settings.plugins, directory },
+        retain: { ...settings.retain, maxMessages: 1 }
+      }
+    })
+    const sent = [["a", "1"], ["no", "2"], ["b", "3"], ["a", null], ["b", "4"]] as const
+    await kafka.produce(topic, sent.map(([key, value]) => ({ key, value })))
+    assert.deepEqual(await payloads(reader, 3), ["1", "", "4"])
+    await isCommitted(topic, sent.length)
+    assert.match(at.broker.kafkaSources.current?.get("s")?.letters.slice(0, 1)[0]?.reason ?? "", /retain.max_messages/)
+    assert.deepEqual(alertsOf(at), { kafka_records_missed: 1 })
   })
 
   it("waits for a slow subscriber, and leaves a stalled one behind", async (test) => {
