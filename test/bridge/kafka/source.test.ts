@@ -226,7 +226,7 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeo
     const { at, reader } = await startSource(test, source, (settings) => {
       const directory = join(settings.node.dataDir, "plugins")
       mkdirSync(directory)
-      const hook = `async onMessage({ topic }) { if (topic === "in/no") return { refuse: true } }`
+      const hook = `async onMessage({ topic }) { if (topic === "in/no") return { refuse: "no" } }`
       writeFileSync(join(directory, "p.js"), `export default { api: 1, topics: ["in/#"], hooks: { ${hook} } }`)
       return {
         ...settings,
