@@ -85,8 +85,9 @@ export class KafkaSource {
   )
 
   private readonly onError = (reason: string): void => {
+    const { clock, now } = this.parts.services.scheduler
     this.tally.errors++
-    this.lastError = { at: Date.now(), reason }
+    this.lastError = { at: Math.round(clock.toSystemTime(now)), reason }
   }
 
   /** Publishes the dead letters with the present templates. Returns the number of those that are gone. */

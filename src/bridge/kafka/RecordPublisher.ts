@@ -236,12 +236,13 @@ export class RecordPublisher {
   }
 
   private refuse({ letter, offset, partition, record: given }: Entry, reason: string): void {
-    const { letters, services: { log }, settings: { name, topic }, tally } = this.parts
+    const { letters, services: { log, scheduler }, settings: { name, topic }, tally } = this.parts
     if (letter !== undefined) return void letters.add({ ...letter, reason })
     const record = given instanceof InputError ? undefined : given
     // A topic that is made again has the same offsets.
     const id = `${topic}/${partition}/${offset}/${record?.timestamp ?? 0}`
-    const dropped = letters.add({ id, clusterId: this.clusterId, topic, partition, offset, reason, record })
+    const at = Math.round(scheduler.clock.toSystemTime(scheduler.now))
+    const dropped = letters.add({ id, at, clusterId: this.clusterId, topic, partition, offset, reason, record })
     tally.refused++
     if (dropped > 0) log.alerts.report(kafkaRecordsMissed, name, "its dead letter queue was full", dropped)
     const fields = { source: name, partition, offset, reason }

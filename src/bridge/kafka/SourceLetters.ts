@@ -74,13 +74,13 @@ export class SourceLetters {
   }
 
   /** A record that is read again replaces its dead letter. Returns the number of older ones that were dropped. */
-  add({ clusterId, id, offset, partition, reason, record, topic }: Omit<DeadLetter, "at">): number {
+  add({ at, clusterId, id, offset, partition, reason, record, topic }: DeadLetter): number {
     const { maxDeadLetterBytes: setAsideBytes, maxDeadLetters: setAsideMessages } = this.settings
     // JSON needs up to six characters for a byte.
     const isKept = record !== undefined && sizeOf(record) <= setAsideBytes / 8
     const fields = { cluster: clusterId, partition, offset, ...isKept ? fieldsOf(record) : {} }
     const result = { id, clientId: "", topic, hops: 0, fields }
-    return this.letters.add({ name: this.name, setAsideBytes, setAsideMessages }, { at: Date.now(), reason, result })
+    return this.letters.add({ name: this.name, setAsideBytes, setAsideMessages }, { at, reason, result })
   }
 
   remove(id: string): void {

@@ -41,7 +41,7 @@ const tryKafka = Effect.fnUntraced(function* ({ mapping, settings, target }: Che
   const requests = yield* TopicRequests.open(target, settings)
   const layout = yield* requests.layout
   const indexes = [...layout.leaders.keys()]
-  const [firsts, ends] = yield* Effect.all([earliest, latest].map((time) => requests.offsetsAt(layout, indexes, time)))
+  const [firsts, ends] = yield* Effect.forEach([earliest, latest], (time) => requests.offsetsAt(layout, indexes, time))
   const ranges = indexes.map((index) => ({ index, first: firsts?.get(index) ?? 0, end: ends?.get(index) ?? 0 }))
   steps.push({ step: "connect", ok: true, text: `${requests.subject} has ${counted(indexes.length, "partition")}` })
 
