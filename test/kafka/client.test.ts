@@ -10,7 +10,6 @@ import {
   isAbortMarker,
   isAvailable,
   type NewRecord,
-  partitionOf,
   recordsOf
 } from "../../src/platform/kafka/recordBatch.ts"
 import * as wire from "../../src/platform/kafka/wire.ts"
@@ -82,15 +81,6 @@ describe.skipIf(missingKafka !== undefined)("the Kafka client", { timeout: 60_00
       })
     }
   )
-
-  it("picks the partition of Java's client", async () => {
-    const keys = Array.from({ length: 200 }, (_, index) => `${"ü".repeat(index % 5)}${index}`)
-    const places = await kafka.produce(
-      await kafka.createTopic({ partitions: 7 }),
-      keys.map((key) => ({ key, value: "" }))
-    )
-    expect(keys.map((key) => partitionOf(key, 7))).toEqual(places.map(({ partition }) => partition))
-  })
 
   it("caches metadata, and creates no topic", async () => {
     const [client, topic] = await Promise.all([connected(), kafka.createTopic({ partitions: 2 })])

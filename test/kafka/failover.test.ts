@@ -13,7 +13,9 @@ const patience = { timeout: 180_000, interval: 1_000 }
 
 describe.skipIf(missingKafka !== undefined)("Kafka under load", { timeout: 900_000 }, () => {
   let kafka: Kafka
-  beforeAll(async () => void (kafka = await Kafka.start({ nodes: 3 })), kafkaStartMillis)
+  // Kafka waits longer for a dead replica than the sink for its response. So the sink repeats batches that are in the log.
+  const settings = { "broker.session.timeout.ms": 14_000 }
+  beforeAll(async () => void (kafka = await Kafka.start({ nodes: 3, settings })), kafkaStartMillis)
   afterAll(() => kafka?.stop())
 
   /** Sink and source have their default settings. */

@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import { kafkaTarget } from "../../src/config/kafkaTarget.ts"
 import { kafkaErrors, kafkaFields } from "../../src/config/sections/kafkaFields.ts"
 import { openKafka } from "../../src/platform/kafka/KafkaClient.ts"
-import { metadata } from "../../src/platform/kafka/wire.ts"
+import { metadata, topicIds } from "../../src/platform/kafka/wire.ts"
 import { freePort } from "../support/freePort.ts"
 import { denying, failureIn, fresh, openTestClient, patience, run, settingsOf } from "./openTestClient.ts"
 
@@ -81,7 +81,11 @@ describe("a Kafka node", () => {
       false
     )
     const tries = hanging.sockets.length
-    for (let round = 0; round < 3; round++) await run(client.metadata([], fresh))
+    for (let round = 0; round < 3; round++) {
+      await run(client.metadata([], fresh))
+      // A node that only lacks a version has not failed.
+      expect((await failureIn(client.requestAny(topicIds([]), patience))).message).toContain("needs version 12")
+    }
     expect([tries > 0, hanging.sockets.length]).toEqual([true, tries])
   })
 

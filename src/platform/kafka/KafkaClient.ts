@@ -6,7 +6,7 @@ import { BoundedMap } from "../../std/BoundedMap.ts"
 import { hostPort } from "../hostPort.ts"
 import { connectToNode, type KafkaNode } from "./connectToNode.ts"
 import type { KafkaConnection } from "./KafkaConnection.ts"
-import { failureOf, KafkaCode, KafkaFailed, kafkaFailed } from "./KafkaFailed.ts"
+import { failureOf, KafkaCode, KafkaFailed, kafkaFailed, VersionMissing } from "./KafkaFailed.ts"
 import type { KafkaTarget } from "./KafkaTarget.ts"
 import { type LogIn, logInTo } from "./sasl.ts"
 import { findCoordinator, type KafkaRequest, metadata } from "./wire.ts"
@@ -113,8 +113,9 @@ class Cluster {
           endpoint === ordered.at(-1) ? left : Math.min(left / 2, longestTryMillis)
         )
       } catch (error) {
-        // Each node would reject the same credentials.
-        if (!(error instanceof KafkaFailed) || error.code === KafkaCode.SaslAuthenticationFailed) throw error
+        if (!(error instanceof KafkaFailed)) throw error
+        // The other nodes would refuse too.
+        if (error instanceof VersionMissing || error.code === KafkaCode.SaslAuthenticationFailed) throw error
         failures.push(error)
       }
     }
@@ -186,7 +187,7 @@ class Cluster {
       endpoint.failedAt = 0
       return response
     } catch (error) {
-      endpoint.failedAt = performance.now()
+      if (!(error instanceof VersionMissing)) endpoint.failedAt = performance.now()
       throw error
     }
   }

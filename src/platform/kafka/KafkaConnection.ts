@@ -3,7 +3,7 @@
 import type { Socket } from "node:net"
 import { errorMessage } from "../../std/errors.ts"
 import { connectionReason } from "../outbound/dialFailure.ts"
-import { failureOf, type KafkaFailed, kafkaFailed } from "./KafkaFailed.ts"
+import { failureOf, type KafkaFailed, kafkaFailed, VersionMissing } from "./KafkaFailed.ts"
 import { apiVersions, type KafkaRequest } from "./wire.ts"
 
 /** Kafka's own limit for a request, and so for the batch that a fetch must be able to return. */
@@ -121,7 +121,8 @@ export class KafkaConnection {
       ? `no ${name} request`
       : `${name} versions ${range.minVersion} to ${range.maxVersion}`
     const ours = versions.map(({ version }) => version).join(" or ")
-    throw kafkaFailed("setting", `${this.subject} supports ${offered}, and this broker needs version ${ours}`)
+    const message = `${this.subject} supports ${offered}, and this broker needs version ${ours}`
+    throw new VersionMissing({ kind: "setting", code: 0, codeName: "", message })
   }
 
   private exchange(request: KafkaRequest<unknown>, version: number, body: Buffer, timeoutMillis: number) {

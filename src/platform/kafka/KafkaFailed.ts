@@ -15,6 +15,9 @@ export class KafkaFailed extends Data.TaggedError("KafkaFailed")<{
   readonly message: string
 }> {}
 
+/** The node works, but has none of the versions of a request. */
+export class VersionMissing extends KafkaFailed {}
+
 export const kafkaFailed = (kind: KafkaFailureKind, message: string): KafkaFailed =>
   new KafkaFailed({ kind, code: 0, codeName: "", message })
 

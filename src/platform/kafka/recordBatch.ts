@@ -27,26 +27,6 @@ export interface BatchOptions {
   readonly compression: Compression
 }
 
-/** MurmurHash2 with Kafka's seed. The library computes it with bigints, which is too slow for each message. */
-const murmur2 = (bytes: Uint8Array): number => {
-  const factor = 0x5bd1e995
-  const wordAt = (at: number) =>
-    (bytes[at] ?? 0) | (bytes[at + 1] ?? 0) << 8 | (bytes[at + 2] ?? 0) << 16 | (bytes[at + 3] ?? 0) << 24
-  let hash = 0x9747b28c ^ bytes.length
-  let at = 0
-  for (; at + 4 <= bytes.length; at += 4) {
-    const word = Math.imul(wordAt(at), factor)
-    hash = Math.imul(hash, factor) ^ Math.imul(word ^ word >>> 24, factor)
-  }
-  if (at < bytes.length) hash = Math.imul(hash ^ wordAt(at), factor)
-  hash = Math.imul(hash ^ hash >>> 13, factor)
-  return hash ^ hash >>> 15
-}
-
-/** The partition that Java's client picks for a key. */
-export const partitionOf = (key: Bytes, partitions: number): number =>
-  (murmur2(typeof key === "string" ? Buffer.from(key) : key) & 0x7fffffff) % partitions
-
 /** The positions of the fields in a batch. */
 const At = {
   length: 8,

@@ -1,5 +1,5 @@
 // The only file that imports @platformatic/kafka (ADR 0010). The library encodes requests and parses responses. Here
-// each request gets one function for all its versions. None of these versions has tagged fields.
+// each request gets one function for all its versions.
 // scripts/release/kafkaWireOnly.ts bundles only the requests that this file names.
 import {
   apiVersionsV1,
