@@ -55,6 +55,8 @@ it.skipIf(chromiumMissing ?? missingKafka)("the form tests a Kafka source withou
   await ui.page.getByRole("dialog").getByRole("button", { name: "Retry" }).click()
   await expect.poll(() => received.at(-1), { timeout: 60_000 }).toBe("devices/a/<b>/set <i>refused</i>")
 
+  const metrics = await (await fetch(`${node.url}/metrics`)).text()
+  assert.include(metrics, `emqttd_kafka_source_records_total{source="${topic}",outcome="published"} 2\n`)
   const ctl = (command: string, ...flags: ReadonlyArray<string>) => node.ask("kafka-sources", command, topic, ...flags)
   assert.match(await node.ask("kafka-sources", "list"), / 2 +1 +reading$/m)
   assert.match(await ctl("show"), /^publishes to +devices\/#$/m)

@@ -110,7 +110,7 @@ const test = Command.make("test", { name }, (payload) =>
     yield* print(tried, ({ steps }) =>
       aligned(steps.map(({ ok, step, text }) => [step, ok ? "ok" : "failed", plain(text)])))
     if (!tried.ok) {
-      yield* exitWith(ExitCode.Refused, [])
+      return yield* exitWith(ExitCode.Refused, [])
     }
   })).pipe(Command.withDescription("Connect to Kafka and try a record, without publishing or committing"))
 

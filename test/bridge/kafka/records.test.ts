@@ -114,14 +114,18 @@ describe("a fetcher", () => {
   }
 
   /** Each fetch has two batches from the offset on, and the beginning of a third. */
-  const read = async (from: number, log: ReadonlyArray<ReturnType<typeof batch>>, damage = (_: Buffer) => {}) => {
+  const read = async (
+    from: number,
+    log: ReadonlyArray<ReturnType<typeof batch>>,
+    damage?: (records: Buffer) => void
+  ) => {
     const partition = new Partition(0, from)
     const end = log.at(-1)?.end ?? 0
     const seen: Array<string> = []
     const fetch = () => {
       const parts = log.filter((one) => one.end > partition.offset).slice(0, 3)
       const records = Buffer.concat(parts.map(({ bytes }, index) => index < 2 ? bytes : bytes.subarray(0, 30)))
-      damage(records)
+      damage?.(records)
       const fetched = { index: 0, errorCode: 0, lastStableOffset: BigInt(end), abortedTransactions: [], records }
       return parts.length === 0 ? Effect.never : Effect.succeed([fetched])
     }

@@ -72,7 +72,9 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings, host) {
             const formed = results.map((result) => paths.isLoop(result) ? undefined : form(result))
             const delivery = yield* producer.write(formed.filter((one) => typeof one === "object"))
             const isWritten = delivery.left.size === 0 && delivery.refused.size === 0
-            if (!isWritten || formed.some((one) => typeof one === "string")) yield* outcome(table, formed, delivery)
+            if (!isWritten || formed.some((one) => typeof one === "string")) {
+              return yield* outcome(table, formed, delivery)
+            }
           })
         }
       })
