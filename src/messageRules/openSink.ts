@@ -1,7 +1,11 @@
 // Opens a sink of the settings. The code of each type is loaded when the first sink needs it.
 import { Effect, type Scope } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { entriesOf, revealed } from "../config/guard/tablesOf.ts"
+import { sinkDeclarations } from "../config/sections/declarations.ts"
+import { sinks, sinkTypes } from "../config/sections/sinks.ts"
 import type { SinkSettings } from "../config/Settings.ts"
-import { failureOfDefect, type OpenSink, type Sink, type SinkFailed, type SinkHost } from "./Sink.ts"
+import { failureOfDefect, type OpenSink, type Sink, type SinkFailed, type SinkHost, wrongSetting } from "./Sink.ts"
 
 /** All types of sinks. `make settings` imports the declaration beside each of these files into the settings. */
 export const sinkModules = {
@@ -14,10 +18,27 @@ export const sinkModules = {
   kafka: () => import("./sinks/kafka/sink.ts")
 }
 
+/**
+ * Finds a setting that only other types have. Those that 0.3.0 has let pass stay valid, so it must be in a sink for
+ * Kafka, or belong to Kafka alone.
+ */
+const foreignKey = (settings: SinkSettings): string | undefined =>
+  entriesOf("sinks", sinks, settings).find(({ property, setting, value }) => {
+    const types = sinkTypes.filter((type) => property in sinkDeclarations[type].fields)
+    if (types.length === 0 || types.includes(settings.type) || property === "poolSize") return false
+    const isChecked = settings.type === "kafka" || types.every((type) => type === "kafka")
+    return isChecked && !isDeepStrictEqual(revealed(value), revealed(setting.default))
+  })?.key
+
 export const openSink = (settings: SinkSettings, host: SinkHost): Effect.Effect<Sink, SinkFailed, Scope.Scope> =>
   Effect.flatMap(
     Effect.promise<{ openSink: OpenSink }>(sinkModules[settings.type]),
-    ({ openSink: open }) => open(settings, host)
+    ({ openSink: open }) => {
+      const key = foreignKey(settings)
+      return key === undefined
+        ? open(settings, host)
+        : Effect.fail(wrongSetting(`${key} has no effect with type = "${settings.type}". Remove it`))
+    }
   ).pipe(
     Effect.catchDefect((defect) => Effect.fail(failureOfDefect(defect)))
   )

@@ -9,8 +9,9 @@ import { setTimeout as delay } from "node:timers/promises"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { encodeBatch } from "../../src/platform/kafka/recordBatch.ts"
 import { metadata, produce } from "../../src/platform/kafka/wire.ts"
+import { writeOnce } from "../messageRules/sinks/withSink.ts"
 import { Kafka, type KafkaListener, kafkaStartMillis, kafkaUsers, missingKafka } from "../support/Kafka.ts"
-import { denying, failureIn, fresh, openTestClient, patience, run } from "./openTestClient.ts"
+import { denying, failureIn, fresh, openTestClient, patience, run, settingsOf } from "./openTestClient.ts"
 
 const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url")
 const unsignedJwt = (seconds: number) =>
@@ -93,6 +94,16 @@ describe.skipIf(missingKafka !== undefined)("logins to Kafka", () => {
     expect((await send()).responses).toMatchObject([{ partitionResponses: [{ errorCode: 0 }] }])
   })
 
+  it("a throttled sink writes each record once", async () => {
+    const topic = await kafka.createTopic()
+    await Promise.all([kafka.allow("slow", "write", "topic", topic), kafka.limitRate("slow", 10_000)])
+    const login = settingsOf({ brokers: kafka.brokers("sasl"), ...admin, username: "slow", password: kafkaUsers.slow })
+    const rows = Array.from({ length: 6 }, (_, n) => ({ n, pad: " ".repeat(20_000) }))
+    expect(await writeOnce({ type: "kafka", topic, ...login, batchBytes: 1_024 }, "${n}${pad}", ...rows))
+      .toBeUndefined()
+    expect((await kafka.consume(topic)).map(({ value }) => Number(String(value)))).toEqual(rows.map(({ n }) => n))
+  }, 90_000)
+
   describe("with OAUTHBEARER", () => {
     const clientSecret = "s3cret:+ä"
 
@@ -138,6 +149,14 @@ describe.skipIf(missingKafka !== undefined)("logins to Kafka", () => {
         authorization: `Basic ${credentials}`,
         form: "grant_type=client_credentials&scope=a+b"
       }])
+    })
+
+    it("serves the sink, with TLS", async () => {
+      const { settings } = await tokenEndpoint(() => [200, { access_token: unsignedJwt(600), expires_in: 600 }], true)
+      const topic = await kafka.createTopic()
+      const login = settingsOf({ brokers: kafka.brokers("saslTls"), ...settings, ...trusting() })
+      expect(await writeOnce({ type: "kafka", topic, ...login }, "${n}", { n: 1 })).toBeUndefined()
+      expect((await kafka.consume(topic)).map(({ value }) => String(value))).toEqual(["1"])
     })
 
     it("logs in again before Kafka ends the session", async () => {

@@ -11,6 +11,7 @@ import {
   publishAtOnce,
   reasonsOf,
   results,
+  verdictOf,
   withRulesFor,
   withSink,
   writeOnce
@@ -144,6 +145,30 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       expect(record).toMatchObject({ key: Buffer.from("7"), timestamp: 1_700_000_000_123 })
       expect(JSON.parse(String(record?.value))).toEqual({ on: expect.stringMatching(/./), v: "x" })
       expect(record && headersOf(record).slice(3)).toEqual([["qos", "at 0"], ["none", null]])
+    })
+
+    it("a waiting result keeps its fields when the rule changes to SELECT *", async () => {
+      const topic = `topic-${randomUUID()}`
+      const rule = { name: "r", sql: `SELECT payload, qos FROM "t/#"` }
+      await withRulesFor(to(topic), [rule], async (broker, statuses) => {
+        await publishAtOnce(broker, [["t/1", "old"]])
+        await expect.poll(() => statuses()[0]?.reason, patience).toContain("does not exist")
+        const { messageRules, services: { settings } } = broker.broker
+        const rules = settings.message_rules.map((one) => ({ ...one, sql: all }))
+        await Effect.runPromise(messageRules.current?.apply({ ...settings, message_rules: rules }) ?? Effect.void)
+        await publishAtOnce(broker, [["t/1", "new"]])
+        await kafka.createTopic({ name: topic })
+        await expect.poll(() => statuses()[0]?.written, patience).toBe(2)
+      })
+      expect(await values(topic)).toEqual([`{"payload":"old","qos":0}`, "new"])
+    })
+
+    it("sends no request above a megabyte, for which Event Hubs would close the connection", async () => {
+      const [topic, proxy] = [await kafka.createTopic({ partitions: 12 }), await FaultyProxy.to(kafka.port())]
+      const rows = numbered(100, 100).map((row) => ({ ...row, pad: " ".repeat(15_000) }))
+      expect(await writeOnce(to(topic, { brokers: proxy.brokers }), "${n}${pad}", ...rows)).toBeUndefined()
+      expect(proxy.batches.length).toBe(2)
+      await expectInOrder(topic, upTo(100))
     })
 
     it("picks the partition that Java's client picks", async () => {
@@ -307,8 +332,22 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       const failure = await writeOnce(to(topic, { recordKey: "${key}" }), "${n}", ...rows)
       expect(reasonsOf(failure)).toEqual([3, 11].map((n) => [n, expect.stringContaining("INVALID_RECORD")]))
       const keyless = await writeOnce(to(topic, { recordKey: "" }), "${n}", ...rows)
-      expect([keyless?.kind, keyless?.left?.size, keyless?.refused?.size]).toEqual(["setting", 20, 0])
+      expect([verdictOf(keyless), keyless?.refused?.size]).toEqual(["doubtful", 20])
       await expectInOrder(topic, upTo(20, 3, 11))
+    })
+
+    it("without keys, a result for a compacted topic waits until another topic has taken one", async () => {
+      const prefix = `topic-${randomUUID()}.`
+      await kafka.createTopic({ name: `${prefix}compact`, configs: { "cleanup.policy": "compact" } })
+      await kafka.createTopic({ name: `${prefix}good` })
+      const sink = to(prefix + "${payload}", { recordKey: "" })
+      await withRulesFor(sink, [{ name: "r", sql: all }], async (broker, statuses) => {
+        await publishAtOnce(broker, [["t/1", "compact"]])
+        await expect.poll(() => statuses()[0]?.reason, patience).toContain("Set record_key")
+        expect(statuses()[0]?.deadLetters).toBe(0)
+        await publishAtOnce(broker, [["t/1", "good"]])
+        await expect.poll(() => statuses()[0], patience).toMatchObject({ written: 1, deadLetters: 1, state: "running" })
+      })
     })
 
     it("refuses the wrong time of a device, and lets results wait if the broker's own time is wrong", async () => {

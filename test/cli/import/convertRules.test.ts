@@ -254,7 +254,9 @@ describe("Kafka in EMQX", () => {
       compression: "snappy"
     })
     assert.strictEqual(tree.message_rules.r.template, "${payload}")
-    for (const part of ["socket_opts, buffer", "partitions_limit", "${pub_props}", "in-sync", "may differ"]) {
+    for (
+      const part of ["socket_opts, buffer", "partitions_limit", "${pub_props}", "in-sync", "may differ", "milliseconds"]
+    ) {
       assert.include(notes.join(), part)
     }
     assert.notMatch(notes.join(), /hush|server_name_indication/)
@@ -273,7 +275,8 @@ describe("Kafka in EMQX", () => {
       { sasl_mechanism: "oauthbearer", oauth_client_secret: "hush", oauth_extensions: ["a=b"] }
     ]
   ])("converts the login of %s with %s", async (type, login, expected) => {
-    const { tree } = await producer(type, `authentication { ${login} }`, "")
+    const { notes, tree } = await producer(type, `authentication { ${login} }`, "")
+    assert.strictEqual(notes.join().includes("HTTP Basic"), login.includes("oauth"))
     assert.deepInclude(tree.sinks.k, expected)
     assert.isDefined(tree.message_rules.r)
   })
@@ -286,6 +289,13 @@ describe("Kafka in EMQX", () => {
       assert.include(notes.join(), `cannot log in to Kafka with ${name}`)
     }
   )
+
+  it("leaves out an action whose header would get another name", async () => {
+    const header = `kafka_ext_headers = [{ kafka_ext_header_key = "ce:id", kafka_ext_header_value = "\${id}" }]`
+    const { notes, tree } = await producer("kafka_producer", "authentication = none", header)
+    assert.isUndefined(tree.sinks)
+    assert.include(notes.join(), "cannot have a colon")
+  })
 
   it("converts the older bridges in both directions", async () => {
     const { tree } = await emqx(

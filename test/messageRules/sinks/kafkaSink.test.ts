@@ -1,7 +1,14 @@
 // The parts of the sink for Kafka that need no server. test/kafka/sink.test.ts has the others.
+import { Redacted } from "effect"
 import { describe, expect, it } from "vitest"
+import { changeErrors } from "../../../src/config/guard/changeErrors.ts"
+import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
+import { defaultSettings, type SinkSettings } from "../../../src/config/Settings.ts"
 import { Sequences } from "../../../src/messageRules/sinks/kafka/Sequences.ts"
-import { writeOnce } from "./withSink.ts"
+import { type GivenSink, withSink } from "./withSink.ts"
+
+/** It connects to nothing. */
+const open = (given: GivenSink) => withSink(given, "", async () => {})
 
 describe("the sequence numbers of Kafka's producer", () => {
   const taken = (sequences: Sequences, partition: string, records: number) => {
@@ -40,9 +47,43 @@ it.each([
   [{ topic: "" }, "sinks.s.topic is missing"],
   [{ topic: "a/${b}" }, "sinks.s.topic: a topic has"],
   [{ recordKey: "${a[}" }, "sinks.s.record_key: ${a[} is not a placeholder"],
-  [{ key: "${clientid}" }, "The key of a record is record_key"]
+  [{ key: "${clientid}" }, "The key of a record is record_key"],
+  [{ url: "https://kafka.invalid" }, `sinks.s.url has no effect with type = "kafka"`]
 ])(
   "a sink for Kafka with %j does not open",
   (given, message) =>
-    expect(writeOnce({ type: "kafka", brokers: ["127.0.0.1:1"], topic: "t", ...given }, "")).rejects.toThrow(message)
+    expect(open({ type: "kafka", brokers: ["127.0.0.1:1"], topic: "t", ...given })).rejects.toThrow(message)
 )
+
+it.each(
+  [
+    [{ saslMechanism: "scram-sha-256" }, "sasl_mechanism"],
+    [{ username: "u" }, "username"],
+    [{ oauthClientSecret: Redacted.make("hush") }, "oauth_client_secret"]
+  ] as const
+)(
+  "another sink with Kafka's setting %j does not open",
+  (given, key) =>
+    expect(open({ type: "http", url: "http://127.0.0.1:1", ...given })).rejects
+      .toThrow(`sinks.s.${key} has no effect with type = "http"`)
+)
+
+it.each([
+  ["brokers", { brokers: ["a.invalid:9092", "b.invalid:9092"] }],
+  ["oauth_token_url", { oauthTokenUrl: "https://b.invalid/token" }],
+  ["tls", { tls: false }]
+])("a stored change of %s does not get the old secret", (key, changed) => {
+  const sink: SinkSettings = {
+    ...sinkDefaults,
+    name: "s",
+    type: "kafka",
+    brokers: ["a.invalid:9092"],
+    tls: true,
+    saslMechanism: "oauthbearer",
+    oauthTokenUrl: "https://a.invalid/token",
+    oauthClientSecret: Redacted.make("hush")
+  }
+  const settingsWith = (one: SinkSettings) => ({ ...defaultSettings, sinks: [one] })
+  const errors = changeErrors(settingsWith(sink), settingsWith({ ...sink, ...changed }), [`sinks.s.${key}`])
+  expect(errors.map((one) => one.key)).toEqual(["sinks.s.oauth_client_secret"])
+})

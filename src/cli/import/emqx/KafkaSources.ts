@@ -4,7 +4,7 @@ import type { Expression, Statement } from "../../../messageRules/sql/Syntax.ts"
 import { InputError } from "../../../std/InputError.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type Action, isEnabled, payloadChange } from "./Action.ts"
-import { connectorTuning, kafkaConnectionOf, takeKeys } from "./convertKafka.ts"
+import { connectorTuning, kafkaConnectionOf, loginChange, takeKeys } from "./convertKafka.ts"
 
 export const isKafkaSource = (source: Action | undefined): source is Action =>
   source?.type === "kafka_consumer" && source.connector.exists
@@ -129,6 +129,7 @@ export class KafkaSources {
       keepsGroup
         ? `the source goes on at the offsets of the group ${group}. Stop EMQX first`
         : "another source has the group of EMQX, so this one begins with a new group",
+      loginChange(connection),
       "the headers of a record become user properties",
       templates.publish_payload.includes("${.}") && "the record as JSON has timestamp instead of ts, and no ts_type",
       tuning.length > 0 && `emqttd has its own batches and time limits, without ${tuning.join(", ")}`,

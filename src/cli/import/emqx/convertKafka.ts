@@ -58,6 +58,10 @@ export const kafkaConnectionOf = (action: Action): Record<string, unknown> | Inp
   return { brokers, ...login, ...tlsOf(action) }
 }
 
+export const loginChange = (connection: Record<string, unknown>): string | false =>
+  connection["sasl_mechanism"] === "oauthbearer" &&
+  "the token endpoint now gets the client's secret with HTTP Basic authentication, not in the body"
+
 /** Returns the keys that the section has. They are not named again. */
 export const takeKeys = (section: Section, keys: string): ReadonlyArray<string> =>
   keys.split(" ").filter((key) => {
@@ -82,7 +86,10 @@ export const kafkaSink = (action: Action): ConvertedSink | InputError => {
     .map((part) => parameters.get(`message.${part}`))
   const keepsTime = !isOnly(time, "timestamp") && /^\$\{[^{}]+\}$/.test(time)
   const headers = parameters.at("kafka_ext_headers").parts
-    .map((one) => `${one.get("kafka_ext_header_key")}: ${one.get("kafka_ext_header_value")}`)
+    .map((one) => [one.get("kafka_ext_header_key") ?? "", one.get("kafka_ext_header_value") ?? ""])
+  if (headers.some(([name = ""]) => /[:$]/.test(name))) {
+    return new InputError("the name of a header cannot have a colon or a placeholder")
+  }
   const headerMap = parameters.get("kafka_headers")
   const compression = parameters.get("compression") ?? "no_compression"
   const tuning = [...takeKeys(connector, connectorTuning), ...takeKeys(parameters, producerTuning)]
@@ -91,11 +98,15 @@ export const kafkaSink = (action: Action): ConvertedSink | InputError => {
       ? "the key now chooses the partition, so the records of a key stay in order"
       : "keys get the partitions that Java's client picks, which may differ from those of EMQX",
     "each record gets the headers mqtt-topic and mqtt-message-id, and one for each user property",
+    loginChange(connection),
     headerMap !== undefined && `the fields of ${headerMap} do not become headers. Name them in record_headers`,
     parameters.get("kafka_header_value_encode_mode") === "json" && "texts in headers are not quoted as JSON",
     (parameters.get("required_acks") ?? "all_isr") !== "all_isr" && "the sink always waits for all in-sync replicas",
-    !keepsTime && !isOnly(time, "timestamp") &&
-    "the timestamp is not one placeholder, so records get the message's time",
+    keepsTime
+      ? "a result whose timestamp is not in milliseconds is dead-lettered"
+      : isOnly(time, "timestamp")
+      ? `records get the message's time. If a rule selects its own timestamp, set record_timestamp = "\${timestamp}"`
+      : "the timestamp is not one placeholder, so records get the message's time",
     tuning.length > 0 && `emqttd has its own queues, batches and time limits, without ${tuning.join(", ")}`,
     payloadChange(value)
   ]
@@ -105,7 +116,7 @@ export const kafkaSink = (action: Action): ConvertedSink | InputError => {
       ...connection,
       topic: parameters.get("topic") ?? "",
       ...isOnly(key, "clientid") ? {} : { record_key: key },
-      ...headers.length === 0 ? {} : { record_headers: headers },
+      ...headers.length === 0 ? {} : { record_headers: headers.map((one) => one.join(": ")) },
       ...keepsTime ? { record_timestamp: time } : {},
       ...compression === "no_compression" ? {} : { compression }
     },

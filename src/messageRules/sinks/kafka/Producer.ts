@@ -1,5 +1,5 @@
 // An idempotent producer for Kafka. It writes records in rounds: each round sends one batch to each partition that has
-// records, in one request for each leader. It handles each partition's response alone.
+// records, in few requests for each leader. It handles each partition's response alone.
 // Invariant: a partition gets its next batch only after Kafka has accepted the one before, or under a new epoch. Until
 // then each retry has the same bytes, also in a later call of `write`.
 import { Effect, Result } from "effect"
@@ -49,7 +49,7 @@ type Response = ProduceResponse["responses"][number]["partitionResponses"][numbe
 
 type Settings = Pick<SinkSettings, "batchBytes" | "compression" | "name" | "recordKey" | "timeoutMillis">
 
-/** Just below Kafka's default for max.message.bytes. */
+/** Just below Kafka's default for max.message.bytes. Event Hubs closes the connection for a larger request. */
 const usualLimit = 1_000_000
 /** Kafka closes the connection for a request above socket.request.max.bytes, which is 100 MiB by default. */
 const largestRecord = 100_000_000
@@ -167,9 +167,12 @@ export class Producer {
         this.unsettled.values(),
         (batch) => leadersOf(topics, batch.topic)?.[batch.partition]
       )
+      const requests = [...byLeader].flatMap(([leader, batches]) =>
+        leader === undefined ? [] : inRequests(batches).map((some) => [leader, some] as const)
+      )
       yield* Effect.forEach(
-        byLeader,
-        ([leader, batches]) => leader === undefined ? Effect.void : this.send(leader, batches, attempt, badTopics),
+        requests,
+        ([leader, batches]) => this.send(leader, batches, attempt, badTopics),
         { concurrency: "unbounded", discard: true }
       )
     }
@@ -303,16 +306,17 @@ export class Producer {
     for (const { batchIndex, batchIndexErrorMessage: detail } of named) {
       const record = records[batchIndex]
       if (record === undefined || !attempt.left.has(record)) continue
-      const advice = this.adviceFor(code, record)
-      if (advice !== undefined) return fail(attempt, this.failure(code, topic, detail, "setting", advice))
-      refuse(attempt, record, this.failure(code, topic, detail))
+      // Kafka would refuse all results, so they wait.
+      if (code === KafkaCode.InvalidTimestamp && record.hasOwnTime) {
+        return fail(attempt, this.failure(code, topic, detail, "setting", clockAdvice))
+      }
+      // A compacted topic refuses all records without a key, but other topics or values may pass.
+      const mayLackKey = code === KafkaCode.InvalidRecord && this.settings.recordKey === ""
+      const reason = mayLackKey
+        ? this.failure(code, topic, detail, "doubtful", "Set record_key")
+        : this.failure(code, topic, detail)
+      refuse(attempt, record, reason)
     }
-  }
-
-  /** Undefined: the record is bad. Otherwise Kafka would refuse all results, so they wait. */
-  private adviceFor(code: number, { hasOwnTime }: Outgoing): string | undefined {
-    if (code === KafkaCode.InvalidTimestamp && hasOwnTime) return clockAdvice
-    return code === KafkaCode.InvalidRecord && this.settings.recordKey === "" ? "Set record_key" : undefined
   }
 
   /** A topic from placeholders is a bad value only if another one works. Otherwise the settings may be wrong. */
@@ -353,6 +357,22 @@ export class Producer {
 const leadersOf = (topics: Metadata["topics"], name: string): ReadonlyArray<number> | undefined => {
   const topic = topics.get(name)
   return topic instanceof KafkaFailed ? undefined : topic?.leaders
+}
+
+/** A batch that is larger than `usualLimit` goes alone. */
+const inRequests = (batches: ReadonlyArray<Batch>): ReadonlyArray<ReadonlyArray<Batch>> => {
+  const requests: Array<Array<Batch>> = []
+  let size = Infinity
+  for (const batch of batches) {
+    const bytes = batch.bytes.length + batch.place.length + 16
+    if (size + bytes > usualLimit) {
+      requests.push([])
+      size = 0
+    }
+    requests.at(-1)?.push(batch)
+    size += bytes
+  }
+  return requests
 }
 
 const refuse = ({ left, refused }: Delivery, record: Outgoing, reason: SinkFailed): void => {

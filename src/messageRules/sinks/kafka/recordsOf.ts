@@ -98,6 +98,9 @@ const selectsAll = (statement: Statement | undefined): boolean =>
 const isPublished = ({ event = "message.publish", payload }: ValueMap): boolean =>
   event === "message.publish" && payload !== undefined
 
+/** A result with a context has waited since before the rule changed to `SELECT *`. It keeps all its fields. */
+const isWholeMessage = ({ context, fields }: Envelope): boolean => context === undefined && isPublished(fields)
+
 const keepingContext: Keep = (fields, message) => {
   const context: Record<string, Value> = { timestamp: message.get("timestamp") ?? null }
   for (const name of ["clientid", "topic"]) {
@@ -177,7 +180,8 @@ const millisOf = (filled: Bytes): number => {
 
 const valueFiller = (template: Template | undefined, isMessage: boolean): (result: Envelope) => Bytes => {
   if (template === undefined) {
-    return ({ fields }) => isMessage && isPublished(fields) ? exact(fields["payload"] ?? null) : jsonOf(fields)
+    return (result) =>
+      isMessage && isWholeMessage(result) ? exact(result.fields["payload"] ?? null) : jsonOf(result.fields)
   }
   return (result) => filledExactly(template, templateFields(result))
 }
@@ -229,9 +233,9 @@ export const recordsOf = (
     }
   }
 
-  const encodesBytes = ({ fields }: Envelope): boolean =>
-    value === undefined ? !(isMessage && isPublished(fields)) : value.paths.some((path) => {
-      const found = valueAt(fields, path)
+  const encodesBytes = (result: Envelope): boolean =>
+    value === undefined ? !(isMessage && isWholeMessage(result)) : value.paths.some((path) => {
+      const found = valueAt(result.fields, path)
       return hasBytes(found) && (isJsonTemplate(value) || !(found instanceof Uint8Array))
     })
 
