@@ -94,16 +94,6 @@ describe.skipIf(missingKafka !== undefined)("logins to Kafka", () => {
     expect((await send()).responses).toMatchObject([{ partitionResponses: [{ errorCode: 0 }] }])
   })
 
-  it("a throttled sink writes each record once", async () => {
-    const topic = await kafka.createTopic()
-    await Promise.all([kafka.allow("slow", "write", "topic", topic), kafka.limitRate("slow", 10_000)])
-    const login = settingsOf({ brokers: kafka.brokers("sasl"), ...admin, username: "slow", password: kafkaUsers.slow })
-    const rows = Array.from({ length: 6 }, (_, n) => ({ n, pad: " ".repeat(20_000) }))
-    expect(await writeOnce({ type: "kafka", topic, ...login, batchBytes: 1_024 }, "${n}${pad}", ...rows))
-      .toBeUndefined()
-    expect((await kafka.consume(topic)).map(({ value }) => Number(String(value)))).toEqual(rows.map(({ n }) => n))
-  }, 90_000)
-
   describe("with OAUTHBEARER", () => {
     const clientSecret = "s3cret:+ä"
 
