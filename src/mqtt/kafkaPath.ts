@@ -5,6 +5,11 @@
 export const pathHeader = "emqttd-path"
 /** The header with the MQTT topic of the message. */
 export const topicHeader = "mqtt-topic"
+/**
+ * A source makes a user property of `topicHeader`, and the next sink writes that with this name. So their number counts
+ * the rounds of a message whose path was lost on the way.
+ */
+export const earlierTopicHeader = `user-${topicHeader}`
 
 /** The Kafka topics that a message has crossed, as `crossingOf` names them, the oldest first. */
 export type Crossed = ReadonlyArray<string>

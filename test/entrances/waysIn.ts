@@ -3,6 +3,7 @@ import { Permissions } from "../../src/access/rules/Permissions.ts"
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { brokerSource } from "../../src/publish/Source.ts"
+import { publishRecords } from "../bridge/kafka/publishRecords.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
@@ -117,6 +118,12 @@ const ofRule: Way = observed(async (site, attempt) => {
   await eventually("the rule has decided", () => decided() === before + attempt.times)
 })
 
+const ofKafka: Way = observed(async ({ at }, { ready, text, times, topic }) => {
+  await ready("rule:$kafka:s")
+  const record = { key: Buffer.from(topic), value: Buffer.from(text) }
+  await publishRecords(at.broker, Array.from({ length: times }, () => record))
+})
+
 /** The broker carries out what a hook has published before it takes the hook's response. */
 const ofPlugin = (to: "plugin" | "change"): Way =>
   observed(async (site, attempt) => {
@@ -161,6 +168,7 @@ export const waysIn: ReadonlyArray<Entrance> = [
   { name: "delayed message of a user", ways: behind("$delayed/0/") },
   { name: "the same when it is due", ways: [due] },
   { name: "bridge, from its remote broker", ways: [fromRemote] },
+  { name: "Kafka source", ways: [ofKafka] },
   { name: "message rule that publishes", ways: [ofRule] },
   { name: "plugin that publishes", ways: [ofPlugin("plugin")] },
   { name: "plugin that changes a message", ways: [ofPlugin("change")] }

@@ -5,7 +5,7 @@ import { failureOf, KafkaCode, type KafkaFailed } from "../../platform/kafka/Kaf
 import type { FetchedPartition } from "../../platform/kafka/wire.ts"
 import { backoffMillis } from "../../std/backoff.ts"
 import { InputError } from "../../std/InputError.ts"
-import { committedBatches } from "./batches.ts"
+import { committedBatches, sizeOf } from "./batches.ts"
 import { type Entry, type RecordPublisher, sliceLength } from "./RecordPublisher.ts"
 import { earliest, latest, type Layout, type TopicRequests } from "./TopicRequests.ts"
 
@@ -30,6 +30,7 @@ export class Partition {
 export interface FetcherParts {
   readonly layout: Layout
   readonly requests: TopicRequests
+  readonly fetchBytes: number
   readonly publisher: RecordPublisher
   /** Completes when the broker has room for records. */
   readonly whenOpen: Effect.Effect<void>
@@ -60,7 +61,7 @@ export class Fetcher {
   }
 
   readonly run: Effect.Effect<never> = Effect.forever(Effect.gen({ self: this }, function* () {
-    const { leader, partitions, parts: { requests, whenOpen } } = this
+    const { leader, partitions, parts: { fetchBytes, requests, whenOpen } } = this
     yield* whenOpen
     // Kafka fills a response in the order of the request, so each partition has to be the first at times.
     partitions.push(...partitions.splice(0, 1))
@@ -69,7 +70,7 @@ export class Fetcher {
     const nextRetry = Math.min(...partitions.map(({ retryAt }) => retryAt > now ? retryAt - now : Infinity))
     if (due.length === 0) return yield* Effect.sleep(nextRetry)
     const fetched = yield* Effect.catch(
-      requests.fetch(leader, due, nextRetry),
+      requests.fetch(leader, due, nextRetry, fetchBytes),
       ({ message }) => Effect.sync((): ReadonlyArray<FetchedPartition> => (this.fail(due, message), []))
     )
     const byIndex = new Map(due.map((one) => [one.index, one]))
@@ -115,7 +116,7 @@ export class Fetcher {
         for (const record of records) {
           const offset = Number(record.offset)
           if (offset < from) continue
-          this.bytes += record.value?.length ?? 0
+          this.bytes += sizeOf(record)
           this.add(partition, { offset, record }, offset + 1)
           if (this.isFull) yield* this.flush
         }

@@ -5,7 +5,14 @@ import { Effect, Semaphore } from "effect"
 import type { KafkaSourceSettings } from "../../config/sections/kafkaSources.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
-import { crossingOf, parsePath, pathHeader, topicHeader } from "../../mqtt/kafkaPath.ts"
+import {
+  crossingOf,
+  earlierTopicHeader,
+  maxCrossings,
+  parsePath,
+  pathHeader,
+  topicHeader
+} from "../../mqtt/kafkaPath.ts"
 import { type Identity, Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { until } from "../../otp/until.ts"
@@ -16,7 +23,7 @@ import { AckMode, brokerSource, type Source } from "../../publish/Source.ts"
 import { InputError } from "../../std/InputError.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { kafkaDeadLetters, kafkaRecordsMissed } from "./alerts.ts"
-import type { KafkaRecord } from "./batches.ts"
+import type { Header, KafkaRecord } from "./batches.ts"
 import type { Mapping, Place } from "./Mapping.ts"
 import { type Receiver, SlowSubscribers } from "./SlowSubscribers.ts"
 import type { DeadLetter, SourceLetters } from "./SourceLetters.ts"
@@ -88,13 +95,15 @@ export class RecordPublisher {
   /** Waits for as long as the broker has no room. */
   publish(entries: ReadonlyArray<Entry>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
-      const { journal } = this.parts.services
+      const { journal, memory } = this.parts.services
       for (let rest = entries; rest.length > 0;) {
         yield* until(() => this.parts.obstacle() === undefined, lookMillis)
         // Dead letters have no acknowledgement that could slow the source down. A failure is the next obstacle.
         if (journal.isFull) yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
         const { done, slow } = yield* this.attempt(rest)
         rest = rest.slice(done)
+        // A backlog makes garbage faster than the runtime collects it.
+        memory.collector?.check()
         if (slow !== undefined) yield* this.subscribers.waitFor(slow)
         else if (rest.length > 0 && done === 0) {
           this.waitsFor = "this broker or another node has no room for its messages"
@@ -202,6 +211,11 @@ export class RecordPublisher {
     // Another program may have copied the headers into a record of its own.
     const isDirect = path?.crossed.at(-1) === crossing
     if (isDirect && headerOf(record, topicHeader) === topic && router.marks.isOwnName(path.broker)) return "loop"
+    if (record.headers.length >= maxCrossings && earlierSinksOf(record) >= maxCrossings) {
+      return new InputError(
+        `it has passed more than ${maxCrossings} Kafka sinks. Look for a loop over a bridge or client`
+      )
+    }
     if (retain && !limits.retainAvailable) return new InputError("connection.retain_available is false")
     if (payload.length > limits.maxPacketSize) {
       return new InputError(`it has ${payload.length} bytes, more than connection.max_packet_size`)
@@ -259,6 +273,11 @@ const outcomeOf = ({ quota, reasonCode }: Acknowledgement): Outcome =>
     ? new InputError(`the broker refuses it: ${reasonName(reasonCode)}`)
     : "published"
 
+const isNamed = ([name]: Header, wanted: string): boolean => name.length === wanted.length && name.toString() === wanted
+
+const earlierSinksOf = ({ headers }: KafkaRecord): number =>
+  headers.filter((one) => isNamed(one, earlierTopicHeader)).length
+
 /** The first one counts, because a sink writes its own headers first. */
 const headerOf = ({ headers }: KafkaRecord, wanted: string): string =>
-  headers.find(([name]) => name.length === wanted.length && name.toString() === wanted)?.[1]?.toString() ?? ""
+  headers.find((one) => isNamed(one, wanted))?.[1]?.toString() ?? ""

@@ -3,8 +3,7 @@
 import type { KafkaSourceSettings } from "../../config/sections/kafkaSources.ts"
 import type { DeadLetters, RefusedResult } from "../../messageRules/DeadLetters.ts"
 import { bytesOf, isList, textOrBytes, type Value, type ValueMap } from "../../messageRules/sql/Value.ts"
-import { sumOf } from "../../std/collections.ts"
-import type { Header, KafkaRecord } from "./batches.ts"
+import { type Header, type KafkaRecord, sizeOf } from "./batches.ts"
 
 export interface DeadLetter {
   readonly id: string
@@ -19,10 +18,8 @@ export interface DeadLetter {
   readonly record: KafkaRecord | undefined
 }
 
-const sizeOf = ({ headers, key, value }: KafkaRecord): number =>
-  (key?.length ?? 0) + (value?.length ?? 0) + sumOf(headers, ([name, data]) => 8 + name.length + (data?.length ?? 0))
-
-const stored = (bytes: Uint8Array | null): Value => bytes && textOrBytes(bytes)
+/** It copies the bytes, because they would keep their whole fetch in memory. */
+const stored = (bytes: Uint8Array | null): Value => bytes && textOrBytes(new Uint8Array(bytes))
 const restored = (value: Value = null) => value === null ? null : bytesOf(value)
 
 const fieldsOf = ({ headers, key, timestamp, value }: KafkaRecord): ValueMap => ({

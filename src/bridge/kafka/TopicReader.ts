@@ -20,7 +20,15 @@ import { Fetcher, type FetcherParts, Partition } from "./Fetcher.ts"
 import { type Known, type Plan, planOffsets, signature } from "./planOffsets.ts"
 import type { RecordPublisher } from "./RecordPublisher.ts"
 import type { SourceTally } from "./SourceStatus.ts"
-import { earliest, hasMembers, isUnknownTopic, latest, type Layout, type TopicRequests } from "./TopicRequests.ts"
+import {
+  earliest,
+  fetchBytesOf,
+  hasMembers,
+  isUnknownTopic,
+  latest,
+  type Layout,
+  type TopicRequests
+} from "./TopicRequests.ts"
 
 export interface ReaderParts {
   readonly services: ConnectionServices
@@ -290,6 +298,7 @@ export class TopicReader {
     const parts: FetcherParts = {
       layout,
       requests,
+      fetchBytes: fetchBytesOf(new Set(leaders).size),
       publisher,
       whenOpen: until(() => obstacle() === undefined, 200),
       onProgress: () => this.due.openUnsafe(),

@@ -29,9 +29,11 @@ export const latest = -1
 
 /** Kafka responds earlier when a record comes. */
 const longPollMillis = 3_000
-const fetchBytes = 4 * 1024 * 1024
 const partitionBytes = 1024 * 1024
 const readCommitted = 1
+
+/** The leaders share 12 MiB. Kafka returns the first batch also if it is larger. */
+export const fetchBytesOf = (leaders: number): number => Math.ceil(12 * 1024 * 1024 / Math.max(3, leaders))
 
 /** Kafka refuses the commit of an outsider with one of these codes while the group has members. */
 export const hasMembers = ({ code }: KafkaFailed): boolean => [22, KafkaCode.UnknownMemberId, 27].includes(code)
@@ -150,12 +152,13 @@ export class TopicRequests {
   fetch(
     leader: number,
     positions: ReadonlyArray<{ readonly index: number; readonly offset: number }>,
-    waitMillis: number
+    waitMillis: number,
+    maxBytes = fetchBytesOf(1)
   ): Effect.Effect<ReadonlyArray<FetchedPartition>, KafkaFailed> {
     const { client, subject, timeoutMillis, topic: name } = this
     const request = fetchRecords({
       maxWaitMillis: Math.ceil(Math.min(waitMillis, longPollMillis)),
-      maxBytes: fetchBytes,
+      maxBytes,
       partitionMaxBytes: partitionBytes,
       topics: [{ name, partitions: positions.map(({ index, offset }) => ({ index, offset: BigInt(offset) })) }]
     })

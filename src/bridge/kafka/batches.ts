@@ -9,10 +9,14 @@ import {
   recordsOf
 } from "../../platform/kafka/recordBatch.ts"
 import type { FetchedPartition } from "../../platform/kafka/wire.ts"
+import { sumOf } from "../../std/collections.ts"
 
 export type KafkaRecord = Omit<FetchedRecord, "offset">
 
 export type Header = KafkaRecord["headers"][number]
+
+export const sizeOf = ({ headers, key, value }: KafkaRecord): number =>
+  (key?.length ?? 0) + (value?.length ?? 0) + sumOf(headers, ([name, data]) => 8 + name.length + (data?.length ?? 0))
 
 export interface Batch {
   readonly firstOffset: number

@@ -150,7 +150,7 @@ const Letters = ({ path }: { readonly path: string }) => {
         keyOf={(row) => `${row.at} ${row.partition} ${row.offset}`}
         columns={[
           { title: c.time, cell: (row) => <Time at={row.at} /> },
-          { title: t.place, cell: (row) => `${row.partition} / ${row.offset}` },
+          { title: t.place, kind: "number", cell: (row) => `${row.partition} / ${row.offset}` },
           { title: t.reason, cell: (row) => <Paragraph of={row.reason} /> },
           { title: t.key, cell: (row) => bytesCell(row.record?.key) },
           { title: t.value, cell: (row) => bytesCell(row.record?.value) }

@@ -1,11 +1,12 @@
 // The parts of the Kafka source that need no server: topics and templates, unusual batches, and the plan of offsets.
 import { Effect, Fiber, Result, Schema } from "effect"
-import { assert, describe, it } from "vitest"
+import { assert, describe, it, vi } from "vitest"
 import type { KafkaRecord } from "../../../src/bridge/kafka/batches.ts"
 import { checkSource } from "../../../src/bridge/kafka/checkSource.ts"
 import { Fetcher, type FetcherParts, Partition } from "../../../src/bridge/kafka/Fetcher.ts"
 import { planOffsets, signature, type Situation } from "../../../src/bridge/kafka/planOffsets.ts"
 import type { Entry } from "../../../src/bridge/kafka/RecordPublisher.ts"
+import { fetchBytesOf } from "../../../src/bridge/kafka/TopicRequests.ts"
 import {
   kafkaSourceDefaults,
   kafkaSources,
@@ -15,6 +16,8 @@ import { type Compression, encodeBatch } from "../../../src/platform/kafka/recor
 import { crc32c } from "../../../src/platform/kafka/wire.ts"
 import { InputError } from "../../../src/std/InputError.ts"
 import { eventually } from "../../support/eventually.ts"
+import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
+import { publishRecords } from "./publishRecords.ts"
 
 const checked = (more: Partial<KafkaSourceSettings>) =>
   checkSource({
@@ -102,9 +105,9 @@ describe("a fetcher", () => {
   const batch = (
     offset: number,
     values: ReadonlyArray<string>,
-    { compression = "none" as Compression, span = 0 } = {}
+    { compression = "none" as Compression, key = null as string | null, span = 0 } = {}
   ) => {
-    const records = values.map((value) => ({ key: null, value, headers: [], timestamp: 0 }))
+    const records = values.map((value) => ({ key, value, headers: [], timestamp: 0 }))
     const bytes = encodeBatch(records, { producerId: -1n, producerEpoch: -1, firstSequence: -1, compression })
     bytes.writeBigInt64BE(BigInt(offset))
     // Compaction keeps the last offset of a batch.
@@ -112,6 +115,8 @@ describe("a fetcher", () => {
     bytes.writeUInt32BE(crc32c(bytes.subarray(21)), 17)
     return { bytes, end: offset + (span || values.length) }
   }
+
+  let longestSlice = 0
 
   /** Each fetch has two batches from the offset on, and the beginning of a third. */
   const read = async (
@@ -122,6 +127,7 @@ describe("a fetcher", () => {
     const partition = new Partition(0, from)
     const end = log.at(-1)?.end ?? 0
     const seen: Array<string> = []
+    longestSlice = 0
     const fetch = () => {
       const parts = log.filter((one) => one.end > partition.offset).slice(0, 3)
       const records = Buffer.concat(parts.map(({ bytes }, index) => index < 2 ? bytes : bytes.subarray(0, 30)))
@@ -131,6 +137,7 @@ describe("a fetcher", () => {
     }
     const publish = (entries: ReadonlyArray<Entry>) =>
       Effect.sync(() => {
+        longestSlice = Math.max(longestSlice, entries.length)
         for (const { offset, onDone, record } of entries) {
           if (record !== undefined) seen.push(`${offset} ${record instanceof InputError ? "dead" : record.value}`)
           onDone(false)
@@ -170,6 +177,29 @@ describe("a fetcher", () => {
   it("makes a dead letter of a batch that decompresses above the limit", async () => {
     const huge = batch(0, ["x".repeat(33 * 1024 * 1024)], { compression: "gzip" })
     assert.deepEqual(await read(0, [huge, batch(1, ["a"])]), ["0 dead", "1 a"])
+  })
+
+  it("counts more than the values against the bytes of a slice", async () => {
+    const large = { compression: "gzip", key: "k".repeat(1024 * 1024) } as const
+    assert.lengthOf(await read(0, [batch(0, ["a", "b"], large), batch(2, ["c", "d"], large)]), 4)
+    assert.isAtMost(longestSlice, 2)
+  })
+})
+
+describe("the memory of a source", () => {
+  it("does not grow with the number of leaders", () => {
+    assert.deepEqual([1, 3, 4, 64].map((leaders) => leaders * fetchBytesOf(leaders) / 2 ** 20), [4, 12, 12, 12])
+  })
+
+  it("keeps no fetch for a dead letter, and has its garbage collected", async ({ onTestFinished }) => {
+    const at = await startInnerBrokerWithoutStore((same) => same)
+    onTestFinished(() => at.stop())
+    const check = vi.spyOn(at.broker.services.memory.collector ?? assert.fail(), "check")
+    const fetched = Buffer.alloc(4 * 1024 * 1024, 255)
+    const [letter] = await publishRecords(at.broker, [{ key: null, value: fetched.subarray(0, 2) }])
+    assert.deepEqual(letter?.record?.value, Buffer.of(255, 255))
+    assert.strictEqual(letter?.record?.value?.buffer.byteLength, 2)
+    assert.isNotEmpty(check.mock.calls)
   })
 })
 

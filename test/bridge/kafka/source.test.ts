@@ -7,7 +7,9 @@ import { messageRuleDefaults } from "../../../src/config/sections/messageRules.t
 import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
 import { storeFailure } from "../../../src/store/Engine.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
+import { bridgeSettings } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
+import { startInnerBroker } from "../../support/innerBroker.ts"
 import { Kafka, kafkaStartMillis, kafkaUsers, missingKafka } from "../../support/Kafka.ts"
 import {
   alertsOf,
@@ -353,6 +355,23 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeo
     assert.sameMembers((await take(reader, 3)).map(({ topic }) => topic), ["in/3", "back/in/3", "again"])
     await eventually("the sink skips all three", () => loops() === 7)
     assert.lengthOf(await kafka.consume(a), 3)
+  })
+
+  it("ends a loop that leads over a bridge to the sink of another broker", async (test) => {
+    const topic = await kafka.createTopic()
+    const remote = await startInnerBroker((settings) => ({
+      ...settings,
+      sinks: [{ ...sinkDefaults, name: "k", type: "kafka", brokers: kafka.brokers(), topic }],
+      message_rules: [{ ...messageRuleDefaults, name: "all", sql: `SELECT * FROM "in/#"`, sink: "k" }]
+    }))
+    test.onTestFinished(() => remote.stop())
+    const address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
+    const bridges = [bridgeSettings("up", address, [{ filter: "in/#", direction: "out" }])]
+    const source = sourceOf(kafka, topic, { publishTopic: "in/round", start: "beginning" })
+    const { at } = await startSource(test, source, (settings) => ({ ...settings, bridges }))
+    await kafka.produce(topic, values("x"))
+    await eventually("it ends or goes on", () => statusOf(at).deadLetters === 1 || statusOf(at).tally.published > 40)
+    assert.include(statusOf(at).tally, { published: 17, refused: 1 })
   })
 
   it("runs on one node of a cluster, and the others take over after a stop and a crash", async ({ onTestFinished }) => {
