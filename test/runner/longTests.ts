@@ -6,6 +6,7 @@ const groups = {
   "browsers and packages": [
     "dashboard/{acme,clientCertificates}",
     "dashboard/{accessRules,charts,devices,fiveJobs,formJobs,forms,login,operator,overview,page,pastValues,topicView}",
+    "dashboard/kafka{Sink,Source}",
     "dashboard/queues",
     "dashboard/sso",
     "dashboard/{uploads,whyBlank}",
