@@ -48,7 +48,7 @@ export const labelOf = (text: string): string =>
  * the fields. A broker that does not know that key reads them as texts.
  */
 export const storedForm = ({ clientId, context, crossed, fields, hops, id, owner, topic }: Envelope): ValueMap => {
-  const plain: ValueMap = crossed !== undefined
+  const plain: Record<string, Value> = crossed !== undefined
     ? { id, clientId, topic, hops, fields, crossed, ...context && { context } }
     : owner !== undefined
     ? { id, clientId, topic, hops, fields, owner }
@@ -58,18 +58,24 @@ export const storedForm = ({ clientId, context, crossed, fields, hops, id, owner
   if (!hasBytes(fields)) return plain
   const bytes: Array<number> = []
   let position = 0
-  const encoded = withSequences(fields, (one) => {
-    if (typeof one !== "string" && !isUtf8(one)) bytes.push(position)
+  plain["fields"] = withSequences(fields, (one) => {
+    const isBinary = typeof one !== "string" && !isUtf8(one)
+    if (isBinary) bytes.push(position)
     position++
-    return textOf(one)
+    return isBinary ? bytesOf(one).toString("base64") : textOf(one)
   })
-  return { ...plain, fields: encoded, bytes }
+  plain["bytes"] = bytes
+  return plain
 }
 
+/** The positions are in ascending order. */
 const decoded = (fields: ValueMap, bytes: ReadonlyArray<Value>): ValueMap => {
-  const positions = new Set(bytes)
-  let position = 0
-  return withSequences(fields, (one) => positions.has(position++) ? Buffer.from(textOf(one), "base64") : one)
+  let [position, next] = [0, 0]
+  return withSequences(fields, (one) => {
+    if (bytes[next] !== position++) return one
+    next++
+    return Buffer.from(textOf(one), "base64")
+  })
 }
 
 /**
@@ -93,9 +99,40 @@ export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Mes
     now
   })
 
+/** The results that `opened` need not parse. */
+const remembered = new WeakMap<WithPayload, Envelope>()
+
+const survivesJson = (value: Value | undefined): boolean =>
+  typeof value === "number"
+    ? Number.isFinite(value) && !Object.is(value, -0)
+    : value === null || typeof value === "string" || typeof value === "boolean"
+
+/**
+ * Spares the reader the parsing, if that would give the same values. Only for the result of a small message, because a
+ * part of a text keeps the whole text in memory.
+ */
+export const remember = (message: Message, result: Envelope): void => {
+  if (Object.hasOwn(result.fields, "__proto__")) return
+  const fields: Record<string, Value> = {}
+  let hasBytes = false
+  for (const name in result.fields) {
+    const value = result.fields[name]
+    if (value instanceof Uint8Array && !isUtf8(value)) {
+      // A view would keep all that was read from the socket.
+      fields[name] = Buffer.from(value)
+      hasBytes = true
+    } else if (survivesJson(value)) fields[name] = value ?? null
+    else return
+  }
+  const { clientId, context, crossed, hops, id, owner, topic } = result
+  remembered.set(message, { id, clientId, topic, hops, owner, crossed, fields, context, hasBytes })
+}
+
 /** Returns undefined if the stored result is damaged. */
-export const opened = ({ buffer, end, payloadLength }: WithPayload): Envelope | undefined =>
-  envelopeOf(storedRecord(buffer, end - payloadLength, end) ?? null)
+export const opened = (message: WithPayload): Envelope | undefined => {
+  const { buffer, end, payloadLength } = message
+  return remembered.get(message) ?? envelopeOf(storedRecord(buffer, end - payloadLength, end) ?? null)
+}
 
 export const envelopeOf = (value: Value): Envelope | undefined => {
   if (!isMap(value)) return undefined
@@ -135,8 +172,9 @@ const replaced = (value: Value, replace: Replace): Value => {
 
 /** Returns a copy in which each text and all bytes are replaced, in the order in which JSON writes them. */
 const withSequences = (fields: ValueMap, replace: Replace): ValueMap => {
-  const copy = newMap()
-  for (const [name, value] of Object.entries(fields)) copy[name] = replaced(value, replace)
+  // An ordinary object is much faster to fill and to write. Only the name "__proto__" would get lost in it.
+  const copy: Record<string, Value> = Object.hasOwn(fields, "__proto__") ? newMap() : {}
+  for (const name of Object.keys(fields)) copy[name] = replaced(fields[name] ?? null, replace)
   return copy
 }
 

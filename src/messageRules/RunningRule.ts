@@ -7,7 +7,7 @@ import type { Message } from "../mqtt/Message.ts"
 import { atOnce, type Work } from "../otp/inSlices.ts"
 import { BoundedMap } from "../std/BoundedMap.ts"
 import { RateMeter } from "../std/RateMeter.ts"
-import { type Envelope, labelOf, sealed } from "./Envelope.ts"
+import { type Envelope, labelOf, remember, sealed } from "./Envelope.ts"
 import { messageLabelOf, type RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
 import type { Keep } from "./Sink.ts"
@@ -77,6 +77,9 @@ export interface Outcome {
   /** The limit that the rule has reached. Then there are no results. */
   readonly limit: string | undefined
 }
+
+/** A message and its result of this size may stay in memory beside the stored form. */
+const smallBytes = 2048
 
 const none: ReadonlyArray<never> = []
 const asSelected: Partial<Envelope> = {}
@@ -182,6 +185,7 @@ export class RunningRule {
     const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, context, crossed, owner }
     const message = sealed(envelope, now, this.settings.maxAgeMillis)
     this.limitResults(message.payloadLength)
+    if (message.payloadLength + messageSize(scope.columns) <= smallBytes) remember(message, envelope)
     return message
   }
 

@@ -36,6 +36,13 @@ describe("a record batch", () => {
     expect(batchOf("ä".repeat(99)).length).toBeLessThanOrEqual(estimate)
   })
 
+  it("keeps records at each size at which a length needs another byte", () => {
+    const lengths = [0, 8_150, 1_048_540].flatMap((from) => Array.from({ length: 70 }, (_, more) => from + more))
+    for (const value of lengths.flatMap((length) => ["a".repeat(length), "€".repeat(length % 70)])) {
+      expect(read(batchOf(value)).map((record) => record.value.toString())).toEqual([value, ""])
+    }
+  })
+
   it("that is cut off is left for the next fetch", () => {
     const batch = batchOf("a")
     for (let length = 0; length < batch.length; length++) {

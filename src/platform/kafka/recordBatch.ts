@@ -64,31 +64,52 @@ const putVarint = (target: Buffer, start: number, value: number): number => {
   return at + 1
 }
 
-const lengthOf = (bytes: Bytes): number => typeof bytes === "string" ? Buffer.byteLength(bytes) : bytes.length
-
-const fieldBytes = (bytes: Bytes | null): number => {
-  if (bytes === null) return 1
-  const length = lengthOf(bytes)
-  return varintBytes(length) + length
-}
+/** Up to this length, a loop is faster than a call of the runtime, and the length takes one byte. */
+const shortText = 63
 
 const putField = (target: Buffer, start: number, bytes: Bytes | null): number => {
   if (bytes === null) return putVarint(target, start, -1)
-  const length = lengthOf(bytes)
-  const at = putVarint(target, start, length)
-  if (typeof bytes === "string") target.write(bytes, at)
-  else target.set(bytes, at)
-  return at + length
+  if (typeof bytes !== "string") {
+    const at = putVarint(target, start, bytes.length)
+    target.set(bytes, at)
+    return at + bytes.length
+  }
+  if (bytes.length <= shortText) {
+    let [at, bits] = [putVarint(target, start, bytes.length), 0]
+    for (let index = 0; index < bytes.length; index++) bits |= target[at++] = bytes.charCodeAt(index)
+    if (bits < 128) return at
+  }
+  const at = putVarint(target, start, Buffer.byteLength(bytes))
+  return at + target.write(bytes, at)
 }
 
-const contentBytes = ({ headers, key, value }: NewRecord): number => {
-  let bytes = fieldBytes(key) + fieldBytes(value) + varintBytes(headers.length)
+/** An upper bound, which does not read a short text. */
+const fieldBytes = (bytes: Bytes | null): number => {
+  if (typeof bytes !== "string") return 5 + (bytes?.length ?? 0)
+  return bytes.length <= shortText ? 2 + 3 * bytes.length : 5 + Buffer.byteLength(bytes)
+}
+
+/** The most bytes that the record takes in a batch without compression. */
+export const recordBytes = ({ headers, key, value }: NewRecord): number => {
+  let bytes = 26 + fieldBytes(key) + fieldBytes(value)
   for (const header of headers) bytes += fieldBytes(header[0]) + fieldBytes(header[1])
   return bytes
 }
 
-/** The most bytes that the record takes in a batch without compression. */
-export const recordBytes = (record: NewRecord): number => contentBytes(record) + 19
+/** The length before a record of 64 bytes to 8 KiB takes this many bytes. Other records are moved. */
+const usualLengthBytes = 2
+
+const putRecord = (target: Buffer, start: number, record: NewRecord, index: number, firstTimestamp: number): number => {
+  const { headers, key, timestamp, value } = record
+  const body = start + usualLengthBytes
+  target[body] = 0
+  let at = putVarint(target, putVarint(target, body + 1, timestamp - firstTimestamp), index)
+  at = putVarint(target, putField(target, putField(target, at, key), value), headers.length)
+  for (const header of headers) at = putField(target, putField(target, at, header[0]), header[1])
+  const length = at - body
+  if (varintBytes(length) !== usualLengthBytes) target.copyWithin(start + varintBytes(length), body, at)
+  return putVarint(target, start, length) + length
+}
 
 /** Node.js has zstd from 22.15. */
 export const isAvailable = (compression: Compression): boolean =>
@@ -97,23 +118,14 @@ export const isAvailable = (compression: Compression): boolean =>
 /** Needs at least one record, and a compression that `isAvailable`. */
 export const encodeBatch = (records: ReadonlyArray<NewRecord>, options: BatchOptions): Buffer => {
   const firstTimestamp = records[0]?.timestamp ?? 0
-  const lengths = records.map((record, index) =>
-    1 + varintBytes(record.timestamp - firstTimestamp) + varintBytes(index) + contentBytes(record)
-  )
-  let batch = Buffer.allocUnsafe(
-    lengths.reduce((sum, length) => sum + varintBytes(length) + length, At.records as number)
-  )
+  let batch = Buffer.allocUnsafe(records.reduce((sum, record) => sum + recordBytes(record), At.records as number))
   let at: number = At.records
   let maxTimestamp = firstTimestamp
-  for (let index = 0; index < records.length; index++) {
-    const { headers, key, timestamp, value } = records[index] as NewRecord
-    maxTimestamp = Math.max(maxTimestamp, timestamp)
-    at = putVarint(batch, at, lengths[index] as number)
-    batch[at++] = 0
-    at = putVarint(batch, putVarint(batch, at, timestamp - firstTimestamp), index)
-    at = putVarint(batch, putField(batch, putField(batch, at, key), value), headers.length)
-    for (const header of headers) at = putField(batch, putField(batch, at, header[0]), header[1])
-  }
+  records.forEach((record, index) => {
+    maxTimestamp = Math.max(maxTimestamp, record.timestamp)
+    at = putRecord(batch, at, record, index, firstTimestamp)
+  })
+  batch = batch.subarray(0, at)
   if (options.compression !== "none") {
     const compressed = compressionsAlgorithms[options.compression].compressSync(batch.subarray(At.records))
     batch = Buffer.concat([batch.subarray(0, At.records), compressed])
