@@ -226,6 +226,21 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_
       await expectInOrder(topic, upTo(600))
     })
 
+    it("repeats an unacknowledged tail after a restart, with the same IDs", async () => {
+      const [topic, proxy] = [await kafka.createTopic(), await FaultyProxy.to(kafka.port())]
+      proxy.otherwise = "lose response"
+      await withRulesFor(to(topic, { brokers: proxy.brokers }), [{ name: "r", sql: all }], async (broker, statuses) => {
+        await publishAtOnce(broker, upTo(5).map((n) => ["t/1", String(n)]))
+        await expect.poll(() => kafka.count(topic), patience).toBeGreaterThan(0)
+        await broker.restart()
+        proxy.otherwise = "pass"
+        await expect.poll(() => statuses()[0]?.written, patience).toBe(5)
+      }, "sync")
+      const copies = (await kafka.consume(topic)).map((record) => `${record.value} ${headersOf(record)[0]}`)
+      expect(copies.length).toBeGreaterThan(5)
+      expect([...new Set(copies)].map((copy) => parseInt(copy))).toEqual(upTo(5))
+    })
+
     it("reports the partitions that have succeeded beside one that fails", async () => {
       const [topic, proxy] = [await kafka.createTopic({ partitions: 3 }), await FaultyProxy.to(kafka.port())]
       proxy.otherwise = 19
