@@ -81,6 +81,8 @@ const ways: ReadonlyArray<readonly [key: string, address: string, more: Values]>
   ["sinks.x.url", "postgres://u@IP/d", toSink("postgres", insert)],
   ["sinks.x.url", "mysql://u@HOST/d", toSink("mysql", insert)],
   ["sinks.x.url", "redis://HOST", toSink("redis", "SET a ${qos}")],
+  ["sinks.x.brokers", "HOST", { ...toSink("kafka", ""), "sinks.x.topic": "t" }],
+  ["kafka_sources.x.brokers", "IP", { "kafka_sources.x.topic": "t", "kafka_sources.x.publish_topic": "t" }],
   ["auth_http.auth_req", "http://HOST/", asLink("http")],
   ["auth_http.acl_req", "http://HOST/", { "authorization.sources": "http" }],
   ["auth_jwt.jwks_url", "https://HOST/", asLink("jwt")],
