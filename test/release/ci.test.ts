@@ -110,6 +110,15 @@ describe(".ci/run", () => {
       })
     try {
       program("micromamba", 'echo "$@" >&2')
+      // The last argument names the folder. Keycloak comes as an archive with a script.
+      program(
+        "mvn",
+        `for last; do :; done; mkdir -p "\${last#*=}" && cd "\${last#*=}" || exit
+        version=$(echo "$*" | sed -n 's/.*keycloak-quarkus-dist:\\([^:]*\\):.*/\\1/p')
+        [ -n "$version" ] || exit 0
+        mkdir -p keycloak-$version/bin && ln -sf /bin/true keycloak-$version/bin/kc.sh
+        tar czf keycloak-quarkus-dist-$version.tar.gz keycloak-$version`
+      )
       const { status, stderr } = install()
       assert.includeMembers(stderr.split(/\s/), ["mysql-server", "rabbitmq-server", "valkey-server", "docker-compose"])
       assert.strictEqual(status, 0)
