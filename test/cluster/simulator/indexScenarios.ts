@@ -265,6 +265,21 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.equal(await responseTo(stage, client, b), "resumed")
   },
 
+  "STORE: the record of a will does not carry a token that a crash can undo": async (stage) => {
+    const { a, b, c, world } = stage
+    const device = stage.device()
+    await stage.visit(device, a)
+    await stage.restart(c)
+    a.disk.slowness = 2_000
+    await stage.visit(device, a, 100)
+    a.kill()
+    a.disk.slowness = 0
+    device.leave("vanish")
+    a.start()
+    await world.advance(3_000)
+    assert.equal(await responseTo(stage, device, b), "resumed")
+  },
+
   "TOMBSTONE: a change of the index does not overtake the end of a session": async (stage) => {
     const { a, b, c, world } = stage
     const client = await sleeper(stage, a)

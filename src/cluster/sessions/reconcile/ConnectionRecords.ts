@@ -28,6 +28,13 @@ interface KeptRecord extends ConnectionRecord {
   readonly publishedAt?: number
 }
 
+/** A token that no peer may get before this batch of the store. Other changes are sent with the former token. */
+interface Uncommitted {
+  readonly batch: number
+  readonly token: number
+  readonly former: Pick<ConnectionRecord, "node" | "token">
+}
+
 /** Records that a peer still has to get. */
 interface Backlog {
   readonly clientIds: Iterator<string>
@@ -58,8 +65,7 @@ export class ConnectionRecords implements BusPart {
   /** In the order of their last changes here. */
   private readonly records = new Map<string, KeptRecord>()
   private readonly unsent = new Set<string>()
-  /** The records that no peer may get before these batches of the store. */
-  private readonly uncommitted = new Map<string, number>()
+  private readonly uncommitted = new Map<string, Uncommitted>()
   private readonly backlogs = new Map<string, Backlog>()
   private readonly body = new BodyWriter()
 
@@ -84,12 +90,19 @@ export class ConnectionRecords implements BusPart {
   /** Like `record`, but the peers learn of the change only when a crash cannot undo it. */
   recordSafely(clientId: string, change: Partial<ConnectionRecord>): void {
     const { options: { journal }, uncommitted } = this
+    const former = this.shownOf(clientId)
     if (!this.store(clientId, change)) return
     const batch = journal.barrier()
-    uncommitted.set(clientId, batch)
+    uncommitted.set(clientId, { batch, token: change.token ?? 0, former })
     whenCommitted(journal, batch, () => {
-      if (uncommitted.get(clientId) === batch && uncommitted.delete(clientId)) this.spread(clientId)
+      if (uncommitted.get(clientId)?.batch === batch && uncommitted.delete(clientId)) this.spread(clientId)
     })
+  }
+
+  /** The latest connection that the peers may know of. */
+  private shownOf(clientId: string): Uncommitted["former"] {
+    const [record, uncommitted] = [this.get(clientId), this.uncommitted.get(clientId)]
+    return uncommitted?.token === record.token ? uncommitted.former : record
   }
 
   /** Treats the present record like an own one: this node stores it, and sends it on each new link. */
@@ -110,7 +123,8 @@ export class ConnectionRecords implements BusPart {
   }
 
   private save(clientId: string): void {
-    const body = this.write(this.body.reset(), clientId).uint64(this.records.get(clientId)?.publishedAt ?? 0)
+    const body = this.write(this.body.reset(), clientId, this.get(clientId))
+      .uint64(this.records.get(clientId)?.publishedAt ?? 0)
     this.options.journal.putRecordLazily(connectionRecordKind, clientId, body.written().slice())
   }
 
@@ -137,7 +151,7 @@ export class ConnectionRecords implements BusPart {
 
   /** Sends one record to a peer that does not seem to know it. */
   remind(peer: string, clientId: string): void {
-    if (this.records.has(clientId) && !this.uncommitted.has(clientId)) {
+    if (this.records.has(clientId)) {
       this.options.bus.send(peer, FrameKind.Connections, this.write(this.body.reset(), clientId).written())
     }
   }
@@ -251,7 +265,7 @@ export class ConnectionRecords implements BusPart {
           this.backlogs.delete(peer)
           break
         }
-        if (this.isFor(peer, backlog, value) && !this.uncommitted.has(value)) this.write(body, value)
+        if (this.isFor(peer, backlog, value)) this.write(body, value)
       }
       if (body.length > 0) this.send(peer)
     }
@@ -271,10 +285,10 @@ export class ConnectionRecords implements BusPart {
     })
   }
 
-  private write(to: BodyWriter, clientId: string): BodyWriter {
+  private write(to: BodyWriter, clientId: string, { node, token } = this.shownOf(clientId)): BodyWriter {
     const record = this.records.get(clientId)
     if (record === undefined) return to
-    to.text(clientId).text(record.node).uint64(record.token).uint64(record.endedBefore).uint64(record.willsBefore)
+    to.text(clientId).text(node).uint64(token).uint64(record.endedBefore).uint64(record.willsBefore)
     return to.text(record.author).uint64(record.time)
   }
 }
