@@ -123,10 +123,8 @@ const start = Effect.fnUntraced(function* ({ isTemporary, loaded: given }: ReadO
 
 /** These parts have small files even if the store has none. The HTTP API can add a bridge. */
 const mayWriteFiles = (settings: Settings): boolean =>
-  isClustered(settings.cluster) || [settings.bridges, settings.kafka_sources, settings.sinks].some(({ length }) =>
-    length > 0
-  ) ||
-  enabledHttpListeners(settings).length > 0
+  isClustered(settings.cluster) || settings.bridges.length > 0 || settings.kafka_sources.length > 0 ||
+  settings.sinks.length > 0 || enabledHttpListeners(settings).length > 0
 
 /** Runs until the host program asks for the end, then shuts the broker down. Fails if the broker cannot continue. */
 const live = Effect.fnUntraced(function* (node: Node, asked: Promise<void>, publisher: OwnPublisher) {

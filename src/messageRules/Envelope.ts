@@ -24,7 +24,7 @@ export interface Envelope {
   /** The Kafka topics that the message has crossed. */
   readonly crossed?: Crossed | undefined
   readonly fields: ValueMap
-  /** What the sink needs of the message beside the fields (`Writer.keep`). It has no bytes. */
+  /** The sink needs these parts of the message beside the fields (`Writer.keep`). They have no bytes. */
   readonly context?: ValueMap | undefined
   /** True if a stored result has bytes that are not UTF-8 among its fields. */
   readonly hasBytes?: boolean

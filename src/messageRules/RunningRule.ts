@@ -100,7 +100,7 @@ export class RunningRule {
     withoutResult: 0,
     leftOut: 0
   }
-  /** Of `tally.written`. Each batch and each status takes a reading. */
+  /** Measures `tally.written` per second. Each batch and each status takes a reading. */
   readonly rate = new RateMeter({ intervals: 10, shortestMillis: 1_000, ageMillis: 1_000 })
   /** The last failure of the sink. It stays when the sink works again. `at` is in ms since 1970. */
   lastError: { readonly at: number; readonly reason: string } | undefined

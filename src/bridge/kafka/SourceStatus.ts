@@ -41,6 +41,6 @@ export interface SourceStatus {
   readonly lag: number | undefined
   readonly perSecond: number
   readonly tally: SourceTally
-  /** Those of this node. */
+  /** The number of dead letters on this node. */
   readonly deadLetters: number
 }

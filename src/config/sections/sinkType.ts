@@ -17,7 +17,7 @@ export interface SinkForm {
   readonly usual: { readonly [key: string]: string }
   /** A pasted URL with one of these schemes and a password chooses this type. */
   readonly schemes?: ReadonlyArray<string>
-  /** What a new message rule selects at first, if not the usual fields. */
+  /** The form puts this after SELECT in a new message rule. Undefined: the usual fields. */
   readonly selection?: string
 }
 

@@ -37,7 +37,7 @@ export const ListedKafkaSource = Schema.Struct({
   headers_left_out: Schema.Int,
   /** Requests to Kafka that have failed. */
   errors: Schema.Int,
-  /** Those that are kept now. */
+  /** The number of dead letters that are stored now. */
   dead_letters: Schema.Int
 })
 export type ListedKafkaSource = typeof ListedKafkaSource.Type

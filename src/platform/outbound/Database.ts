@@ -61,7 +61,7 @@ export interface TlsOptions {
 
 export const keptAlive = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 }
 
-/** What a connection needs before its protocol begins. Kafka's client has this part too. */
+/** The settings for TCP and TLS. Kafka's client dials with these too. */
 type Reach = Pick<Database, "dialLimits" | "table" | "tls">
 
 /** Fails if `[outbound]` refuses the server, or if a file for TLS cannot be read. */

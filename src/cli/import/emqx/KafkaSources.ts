@@ -9,7 +9,7 @@ import { connectorTuning, kafkaConnectionOf, loginChange, takeKeys } from "./con
 export const isKafkaSource = (source: Action | undefined): source is Action =>
   source?.type === "kafka_consumer" && source.connector.exists
 
-/** What EMQX publishes for each record. The texts have placeholders for the fields of the rule's result. */
+/** The message that EMQX publishes for a record. Its texts have placeholders for the fields of the rule's result. */
 export interface Publishing {
   readonly line: ForeignLine
   readonly enabled: boolean

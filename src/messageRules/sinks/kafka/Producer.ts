@@ -16,7 +16,7 @@ import type { Outgoing } from "./recordsOf.ts"
 import { Sequences } from "./Sequences.ts"
 import type { TopicAccess } from "./TopicAccess.ts"
 
-/** What has become of the records of one `write`. Those that are neither left nor refused are in Kafka. */
+/** The outcome of one `write`. Kafka has each record that is neither left nor refused. */
 export interface Delivery {
   /** In their order. */
   readonly left: Set<Outgoing>

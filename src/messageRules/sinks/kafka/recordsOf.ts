@@ -112,7 +112,7 @@ const keepingContext: Keep = (fields, message) => {
   return { fields, context }
 }
 
-/** Of all fields, this keeps the message itself and the `named` ones. */
+/** Keeps only the fields of the message itself, and those in `named`. */
 const keepingMessage = (named: ReadonlyArray<string>): Keep => (all) => {
   if (!isPublished(all)) return { fields: all }
   const { clientid = null, payload = null, pub_props: properties = null, timestamp = null, topic = null } = all
