@@ -273,7 +273,11 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
       )
     )
     const isSlow = history.missedBarriers.some((one) => one.node === origin && isMeanwhile(one))
-    return isSilent || isSlow ? "silent node" : undefined
+    // Each outbox stores by itself. So a crash can keep a later message for the new node, and the publisher must repeat
+    // the earlier one for the former node.
+    const isRepeated = earlier.visits.length > 1 &&
+      moves.some(({ askedAt }) => history.wasUnreachable(origin, ["down"], Math.max(earlier.at, askedAt), at))
+    return isSilent || isSlow || isRepeated ? "silent node" : undefined
   }
 
   for (const { publisher, sent: messages } of flows) {

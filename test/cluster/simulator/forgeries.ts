@@ -213,6 +213,13 @@ forge(run, "a member is forgotten without an alert", "lost", violation, () => {
 forge(run, "a publisher moves before its acknowledgement", "order", "moving publisher", () => {
   reorder(2_000, [far, near], [near])
 })
+for (const [nodes, expected] of [[[far], violation], [[far, far], "silent node"]] as const) {
+  forge(run, `the publisher's node is down during a move, after ${nodes.length} PUBLISH`, "order", expected, () => {
+    outage(far, "*", "down", 1_950, 2_500)
+    connect(near, 2_000)
+    reorder(1_800, [...nodes])
+  })
+}
 for (const [cause, expected] of [["stop", violation], ["down", "moving publisher"]] as const) {
   forge(run, `a publisher moves during an outage of the subscriber's node: ${cause}`, "order", expected, () => {
     outage(home, "*", cause, 1_000, 2_500)
