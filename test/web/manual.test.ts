@@ -101,7 +101,28 @@ describe("the search", () => {
     ["last seen offline", "guides/devices"],
     ["Excel", "guides/devices"],
     ["stolen device", "guides/devices"],
-    ["max_packet_size", "reference/settings"]
+    ["max_packet_size", "reference/settings"],
+    // A model wrote these, knowing only the README: for a home, a plant and a fleet.
+    ["get a notification on my phone when a sensor stops sending", "guides/devices"],
+    ["Home Assistant doesn't find my devices", "guides/home-assistant"],
+    ["I forgot the dashboard password", "guides/forgotten-password"],
+    ["will it wear out the SD card of my Raspberry Pi", "guides/raspberry-pi"],
+    ["see yesterday's temperature readings", "guides/history"],
+    ["reach the broker from outside my house", "start/connect-a-device"],
+    ["old sensor still shows up after I removed it", "guides/home-assistant"],
+    ["our certificate expires next week, how do we replace it without downtime", "guides/lets-encrypt"],
+    ["log in with our company Microsoft account", "guides/single-sign-on"],
+    ["nightly backup and how to restore it", "operate/backup"],
+    ["send alarm to Teams when temperature is too high", "guides/alerts"],
+    ["who changed the configuration", "operate/configure"],
+    ["PLC keeps disconnecting every few minutes", "operate/troubleshoot"],
+    ["buffer data while the internet link to the cloud is down", "guides/edge-bridge"],
+    ["one cluster node died and will not come back", "operate/cluster"],
+    ["rolling upgrade without dropping clients", "operate/upgrade"],
+    ["keep customers from seeing each other's topics", "guides/tenants"],
+    ["forward telemetry to Kafka", "guides/kafka"],
+    ["revoke the certificate of a stolen device", "guides/devices"],
+    ["all devices reconnect at once after an outage", "operate/sizing"]
   ])("answers %j with %s among the first three results", (question, page) => {
     assert.include(search.find(question).slice(0, 3).map(({ address }) => address.replace(/\.html.*/, "")), page)
   })

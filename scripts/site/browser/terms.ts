@@ -6,7 +6,7 @@ const stopWords = new Set(
     `dont emqttd for from get gets getting had has have how i if in into is isn it its m me much my need needs of on ` +
     `or our please possible s should so some t that the their them then there these they this to us use used using ve ` +
     `want was way we were what when where whether which while who why with won would you your ` +
-    `also anyone anything just know like really say someone tell tried try trying very`).split(" ")
+    `also anyone anything just know like really say see seeing someone tell tried try trying very`).split(" ")
 )
 
 /** The first word of each group stands for the others. */
@@ -49,7 +49,11 @@ const synonymGroups = [
   "license licence",
   "chart graph plot",
   "tenant tenancy multitenancy multitenant customer",
-  "disconnect disconnection"
+  "disconnect disconnection",
+  "alert alarm",
+  "notify notification",
+  "dead die died",
+  "home house"
 ]
 
 /** People write these as one word or as two. */
