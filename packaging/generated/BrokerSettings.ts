@@ -25,7 +25,7 @@ export interface BrokerSettings {
     readonly worker?: number | undefined
   } | undefined
   readonly admin?: {
-    /** The socket file through which emqttd ctl reaches this node. A relative path starts in data_dir. Only root and the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. On Windows the file names a pipe. */
+    /** The socket file through which emqttd ctl reaches the broker. A relative path starts in data_dir. Only root and the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. On Windows the file names a pipe. */
     readonly socket?: string | undefined
     /** Settings that the dashboard, the API and the command line keep in the store. This file, the environment and flags always take precedence. "off": the node neither applies them nor takes changes. "ignore": it does not apply them, but takes changes, so that you can repair them. */
     readonly stored_settings?: "on" | "off" | "ignore" | undefined
@@ -373,9 +373,9 @@ export interface BrokerSettings {
     readonly per_tenant?: boolean | undefined
     /** Older messages are deleted, "1s" to "3650d". "never" = only max_bytes applies. */
     readonly max_age?: string | number | undefined
-    /** The size of the stream on each node, "1MiB" to "16TiB". Above it, the oldest messages are deleted. The workers of a node share it. */
+    /** The size of the stream, "1MiB" to "16TiB", on each node. Above it, the oldest messages are deleted. The workers of a node share it. */
     readonly max_bytes?: string | number | undefined
-    /** Subscriptions that read the stream on one node or worker, 1 to 10,000,000, including those of absent clients. Further ones are refused with 0x97. Other users and addresses have a reserve of 10% if one takes all. */
+    /** Subscriptions that read the stream, 1 to 10,000,000, on one node or worker, including those of absent clients. Further ones are refused with 0x97. Other users and addresses have a reserve of 10% if one takes all. */
     readonly max_readers?: number | undefined
   }> | undefined
   /** A message rule picks messages and events with SQL, and writes the results to a sink, sends them to a channel or publishes them again (docs/concepts/message-rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies changes. */
@@ -674,7 +674,7 @@ export interface BrokerSettings {
     readonly link_local?: boolean | undefined
     /** Whether the broker may connect to Unix sockets. Databases often trust their clients there without a password. */
     readonly unix_sockets?: boolean | undefined
-    /** Whether the broker may connect to its own ports for the HTTP API and for the cluster. */
+    /** Whether the broker may connect to its own management ports: those for the HTTP API and for the cluster. */
     readonly management_ports?: boolean | undefined
   } | undefined
   readonly access?: {
@@ -1148,21 +1148,21 @@ export interface BrokerSettings {
   } | undefined
   /** Limits for each owner: a verified user name, an API key, or else an address (docs/reference/limits.md). 0 = no quota. Workers split subscriptions, queued_bytes, delayed_messages and message_rate equally. A lower quota deletes nothing. */
   readonly quotas?: {
-    /** MQTT connections in the whole cluster, 0 to 100,000,000. Above it: CONNACK 0x97 (3.x: 3). */
+    /** MQTT connections of one owner, 0 to 100,000,000, in the whole cluster. Above it: CONNACK 0x97 (3.x: 3). */
     readonly connections?: number | undefined
-    /** Sessions in the whole cluster, with and without a connected client, 0 to 100,000,000. Above it: CONNACK 0x97 (3.x: 3). */
+    /** Sessions with and without a connected client, 0 to 100,000,000, in the whole cluster. Above it: CONNACK 0x97 (3.x: 3). */
     readonly sessions?: number | undefined
-    /** Subscriptions on each node, 0 to 100,000,000. A long or deep filter counts as several. Above it: SUBACK 0x97 (3.1.1: 0x80). */
+    /** Subscriptions of one owner, 0 to 100,000,000, on each node. A long or deep filter counts as several. Above it: SUBACK 0x97 (3.1.1: 0x80). */
     readonly subscriptions?: number | undefined
-    /** The size of the messages that wait for the owner's sessions on each node, in memory or on disk, "0B" to "16TiB". */
+    /** The size of the messages that wait for the owner's sessions, in memory or on disk, "0B" to "16TiB", on each node. */
     readonly queued_bytes?: string | number | undefined
-    /** Retained messages on each node, 0 to 100,000,000. */
+    /** Retained messages of one owner, 0 to 100,000,000, on each node. */
     readonly retained_messages?: number | undefined
-    /** The size of the retained messages on each node, "0B" to "16TiB". */
+    /** The size of the retained messages, "0B" to "16TiB", on each node. */
     readonly retained_bytes?: string | number | undefined
-    /** Delayed messages that wait on each node, 0 to 100,000,000. */
+    /** Delayed messages that wait, 0 to 100,000,000, on each node. */
     readonly delayed_messages?: number | undefined
-    /** Messages per second that the owner publishes on each node, over MQTT and HTTP together, 0 to 100,000,000. */
+    /** Messages per second that the owner publishes, over MQTT and HTTP together, 0 to 100,000,000, on each node. */
     readonly message_rate?: number | undefined
     /** Networks whose clients have no quotas, as in ["127.0.0.1", "10.0.0.0/8"]. Only for clients without a verified user name. An IPv6 address stands for its /64. */
     readonly exempt_addresses?: ReadonlyArray<string> | undefined
@@ -1285,7 +1285,7 @@ export interface BrokerSettings {
     readonly retry_interval?: string | number | undefined
     /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
     readonly max_subscriptions?: number | undefined
-    /** Sessions of this node, with and without a connected client, 0 to 100,000,000. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
+    /** Sessions with and without a connected client, 0 to 100,000,000, on this node. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_sessions?: number | undefined
     /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. If twice as many arrive at once, further ones are dropped and counted. Raise it if that happens. */
     readonly mailbox_capacity?: number | undefined
@@ -1328,7 +1328,7 @@ export interface BrokerSettings {
     readonly bridged_messages?: number | undefined
   } | undefined
   readonly retain?: {
-    /** Retained messages of this node, 0 to 100,000,000. At this limit, a message for a new topic is rejected: MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but not retained, and counted. Existing retained messages can still be replaced and deleted. Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
+    /** The number of retained messages, 0 to 100,000,000, on this node. At this limit, a message for a new topic is rejected: MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but not retained, and counted. Existing retained messages can still be replaced and deleted. Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_messages?: number | undefined
     /** Bytes of one payload, "0B" to "256MiB". Larger messages are treated as with max_messages. */
     readonly max_payload?: string | number | undefined
@@ -1399,7 +1399,7 @@ export interface BrokerSettings {
   } | undefined
   /** The list of devices: `emqttd ctl devices list`. It has each client id that has logged in, and is kept in the store. */
   readonly devices?: {
-    /** The number of offline devices that each worker remembers, 0 to 10,000,000, under 300 bytes each. 0 = as many as fit into 5% of its memory. One user or address gets half of them. At the limit, ids that were seen only once give way, and then new ids are not remembered. Named devices are always remembered. No client is refused. */
+    /** The number of offline devices to remember, 0 to 10,000,000, on each worker, under 300 bytes each. 0 = as many as fit into 5% of its memory. One user or address gets half of them. At the limit, ids that were seen only once give way, and then new ids are not remembered. Named devices are always remembered. No client is refused. */
     readonly max_devices?: number | undefined
     /** How long an offline device stays in the list, "1h" to "3650d". Named and watched devices stay for ever. An id that has connected only once, for less than ten minutes, stays for 25 hours at most. */
     readonly forget_after?: string | number | undefined
@@ -1437,7 +1437,7 @@ export interface BrokerSettings {
     readonly refuse_after?: string | number | undefined
     /** If the store cannot save changes (full disk, unreachable database), the broker tries again after this time, "100ms" to "10m". Until it succeeds, QoS 1 and 2 messages that must be stored are rejected. */
     readonly retry_interval?: string | number | undefined
-    /** The largest size of the SQLite database of each worker, "0B" to "1TiB"; "0B" = no limit but the disk. Near the limit, streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/operate/store.md). */
+    /** The largest size of the SQLite database, "0B" to "1TiB", for each worker; "0B" = no limit but the disk. Near the limit, streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/operate/store.md). */
     readonly max_size?: string | number | undefined
     /** How long the broker delays writes, to spare a memory card. A crash loses the delayed changes, but no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 wait for five minutes, and only the last value of each topic is written. A new or deleted topic waits 2 s at most. With a time, "0s" to "10m", all retained messages with QoS 0 wait that long. So do subscribers' PUBACKs, wills and QoS 0 history, up to 10 s. "0s" writes each retained message at once. */
     readonly gather?: string | number | undefined

@@ -8,9 +8,9 @@ import { LoginForm } from "./frame/LoginForm.tsx"
 import { Navigation } from "./frame/Navigation.tsx"
 import { StateLine } from "./frame/StateLine.tsx"
 import { login } from "./state/api.ts"
+import { useSignsOfUse } from "./state/inUse.ts"
 import { route } from "./state/route.ts"
 import { useShared } from "./state/Shared.ts"
-import { useTenantCount } from "./state/tenants.ts"
 import { useKey } from "./state/useKey.ts"
 import { texts } from "./texts.ts"
 import { Dialog } from "./widgets/Dialog.tsx"
@@ -24,7 +24,7 @@ export const Page = () => {
 
 const Frame = ({ user }: { readonly user: Login }) => {
   const { part } = useShared(route)
-  useTenantCount()
+  useSignsOfUse()
   useKey("/", () => document.querySelector<HTMLElement>("input[type=search]")?.focus())
   useLayoutEffect(() => scrollTo(0, 0), [part])
   return (

@@ -115,8 +115,8 @@ export const texts = {
     unknown: "unknown",
     offline: "No connection",
     missing: (nodes: number) => `No response from ${counted(nodes, "node")}`,
-    about: (version: string, nodes: number, uptime: string) =>
-      `Version ${version} · ${counted(nodes, "node")} · up ${uptime}`,
+    about: (version: string, nodes: number | undefined, uptime: string) =>
+      `Version ${version}${nodes === undefined ? "" : ` · ${counted(nodes, "node")}`} · up ${uptime}`,
     old: (age: string) => `The data is ${age} old. The page keeps trying.`,
     api: "API",
     light: "Light mode",

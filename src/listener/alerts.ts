@@ -5,7 +5,7 @@ export const limitReached: AlertKind = {
   name: "limit_reached",
   severity: "error",
   title: "New clients are refused at a limit",
-  advice: "Raise the limit, add a node, or find the clients that cause the load.",
+  advice: "Raise the limit, or find the clients that cause the load.",
   manual: "docs/reference/limits.md#overload",
   ends: "check",
   concern: "limit",

@@ -16,6 +16,8 @@ export class FreshNode {
   /** The port for MQTT. The next two are for HTTP and for the cluster. */
   readonly port: number
   readonly url: string
+  /** The log since the last start. */
+  log = ""
   private child: ChildProcess | undefined
 
   private constructor(port: number) {
@@ -59,10 +61,10 @@ export class FreshNode {
       cwd: this.folder,
       stdio: ["ignore", "ignore", "pipe"]
     })
-    let log = ""
-    child.stderr.on("data", (chunk) => log += chunk)
+    this.log = ""
+    child.stderr.on("data", (chunk) => this.log += chunk)
     await eventually("the broker is ready", () => {
-      assert.isNull(child.exitCode, log)
+      assert.isNull(child.exitCode, this.log)
       return fetch(`${this.url}/readyz`).then((response) => response.text().then(() => response.ok), () => false)
     })
   }

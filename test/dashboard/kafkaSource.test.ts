@@ -25,7 +25,9 @@ it.skipIf(chromiumMissing ?? missingKafka)("the form tests a Kafka source withou
   await ui.sees("Health: ")
 
   await ui.show("bridges")
-  await ui.press("Add Kafka source")
+  await ui.press("Add bridge")
+  await ui.page.getByLabel("Type", { exact: true }).selectOption("Kafka source")
+  await ui.sees("New Kafka source")
   await ui.enter({
     "Name": topic,
     "Kafka brokers": kafka.brokers().join(),

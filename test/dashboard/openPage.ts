@@ -16,7 +16,6 @@ export const parts = [
   "Bridges",
   "Message rules",
   "Plugins",
-  "Cluster",
   "Settings",
   "Changes",
   "Log"
@@ -72,6 +71,7 @@ export const openPage = async (browser, base: string, link = `${base}/`, { provi
     region,
     press,
     sees,
+    loaded,
     enter,
     fill,
     show: (hash: string) => page.evaluate(`location.hash = ${JSON.stringify(hash)}`),

@@ -59,8 +59,6 @@ describe.skipIf(chromiumMissing !== undefined)("the overview", patient, () => {
     await ui.page.reload()
     await ui.region("Largest owners of queued data").waitFor()
     assert.strictEqual(await ui.region("Set up").count(), 0)
-    await ui.open("Cluster")
-    await ui.sees("emqttd ctl cluster invite")
   })
 
   it("keeps the curves of a message rule through a restart", async () => {

@@ -119,6 +119,9 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
       await ui.open(part)
       await check(...showing[part] ?? [])
     }
+    await ui.show("cluster")
+    await ui.sees("Add a node")
+    await check()
     await ui.open("Topics")
     await ui.press("Retained")
     await ui.region("Topics").getByRole("table").getByText(marked).click()

@@ -1,4 +1,5 @@
 // `[node]`: the name of this node, its data directory and its resources. `[admin]`: its management API.
+import { defaultNodeName } from "../defaultNodeName.ts"
 import { choice, decimal, duration, filePath, integer, text } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 import { defaultAdminSocket } from "../socketOfEnvironment.ts"
@@ -11,7 +12,7 @@ const nodeName = text(
 export const node = section({
   isFileOnly: true,
   fields: {
-    name: setting("name", "Node name", nodeName, "emqttd@127.0.0.1")`
+    name: setting("name", "Node name", nodeName, defaultNodeName)`
       The name of this node, name@host. Each node of a cluster needs a different name.`,
     dataDir: setting("data_dir", "Data directory", filePath("the path of a directory", "output", true), "./data")`
       The directory of all stored data. The broker creates it if it is missing, readable only for its own user. If it is
@@ -55,7 +56,7 @@ export const admin = section({
       filePath(`the path of a socket file, or "" for none`),
       defaultAdminSocket
     )`
-      The socket file through which emqttd ctl reaches this node. A relative path starts in data_dir. Only root and
+      The socket file through which emqttd ctl reaches the broker. A relative path starts in data_dir. Only root and
       the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because
       this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. On Windows the file
       names a pipe.`,

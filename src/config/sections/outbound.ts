@@ -20,6 +20,6 @@ export const outbound = section({
     unixSockets: setting("unix_sockets", "Allow Unix sockets", trueOrFalse, false)`
       Whether the broker may connect to Unix sockets. Databases often trust their clients there without a password.`,
     managementPorts: setting("management_ports", "Allow the broker's own ports", trueOrFalse, false)`
-      Whether the broker may connect to its own ports for the HTTP API and for the cluster.`
+      Whether the broker may connect to its own management ports: those for the HTTP API and for the cluster.`
   }
 })

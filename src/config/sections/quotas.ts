@@ -17,21 +17,22 @@ const bytes = size("0B", "16TiB")
 
 const amounts = {
   connections: setting("connections", "Connection quota", count, 0, "uniform")`
-    MQTT connections in the whole cluster, {range}. Above it: CONNACK 0x97 (3.x: 3).`,
+    MQTT connections of one owner, {range}, in the whole cluster. Above it: CONNACK 0x97 (3.x: 3).`,
   sessions: setting("sessions", "Session quota", count, 0, "uniform")`
-    Sessions in the whole cluster, with and without a connected client, {range}. Above it: CONNACK 0x97 (3.x: 3).`,
+    Sessions with and without a connected client, {range}, in the whole cluster. Above it: CONNACK 0x97 (3.x: 3).`,
   subscriptions: setting("subscriptions", "Subscription quota", count, 0)`
-    Subscriptions on each node, {range}. A long or deep filter counts as several. Above it: SUBACK 0x97 (3.1.1: 0x80).`,
+    Subscriptions of one owner, {range}, on each node. A long or deep filter counts as several. Above it:
+    SUBACK 0x97 (3.1.1: 0x80).`,
   queued_bytes: setting("queued_bytes", "Quota of queued bytes", bytes, "0B")`
-    The size of the messages that wait for the owner's sessions on each node, in memory or on disk, {range}.`,
+    The size of the messages that wait for the owner's sessions, in memory or on disk, {range}, on each node.`,
   retained_messages: setting("retained_messages", "Quota of retained messages", count, 0)`
-    Retained messages on each node, {range}.`,
+    Retained messages of one owner, {range}, on each node.`,
   retained_bytes: setting("retained_bytes", "Quota of retained bytes", bytes, "0B")`
-    The size of the retained messages on each node, {range}.`,
+    The size of the retained messages, {range}, on each node.`,
   delayed_messages: setting("delayed_messages", "Quota of delayed messages", count, 0)`
-    Delayed messages that wait on each node, {range}.`,
+    Delayed messages that wait, {range}, on each node.`,
   message_rate: setting("message_rate", "Quota of the message rate", count, 0)`
-    Messages per second that the owner publishes on each node, over MQTT and HTTP together, {range}.`
+    Messages per second that the owner publishes, over MQTT and HTTP together, {range}, on each node.`
 }
 
 export type Quota = keyof typeof amounts

@@ -6,7 +6,7 @@ export const retain = section({
   isLive: true,
   fields: {
     maxMessages: setting("max_messages", "Maximum retained messages", integer(0, 100_000_000), 1_000_000, "uniform")`
-      Retained messages of this node, {range}. At this limit, a message for a new topic is rejected: MQTT 5 clients get
+      The number of retained messages, {range}, on this node. At this limit, a message for a new topic is rejected: MQTT 5 clients get
       PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but
       not retained, and counted. Existing retained messages can still be replaced and deleted. Other owners have a
       reserve of 10% if one takes all (docs/reference/limits.md).`,

@@ -52,7 +52,7 @@ export const session = section({
     )`
       Subscriptions of one session, {range}. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).`,
     maxSessions: setting("max_sessions", "Maximum sessions", integer(0, 100_000_000), 0)`
-      Sessions of this node, with and without a connected client, {range}. 0 = as many as fit into the memory that
+      Sessions with and without a connected client, {range}, on this node. 0 = as many as fit into the memory that
       node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a
       client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if
       one takes all (docs/reference/limits.md).`,

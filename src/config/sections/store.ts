@@ -27,7 +27,7 @@ export const store = section({
       If the store cannot save changes (full disk, unreachable database), the broker tries again after this time,
       {range}. Until it succeeds, QoS 1 and 2 messages that must be stored are rejected.`,
     maxBytes: setting("max_size", "Maximum database size", size("0B", "1TiB"), "0B")`
-      The largest size of the SQLite database of each worker, {range}; "0B" = no limit but the disk. Near the limit,
+      The largest size of the SQLite database, {range}, for each worker; "0B" = no limit but the disk. Near the limit,
       streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota
       exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones
       (docs/operate/store.md).`,

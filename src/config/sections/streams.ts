@@ -17,10 +17,10 @@ const fields = {
   maxAgeMillis: setting("max_age", "Maximum age", duration("1s", "3650d", "never"), "7d")`
     Older messages are deleted, {range}. "never" = only max_bytes applies.`,
   maxBytes: setting("max_bytes", "Maximum size", size("1MiB", "16TiB"), "1GiB")`
-    The size of the stream on each node, {range}. Above it, the oldest messages are deleted. The workers of a node
+    The size of the stream, {range}, on each node. Above it, the oldest messages are deleted. The workers of a node
     share it.`,
   maxReaders: setting("max_readers", "Maximum readers", integer(1, 10_000_000), 20_000)`
-    Subscriptions that read the stream on one node or worker, {range}, including those of absent clients. Further ones
+    Subscriptions that read the stream, {range}, on one node or worker, including those of absent clients. Further ones
     are refused with 0x97. Other users and addresses have a reserve of 10% if one takes all.`
 }
 

@@ -4,9 +4,9 @@ import type { KeptRule, RuleChange, RuleChanged, RulesPage } from "../../manage/
 import { InputError } from "../../std/InputError.ts"
 import { shortened, withMarks } from "../format/names.ts"
 import { mayChange, withQuery } from "../state/api.ts"
+import { isInUse } from "../state/inUse.ts"
 import { change, useLive } from "../state/live.ts"
 import { Shared, useShared } from "../state/Shared.ts"
-import { hasTenants } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
@@ -139,7 +139,7 @@ const RuleFields = ({ others, rule }: { readonly others: ReadonlyArray<KeptRule>
       <Field label={c.user} {...of("user")} placeholder={t.any} />
       <Field label={c.client} {...of("client")} placeholder={t.any} />
       <Field label={c.address} {...of("address")} placeholder={t.any} />
-      {(hasTenants() || rule?.["tenant"] !== undefined) && (
+      {(isInUse("tenants") || rule?.["tenant"] !== undefined) && (
         <Field label={texts.tenant.label} {...of("tenant")} placeholder={t.any} />
       )}
       <ClaimsField pairs={pairsOfClaims(rule?.["claims"])} />

@@ -96,12 +96,12 @@ export const Users = () => {
       command={ctl("users", "list", ...tenantFlag(tenant))}
       tools={
         <>
-          <Search label={t.search} onSearch={setSearch} />
           {filter}
           <AddUser tenant={tenant} />
         </>
       }
     >
+      <Search label={t.search} onSearch={setSearch} />
       {Boolean(response.value?.total) && <InactiveNote subject="users" />}
       <Table
         response={response}

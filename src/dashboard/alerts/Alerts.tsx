@@ -4,6 +4,7 @@ import type { AlertHistory } from "../../manage/alerts/api.ts"
 import { ListOrForm } from "../forms/ListOrForm.tsx"
 import { WithBasis } from "../forms/basis.tsx"
 import { isOpen, withQuery } from "../state/api.ts"
+import { useInUse } from "../state/inUse.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
@@ -56,6 +57,7 @@ const History = ({ tenant }: { readonly tenant: string | undefined }) => {
     withQuery("alerts/history", { search: search || undefined, tenant, limit, after: pages.after })
   )
   const { alerts, next, total } = response.value ?? {}
+  const isCluster = useInUse("cluster")
   return (
     <Card
       title={t.title}
@@ -89,7 +91,7 @@ const History = ({ tenant }: { readonly tenant: string | undefined }) => {
               </>
             )
           },
-          {
+          isCluster && {
             title: texts.columns.node,
             kind: "extra",
             cell: (row) => row.node

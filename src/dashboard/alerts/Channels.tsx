@@ -19,7 +19,7 @@ import { ctl } from "../widgets/Copy.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Paragraph, Time } from "../widgets/Text.tsx"
-import { useKinds } from "./Silences.tsx"
+import { useOfferedKinds } from "./Silences.tsx"
 import { alertTexts } from "./texts.ts"
 
 const t = alertTexts.channels
@@ -122,7 +122,7 @@ const KindsControl = (props: ControlProps) => (
       onChange={({ currentTarget: { value } }) => props.enter(`${String(props.entry)}\n${value}`.trim())}
     >
       <option value="">{t.addKind}</option>
-      {useKinds().map(({ name, title }) => <option key={name} value={name}>{name}: {title}</option>)}
+      {useOfferedKinds().map(({ name, title }) => <option key={name} value={name}>{name}: {title}</option>)}
     </select>
   </>
 )

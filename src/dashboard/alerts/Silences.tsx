@@ -2,6 +2,7 @@
 import { useEffect } from "preact/hooks"
 import type { AlertKinds, Silences as SilencesResponse } from "../../manage/alerts/api.ts"
 import { ask, withQuery } from "../state/api.ts"
+import { isOfferedAlertKind, useFeatures } from "../state/inUse.ts"
 import { change, useLive } from "../state/live.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -26,6 +27,12 @@ export const useKinds = (isNeeded = true): AlertKinds["kinds"] => {
     ask<AlertKinds>("alerts/kinds").then((response) => kinds.set(response.kinds), showError)
   }, [isNeeded])
   return useShared(kinds)
+}
+
+/** The kinds from which the user chooses. */
+export const useOfferedKinds = (): AlertKinds["kinds"] => {
+  useFeatures()
+  return useKinds().filter(({ name }) => isOfferedAlertKind(name))
 }
 
 const addSilence = (kind: string | undefined, subject: string | undefined, field: Fields) =>
@@ -62,7 +69,7 @@ export const Silences = () => {
   const silences = response.value?.silences
   const options = Object.fromEntries([
     ["", t.everyKind],
-    ...useKinds().map(({ name, title }) => [name, `${name}: ${title}`]).sort()
+    ...useOfferedKinds().map(({ name, title }) => [name, `${name}: ${title}`]).sort()
   ])
   const adding = (
     <Action

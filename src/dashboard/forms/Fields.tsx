@@ -1,7 +1,9 @@
 // The fields of a table of settings. All that they show comes from its declaration: control, explanation and default.
 import { type ComponentChildren, createContext } from "preact"
 import { useContext, useId, useState } from "preact/hooks"
+import type { SettingDeclaration } from "../../manage/config/api.ts"
 import type { KeyError } from "../../manage/errors.ts"
+import { isOfferedSetting, useFeatures } from "../state/inUse.ts"
 import { texts } from "../texts.ts"
 import { plainText } from "../widgets/Form.tsx"
 import { Icon, lock } from "../widgets/Icon.tsx"
@@ -207,10 +209,15 @@ export const MoreFields = ({ besides, of, title = t.moreSettings }: MoreProps) =
   const basis = useBasis()
   const errorsAt = useErrors(of)
   const [isOpen, setOpen] = useState(false)
+  useFeatures()
+  const isAskedFor = !isOfferedSetting(`${of.table.name}.`)
+  const isSet = (one: SettingDeclaration) => !isBlank(fieldOf(basis, of, one).entry)
+  const isOffered = (one: SettingDeclaration) =>
+    matters(basis, of, one) && (isSet(one) || isAskedFor || isOfferedSetting(`${pathOf(of)}.${one.key}`))
   const others = of.table.settings.filter((one) =>
-    !besides.includes(one.key) && (matters(basis, of, one) || errorsAt(one.key).length > 0)
+    !besides.includes(one.key) && (isOffered(one) || errorsAt(one.key).length > 0)
   )
-  const set = others.filter((one) => !isBlank(fieldOf(basis, of, one).entry)).length
+  const set = others.filter(isSet).length
   const isShown = isOpen || others.some(({ key }) => errorsAt(key).length > 0)
   return others.length === 0
     ? null

@@ -2,6 +2,7 @@
 // removes something needs a confirmation, which names what the dry run has found.
 import type { ConfigChange, ConfigChanged, NodeOutcome } from "../../manage/config/api.ts"
 import { send } from "../state/api.ts"
+import { isInUse } from "../state/inUse.ts"
 import { change } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
@@ -74,9 +75,11 @@ export const Effects = ({ of: { dry_run, nodes, warnings } }: { readonly of: Con
         <li key={node}>
           {(nodes.length > 1 || state !== "would_apply") && (
             <p class="row">
-              <b>
-                <Name of={node} />
-              </b>
+              {(nodes.length > 1 || isInUse("cluster")) && (
+                <b>
+                  <Name of={node} />
+                </b>
+              )}
               {state !== "would_apply" && <Badge tone={tones[state]}>{t.states[state]}</Badge>}
             </p>
           )}

@@ -2,10 +2,10 @@
 import { OwnPassword } from "../access/OwnPassword.tsx"
 import { isQuiet, useActiveAlerts } from "../alerts/useActiveAlerts.ts"
 import { isLoginByProxy, login, logOut } from "../state/api.ts"
+import { useFeatures } from "../state/inUse.ts"
 import { type Group, groups, partsIn } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
-import { useHasTenants } from "../state/tenants.ts"
 import { isDark, switchTheme } from "../state/theme.ts"
 import { useKey } from "../state/useKey.ts"
 import { texts } from "../texts.ts"
@@ -31,7 +31,7 @@ export const MenuButton = () => (
 )
 
 export const Navigation = () => {
-  useHasTenants()
+  useFeatures()
   useKey("Escape", () => isMenuOpen.set(false))
   return (
     <nav class={useShared(isMenuOpen) ? "open" : undefined} aria-label={texts.page.parts}>

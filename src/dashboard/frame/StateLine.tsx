@@ -55,7 +55,7 @@ export const StateLine = () => {
           </button>
         </p>
         <p class="quiet about wide-only">
-          {status && t.about(status.version, status.nodes?.length ?? 1, spanText(status.uptime_seconds))}
+          {status && t.about(status.version, status.nodes?.length, spanText(status.uptime_seconds))}
         </p>
         <HelpLink to={part.manual} />
       </div>

@@ -1,10 +1,11 @@
 // The Kafka sources, their dead letters, and the form for one of them. They are on the page of the bridges.
-import type { Bytes, KafkaDeadLetters, ListedKafkaSource } from "../../manage/kafkaSources/api.ts"
+import type { ComponentChildren } from "preact"
+import type { Bytes, KafkaDeadLetters, KafkaSourcesList, ListedKafkaSource } from "../../manage/kafkaSources/api.ts"
 import type { SinkDryRun } from "../../manage/trials/api.ts"
 import { useDraft } from "../forms/basis.tsx"
 import { Editor } from "../forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "../forms/Fields.tsx"
-import { FormLink, type FormProps } from "../forms/ListOrForm.tsx"
+import { AddButton, FormLink, type FormProps } from "../forms/ListOrForm.tsx"
 import { Steps, Tester } from "../forms/Tester.tsx"
 import { inPath, login } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
@@ -17,6 +18,7 @@ import { Preview } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Paragraph, Time } from "../widgets/Text.tsx"
 import { kafkaTexts as t } from "./texts.ts"
+import { TypeField } from "./TypeField.tsx"
 
 const c = texts.columns
 const maxShown = 10
@@ -35,27 +37,32 @@ const StateWithError = ({ last_error: error, reason, state }: ListedKafkaSource)
   </>
 )
 
-export const SourceList = ({ of }: { readonly of: ReadonlyArray<ListedKafkaSource> }) => (
-  <Card title={t.title} count={of.length} command={ctl("kafka-sources", "list")}>
+export const Sources = () => {
+  const sources = useLive<KafkaSourcesList>("kafka-sources").value?.sources ?? []
+  const adding = <AddButton verb={texts.bridges.addKafka} parameters={{ table: "kafka_sources" }} isMinor />
+  return sources.length === 0 ? null : <SourceList of={sources} tools={adding} />
+}
+
+const SourceList = (
+  { of, tools }: { readonly of: ReadonlyArray<ListedKafkaSource>; readonly tools?: ComponentChildren }
+) => (
+  <Card title={t.title} count={of.length} command={ctl("kafka-sources", "list")} tools={tools}>
     <Table
       stacks
       rows={of}
-      keyOf={(row) =>
-        row.name}
+      keyOf={(row) => row.name}
       columns={[
         { title: c.name, cell: (row) => <FormLink name={row.name} parameters={{ table: "kafka_sources" }} /> },
         { title: c.state, cell: (row) => <StateWithError {...row} /> },
         {
           title: t.topic,
           kind: "minor",
-          cell: (row) =>
-            row.topic
+          cell: (row) => row.topic
         },
         {
           title: t.lag,
           kind: "number",
-          cell: (row) =>
-            row.lag ?? "-"
+          cell: (row) => row.lag ?? "-"
         },
         { title: t.in, kind: "number minor", cell: (row) => row.per_second },
         { title: t.published, kind: "number minor", cell: (row) => row.published },
@@ -98,6 +105,7 @@ export const SourceForm = ({ name }: FormProps) => {
         removal={t.remove}
         testers={tester}
       >
+        <TypeField of={source} />
         <NameField of={source} />
         <Fields of={source} names={usual} examples={examples} />
         <MoreFields of={source} besides={usual} />

@@ -32,7 +32,8 @@ export const overviewTexts = {
     owner: "Owner",
     broker: "the broker itself",
     queued: "Queued",
-    quota: "Quota per node",
+    quota: "Quota",
+    quotaPerNode: "Quota per node",
     used: "Used",
     noQuota: "none"
   }

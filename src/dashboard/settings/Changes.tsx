@@ -3,6 +3,7 @@ import type { Config, ConfigExport, ConfigHistory, RevisionEntry } from "../../m
 import { Differences } from "../forms/Differences.tsx"
 import { saveChange } from "../forms/saveChange.tsx"
 import { ask, mayChange } from "../state/api.ts"
+import { useInUse } from "../state/inUse.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
 import { texts } from "../texts.ts"
@@ -27,10 +28,11 @@ const Changes = () => {
   const response = useLive<Config>("config")
   const { error, value } = useLive<ConfigHistory>("config/history")
   const config = response.value
+  const isCluster = useInUse("cluster")
   return (
     <>
       <AuditLog />
-      <Card title={t.nodes}>
+      <Card title={isCluster ? t.nodes : t.inForce}>
         {config?.read_only_because && <Paragraph class="note" of={config.read_only_because} />}
         <Table
           stacks
@@ -38,7 +40,7 @@ const Changes = () => {
           rows={config?.nodes}
           keyOf={(row) => row.node}
           columns={[
-            { title: c.node, cell: (row) => row.node },
+            isCluster && { title: c.node, cell: (row) => row.node },
             {
               title: c.state,
               cell: ({ faults, need_restart, revision }) => (
@@ -73,7 +75,8 @@ const Changes = () => {
                   <Badge tone={entry.state === "lost" ? "warn" : "good"}>{t.states[entry.state]}</Badge>
                 )}
                 <span class="quiet">
-                  <Time at={entry.time} /> <Text of={t.by(entry.author, entry.node)} />
+                  <Time at={entry.time} />{" "}
+                  <Text of={isCluster ? t.byOn(entry.author, entry.node) : t.by(entry.author)} />
                 </span>
                 {entry.state !== "current" && mayChange() && config?.writable && (
                   <button onClick={() => restore(entry)}>{t.restore.verb}</button>

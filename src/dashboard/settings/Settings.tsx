@@ -5,6 +5,7 @@ import { SettingValue } from "../forms/Differences.tsx"
 import { type Basis, findSetting, type Value } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
 import { SettingField } from "../forms/Fields.tsx"
+import { isOfferedSetting, useFeatures } from "../state/inUse.ts"
 import { addPart } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
@@ -78,6 +79,17 @@ const found = (rows: ReadonlyArray<Listed>, search: string): ReadonlyArray<Liste
   ]
 }
 
+/** The search leads to the features that the page does not show until they are in use. */
+const waysIn = [
+  { words: /tenant/i, text: texts.tenant.manage, open: () => go("tenants") },
+  { words: /cluster|\bnodes?$/i, text: texts.cluster.add, open: () => go("cluster") },
+  {
+    words: /kafka/i,
+    text: texts.bridges.addKafka,
+    open: () => go("bridges", undefined, { table: "kafka_sources", form: "new" })
+  }
+]
+
 const Settings = () => (
   <WithBasis>
     <ListAndForm />
@@ -102,9 +114,11 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
   const [showsAll, setShowsAll] = useState(initial !== "")
   const [category, setCategory] = useState("")
   const basis = useBasis()
+  useFeatures()
   const categories = [...new Set(basis.tables.map((table) => table.category))].sort()
-  const rows = found(listOf(basis, search), search).filter(({ origin, setting }) =>
-    (showsAll || origin !== "default") && (category === "" || setting?.table.category === category)
+  const rows = found(listOf(basis, search), search).filter(({ key, origin, setting }) =>
+    (origin !== "default" || (showsAll && (search !== "" || isOfferedSetting(key)))) &&
+    (category === "" || setting?.table.category === category)
   )
   const onCategory = (name: string) => {
     setCategory(name)
@@ -134,11 +148,11 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
           </button>
         ))}
       </div>
-      {/tenant/i.test(search) && (
-        <p class="inset">
-          <button class="link" onClick={() => go("tenants")}>{texts.tenant.manage}</button>
+      {waysIn.filter(({ words }) => words.test(search)).map(({ open, text }) => (
+        <p key={text} class="inset">
+          <button class="link" onClick={open}>{text}</button>
         </p>
-      )}
+      ))}
       <Table
         stacks
         rows={rows}

@@ -1,19 +1,6 @@
-// Knows whether the operator has tenants, and names a tenant's client in requests and links.
+// Names a tenant's client in requests and links.
 import { isOpen, withQuery } from "./api.ts"
-import { useResponses } from "./live.ts"
 import { go } from "./route.ts"
-import { Shared, useShared } from "./Shared.ts"
-
-const exist = new Shared(false)
-
-/** The frame of the page calls this once. */
-export const useTenantCount = (): void =>
-  useResponses<{ readonly total: number }>("tenants?limit=0", ({ value }) => value && exist.set(value.total > 0))
-
-/** False for a tenant's login, which knows of no other tenant. */
-export const hasTenants = (): boolean => exist.value && isOpen("tenants")
-
-export const useHasTenants = (): boolean => useShared(exist) && hasTenants()
 
 /** Without a tenant, the ID names a client of the operator, or of the tenant that is logged in. */
 export interface ClientName {

@@ -1,6 +1,6 @@
-// The operator's page of tenants. The navigation lists it only while there is a tenant.
+// The operator's page of tenants. The navigation lists it only while tenants are in use.
+import { isInUse } from "../state/inUse.ts"
 import { addPart } from "../state/parts.ts"
-import { hasTenants } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { onDemand } from "../widgets/onDemand.tsx"
 
@@ -9,5 +9,5 @@ addPart("tenants", onDemand(async () => (await import("./Tenants.tsx")).Tenants)
   place: ["setUp", 0],
   icon: "M3 20h18M5 20V5h8v15M13 10h6v10M8 9h2M8 13h2",
   manual: "docs/reference/tenants.md",
-  isListed: hasTenants
+  isListed: () => isInUse("tenants")
 })

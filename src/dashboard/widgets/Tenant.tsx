@@ -2,8 +2,9 @@
 import { useEffect, useId, useState } from "preact/hooks"
 import type { TenantsPage } from "../../manage/tenants/api.ts"
 import { ask, isOpen, withQuery } from "../state/api.ts"
+import { useInUse } from "../state/inUse.ts"
 import { route } from "../state/route.ts"
-import { type ClientName, goToClient, useHasTenants } from "../state/tenants.ts"
+import { type ClientName, goToClient } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { plainText } from "./Form.tsx"
 import { showError } from "./notices.tsx"
@@ -82,7 +83,7 @@ const TenantInput = ({ choose, initial = "", ...rest }: InputProps) => {
 /** The field "tenant" of a form. */
 export const TenantField = ({ placeholder = t.none, tenant }: OfTenant & { readonly placeholder?: string }) => {
   const id = useId()
-  return !useHasTenants() ? null : (
+  return !useInUse("tenants") ? null : (
     <div class="field">
       <label for={id}>{t.label}</label>
       <TenantInput id={id} initial={tenant} placeholder={placeholder} />
@@ -93,7 +94,7 @@ export const TenantField = ({ placeholder = t.none, tenant }: OfTenant & { reado
 /** Returns the tenant to which a list is narrowed, and the field for it. A link can set it with the parameter `of`. */
 export const useTenantFilter = () => {
   const [name, setName] = useState(route.value.parameters.get("of") ?? "")
-  const hasField = useHasTenants() || (name !== "" && isOpen("tenants"))
+  const hasField = useInUse("tenants") || (name !== "" && isOpen("tenants"))
   const field = hasField && (
     <span class="tenant-filter">
       <TenantInput initial={name} placeholder={t.all} choose={setName} />

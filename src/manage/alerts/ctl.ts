@@ -1,6 +1,7 @@
 // `emqttd ctl alerts`.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
+import { defaultNodeName } from "../../config/defaultNodeName.ts"
 import type { AlertRow } from "../../metrics/AlertRow.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, numberFlag, onlyTenant, readLifetime, switchFlag, textFlag } from "../../terminal/flags.ts"
@@ -44,13 +45,26 @@ const list = Command.make(
   Command.withDescription("List the active alerts of all nodes, and what to do about them")
 )
 
-const historyLines = ({ alerts, next, total }: AlertHistory): ReadonlyArray<string> => [
-  ...aligned([
-    ["STARTED", "ENDED", "KIND", "SUBJECT", "NODE", "ACKNOWLEDGED BY", "MESSAGE"],
+const historyTable = (alerts: AlertHistory["alerts"]): ReadonlyArray<string> => {
+  const hasNames = alerts.some(({ node }) => node !== defaultNodeName)
+  return aligned([
+    ["STARTED", "ENDED", "KIND", "SUBJECT", ...hasNames ? ["NODE"] : [], "ACKNOWLEDGED BY", "MESSAGE"],
     ...alerts.map(({ acknowledged_by, ended_at, kind, message, node, started_at, subject }) =>
-      [timeText(started_at), timeText(ended_at ?? 0), kind, subject, node, acknowledged_by ?? "-", message].map(plain)
+      [
+        timeText(started_at),
+        timeText(ended_at ?? 0),
+        kind,
+        subject,
+        ...hasNames ? [node] : [],
+        acknowledged_by ?? "-",
+        message
+      ].map(plain)
     )
-  ]),
+  ])
+}
+
+const historyLines = ({ alerts, next, total }: AlertHistory): ReadonlyArray<string> => [
+  ...historyTable(alerts),
   ...total > alerts.length ? [`${alerts.length} of ${total} alerts`] : [],
   ...typeof next === "string" ? [`next page: --after ${next}`] : []
 ]

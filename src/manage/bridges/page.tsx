@@ -4,8 +4,10 @@ import { Editor } from "../../dashboard/forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "../../dashboard/forms/Fields.tsx"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../../dashboard/forms/ListOrForm.tsx"
 import { Steps, Tester } from "../../dashboard/forms/Tester.tsx"
+import { TypeField } from "../../dashboard/kafkaSources/TypeField.tsx"
 import { PartFigures } from "../../dashboard/overview/Figures.tsx"
 import { inPath } from "../../dashboard/state/api.ts"
+import { useInUse } from "../../dashboard/state/inUse.ts"
 import { change, useLive } from "../../dashboard/state/live.ts"
 import { addPart } from "../../dashboard/state/parts.ts"
 import { route } from "../../dashboard/state/route.ts"
@@ -18,7 +20,6 @@ import { Action } from "../../dashboard/widgets/Dialog.tsx"
 import { onDemand } from "../../dashboard/widgets/onDemand.tsx"
 import { Table } from "../../dashboard/widgets/Table.tsx"
 import { Text } from "../../dashboard/widgets/Text.tsx"
-import type { KafkaSourcesList } from "../kafkaSources/api.ts"
 import type { BridgeDryRun } from "../trials/api.ts"
 import type { BridgesList, ListedBridge } from "./api.ts"
 
@@ -30,14 +31,13 @@ const actionFor = ({ name, state }: ListedBridge) => {
   return <Action words={t[order]} subject={name} run={() => change("POST", `bridges/${inPath(name)}/${order}`)} />
 }
 
-const ofKafka = { table: "kafka_sources" }
-const SourceList = onDemand(async () => (await import("../../dashboard/kafkaSources/KafkaSources.tsx")).SourceList)
+const Sources = onDemand(async () => (await import("../../dashboard/kafkaSources/KafkaSources.tsx")).Sources)
 const SourceForm = onDemand(async () => (await import("../../dashboard/kafkaSources/KafkaSources.tsx")).SourceForm)
 
 const Bridges = () => {
-  const isKafka = useShared(route).parameters.get("table") === ofKafka.table
+  const isKafka = useShared(route).parameters.get("table") === "kafka_sources"
   return (
-    <ListOrForm kind={isKafka ? ofKafka.table : "bridges"} form={isKafka ? SourceForm : BridgeForm}>
+    <ListOrForm kind={isKafka ? "kafka_sources" : "bridges"} form={isKafka ? SourceForm : BridgeForm}>
       <List />
     </ListOrForm>
   )
@@ -45,19 +45,15 @@ const Bridges = () => {
 
 const List = () => {
   const response = useLive<BridgesList>("bridges")
-  const sources = useLive<KafkaSourcesList>("kafka-sources").value?.sources ?? []
+  // The settings file of another node may have a source.
+  const mayHaveSources = [useInUse("kafka"), useInUse("cluster")].includes(true)
   return (
     <>
       <Card
         title={texts.parts.bridges}
         count={response.value?.bridges.length}
         command={ctl("bridges", "list")}
-        tools={
-          <>
-            <AddButton verb={t.addKafka} parameters={ofKafka} isMinor />
-            <AddButton verb={t.add} />
-          </>
-        }
+        tools={<AddButton verb={t.add} />}
       >
         <Table
           stacks
@@ -77,7 +73,7 @@ const List = () => {
           actions={actionFor}
         />
       </Card>
-      {sources.length > 0 && <SourceList of={sources} />}
+      {mayHaveSources && <Sources />}
       <PartFigures kind="bridge" of={response.value?.bridges} />
     </>
   )
@@ -111,6 +107,7 @@ const BridgeForm = ({ name }: FormProps) => {
       testers={tester}
     >
       {name !== undefined && <PresentState name={name} />}
+      <TypeField of={bridge} />
       <NameField of={bridge} />
       <Fields of={bridge} names={usual} examples={{ addresses: "mqtts://broker.example" }} />
       <MoreFields of={bridge} besides={usual} />

@@ -74,7 +74,7 @@ function* ofAcme(node: ManagedNode): Iterable<Finding> {
   }
   const { reason, retryAt, since } = failure
   if (retryAt === undefined) {
-    yield { kind, subject: `acme on ${nodeName(node)}`, message: `The node cannot order: ${reason}` }
+    yield { kind, subject: `acme on ${nodeName(node)}`, message: `The broker cannot order: ${reason}` }
     return
   }
   const seconds = Math.max(0, Math.ceil((retryAt - Date.now()) / 1000))

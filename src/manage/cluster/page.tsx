@@ -1,5 +1,6 @@
-// The nodes of the broker. A broker without a cluster has one node.
+// The nodes of the broker. Without a cluster, only the search of the settings leads here.
 import { bytesText, spanText } from "../../dashboard/format/numbers.ts"
+import { isInUse } from "../../dashboard/state/inUse.ts"
 import { useLive } from "../../dashboard/state/live.ts"
 import { addPart } from "../../dashboard/state/parts.ts"
 import { route } from "../../dashboard/state/route.ts"
@@ -88,5 +89,6 @@ addPart("cluster", Cluster, {
   title: texts.parts.cluster,
   place: ["system", 1],
   icon: `${circle(12, 6, 3)}${circle(5, 18, 3)}${circle(19, 18, 3)}M10.5 9l-4 6M13.5 9l4 6M8 18h8`,
-  manual: "docs/operate/cluster.md"
+  manual: "docs/operate/cluster.md",
+  isListed: () => isInUse("cluster")
 })

@@ -4,7 +4,7 @@ import type { AlertKind } from "../../metrics/AlertKind.ts"
 export const settingsNotApplied: AlertKind = {
   name: "settings_not_applied",
   severity: "error",
-  title: "A node does not apply the stored settings",
+  title: "The stored settings are not applied",
   advice: "Remove the cause, or remove the setting: emqttd ctl config unset KEY",
   manual: "docs/operate/configure.md#why-does-my-change-have-no-effect",
   ends: "check",
@@ -29,7 +29,7 @@ export const settingsNotInForce: AlertKind = {
   severity: "warning",
   title: "Changed settings are not in force",
   advice:
-    "Restart the node if a change waits for that. If a stored key is also set on the node, remove one of the two.",
+    "Restart the broker if a change waits for that. If a file or a flag overrides a stored key, remove one of the two.",
   manual: "docs/operate/configure.md#why-does-my-change-have-no-effect",
   ends: "check",
   delayMillis: 15 * 60_000,

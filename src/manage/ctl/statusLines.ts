@@ -1,4 +1,5 @@
 // The text of `emqttd ctl status`. Plain code, so that a health check can print it without loading Effect.
+import { defaultNodeName } from "../../config/defaultNodeName.ts"
 import { hostPort } from "../../platform/hostPort.ts"
 import { aligned, bytesText, plain, spanText } from "../../terminal/render.ts"
 import type { ListenerStatus } from "../listeners/api.ts"
@@ -27,9 +28,10 @@ const healthRows = (health: Status["health"]): ReadonlyArray<ReadonlyArray<strin
 
 export const statusLines = (status: Status): ReadonlyArray<string> => {
   const { memory, overload, retained, store } = status
+  const program = `emqttd ${status.version} on ${status.runtime}, process ${status.process}`
   return [
     ...aligned([
-      ["node", `${status.node}, emqttd ${status.version} on ${status.runtime}, process ${status.process}`],
+      status.node === defaultNodeName ? ["broker", program] : ["node", `${status.node}, ${program}`],
       ...healthRows(status.health),
       ["up", spanText(status.uptime_seconds)],
       ["connections", `${status.connections} connected, ${status.handshakes} connecting`],
@@ -39,7 +41,7 @@ export const statusLines = (status: Status): ReadonlyArray<string> => {
       ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
       ["event loop", `${status.event_loop_lag_ms} ms late`],
       ["store", store.failure === "" ? (store.full === true ? "full" : "ok") : `cannot write: ${store.failure}`],
-      ["overload", overload.length === 0 ? "none" : "the node refuses new clients:"],
+      ["overload", overload.length === 0 ? "none" : "the broker refuses new clients:"],
       ...overload.map(({ refused, setting, since }) => [
         "",
         `${setting} reached since ${new Date(since).toISOString()}, ${refused} clients refused`

@@ -22,7 +22,7 @@ const ofParts: AlertCheck = {
     yield {
       kind: partDown,
       subject: `parts of ${nodeName(node)}`,
-      message: `The node cannot do all its work: ${down.join("; ")}.`
+      message: `The broker cannot do all its work: ${down.join("; ")}.`
     }
   }
 }

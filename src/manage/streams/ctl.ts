@@ -53,15 +53,26 @@ const list = Command.make("list", {
   Command.withDescription("List the streams with their sizes")
 )
 
-const streamLines = (stream: ListedStream): ReadonlyArray<string> => [
+const isOnOneNode = ({ missing = [], nodes }: ListedStream & Pick<StreamsList, "missing">): boolean =>
+  nodes.length + missing.length <= 1
+
+const streamLines = (stream: ListedStream & Pick<StreamsList, "missing">): ReadonlyArray<string> => [
   ...aligned([
     ["name", stream.name],
     ["filters", filtersText(stream)],
     ["max_age", stream.max_age_seconds === null ? "never" : spanText(stream.max_age_seconds)],
-    ["max_bytes", `${bytesText(stream.max_bytes)}${stream.per_tenant ? " for each tenant," : ""} on each node`]
+    [
+      "max_bytes",
+      bytesText(stream.max_bytes) +
+      [stream.per_tenant && " for each tenant", !isOnOneNode(stream) && " on each node"].filter(Boolean).join(",")
+    ]
   ]),
   "",
-  ...aligned([["NODE", ...contentHeadings], ...stream.nodes.map((part) => [plain(part.node), ...contentCells(part)])])
+  ...aligned(
+    isOnOneNode(stream)
+      ? [contentHeadings, contentCells(stream)]
+      : [["NODE", ...contentHeadings], ...stream.nodes.map((part) => [plain(part.node), ...contentCells(part)])]
+  )
 ]
 
 const show = Command.make("show", { name }, ({ name }) =>
