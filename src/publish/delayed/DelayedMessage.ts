@@ -1,5 +1,6 @@
 // One message that waits for its time, and its record in the store. The record also carries it to another node.
 import { messageOwner, type Owner } from "../../ledger/Owner.ts"
+import type { Crossed } from "../../mqtt/kafkaPath.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
@@ -19,6 +20,8 @@ export interface DelayedContent {
   readonly message: Message
   /** The publisher for the access rules (storedSubject.ts). Undefined for a message rule or a plugin. */
   readonly by: string | undefined
+  /** The Kafka topics that it has crossed. They end the record, where earlier releases ignore them. */
+  readonly crossed?: Crossed | undefined
 }
 
 /** The entry of a message in memory. It has what the order, the limits and the lists need. */
@@ -72,13 +75,18 @@ export const decodeDelayed = (record: Uint8Array, topics: TopicTable, shift = 0)
   const lifetime = reader.float64()
   const expiresAt = lifetime === Infinity ? 0 : receivedAt + lifetime
   const content = { receivedAt, expiresAt, publisher: reader.text(), shape: reader.uint32(), packet: reader.data() }
-  return { dueAt, message: messageOf(content, topics), by }
+  return {
+    dueAt,
+    message: messageOf(content, topics),
+    by,
+    crossed: reader.atEnd ? undefined : reader.text().split(",")
+  }
 }
 
 /** A buffer for each small record would take more memory than the record. */
 const smallRecords = new RecordWriter()
 
-export const encodeDelayed = ({ by, dueAt, message }: DelayedContent): Uint8Array => {
+export const encodeDelayed = ({ by, crossed, dueAt, message }: DelayedContent): Uint8Array => {
   const { expiresAt, packet, publisher, receivedAt, shape } = contentOf(message, publisherWithOwner(message))
   const writer = packet.length <= smallPacket ? smallRecords : new RecordWriter(packet.length + 512)
   writer.length = 0
@@ -91,6 +99,7 @@ export const encodeDelayed = ({ by, dueAt, message }: DelayedContent): Uint8Arra
   writer.text(publisher)
   writer.uint32(shape)
   writer.data(packet)
+  if (crossed !== undefined) writer.text(crossed.join())
   return writer.finish()
 }
 

@@ -149,7 +149,8 @@ export class DelayedMessages {
     if (journal.isOverQuota) return this.refuse(delayed, "the store is full")
     if (journal.failing !== null) return this.refuse(delayed, "the store takes no changes")
     counters.messages_delayed_total++
-    const recorded = this.store(delayed, encodeDelayed({ dueAt, message, by }), message.qos > 0)
+    const crossed = typeof message.origin === "string" ? undefined : message.origin.crossed
+    const recorded = this.store(delayed, encodeDelayed({ dueAt, message, by, crossed }), message.qos > 0)
     return message.qos === 0 ? accepted : { ...accepted, batch: recorded.batch, recorded }
   }
 

@@ -182,7 +182,7 @@ export class DelayedPublisher extends Actor implements Timed {
   private attemptOf(delayed: DelayedMessage): Attempt {
     const { isStillSuperuser, rules, topics } = this.parts
     invariant(delayed.record !== undefined, "a message is taken only with its record")
-    const { by, message: kept } = decodeDelayed(delayed.record, topics)
+    const { by, crossed, message: kept } = decodeDelayed(delayed.record, topics)
     const { mark, payload, properties, publisher, qos, retain, topicName: topic } = kept
     const { mountpoint, subject: before } = storedSubject(by ?? "", publisher)
     const subject = { ...before, owner: delayed.owner, superuser: isStillSuperuser(before) }
@@ -194,7 +194,9 @@ export class DelayedPublisher extends Actor implements Timed {
       payload,
       qos,
       retain,
-      publisher: origin,
+      publisher: crossed === undefined
+        ? origin
+        : { clientId: publisher, userName: undefined, address: undefined, crossed },
       properties,
       now: this.scheduler.now
     })

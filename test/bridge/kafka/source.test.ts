@@ -357,6 +357,22 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeo
     assert.lengthOf(await kafka.consume(a), 3)
   })
 
+  it("ends a loop that leads over a delayed message", async (test) => {
+    const topic = await kafka.createTopic()
+    const { at } = await startSource(test, sourceOf(kafka, topic), (settings) => ({
+      ...settings,
+      sinks: [{ ...sinkDefaults, name: "k", type: "kafka", brokers: kafka.brokers(), topic }],
+      message_rules: [
+        { ...messageRuleDefaults, name: "back", sql: `SELECT * FROM "out"`, sink: "k" },
+        { ...messageRuleDefaults, name: "wait", sql: `SELECT qos FROM "in/#"`, publishTopic: "$delayed/1/out" }
+      ]
+    }))
+    await kafka.produce(topic, values("x"))
+    const loops = () => at.broker.messageRules.current?.list()[0]?.dropped["loop"]
+    await eventually("it ends or goes on", () => loops() === 1 || statusOf(at).tally.published > 1)
+    assert.deepEqual([loops(), statusOf(at).tally.published], [1, 1])
+  })
+
   it("ends a loop that leads over a bridge to the sink of another broker", async (test) => {
     const topic = await kafka.createTopic()
     const remote = await startInnerBroker((settings) => ({
