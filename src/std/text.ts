@@ -1,4 +1,4 @@
-// Formats amounts and characters for people. Pure.
+// Formats amounts and texts, and matches globs. Pure.
 
 /** As in "1 session" and "2 sessions". */
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
@@ -14,3 +14,29 @@ export const bytesText = (count: number): string => {
 /** The escape of JSON for one UTF-16 code unit, as in `\u001b`. */
 export const unicodeEscape = (character: string): string =>
   `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
+
+/** Keeps `length` code units. It makes a copy, because a slice would keep the whole text in memory. */
+export const truncated = (text: string, length: number): string =>
+  text.length <= length ? text : [...text.slice(0, length).toWellFormed(), "…"].join("")
+
+/** Names the first five, as in "a, b, c, d, e and 2 more". */
+export const someOf = (names: ReadonlyArray<string>): string =>
+  names.slice(0, 5).join(", ") + (names.length > 5 ? ` and ${names.length - 5} more` : "")
+
+/** Many parsers refuse a whole text for one lone surrogate. */
+export const wellFormedJson = (json: unknown): string =>
+  JSON.stringify(json, (_, value: unknown) => typeof value === "string" ? value.toWellFormed() : value)
+
+/** Matches a glob. `parts` are the texts between its stars. A regular expression could take very long. */
+export const fitsGlob = (parts: ReadonlyArray<string>, text: string): boolean => {
+  const [first = "", last = ""] = [parts[0], parts.at(-1)]
+  if (!text.startsWith(first) || !text.endsWith(last)) return false
+  let at = first.length
+  for (let index = 1; index < parts.length - 1; index++) {
+    const part = parts[index] ?? ""
+    at = text.indexOf(part, at)
+    if (at === -1) return false
+    at += part.length
+  }
+  return at <= text.length - last.length
+}

@@ -156,8 +156,15 @@ describe("stored settings in a cluster", () => {
     const ofNext = new Map([...told, ["quotas.connections", "0"]])
     c.broker.clusteredNode?.cluster.post(() => c.broker.clusteredNode?.introductions.change({ settings: ofNext }))
     await until("0.3.0", () => a.broker.clusteredNode?.introductions.details.get("c@t")?.settings.size === 2)
-    const channel = { "channels.bus.type": "mqtt", "channels.bus.topic": "alerts" }
-    assert.match((await patch(a, { set: channel })).body.message, /release of c@t does not know/)
+    for (
+      const set of [
+        { "channels.bus.type": "mqtt", "channels.bus.topic": "alerts" },
+        { "watches.all.devices": ["*"], "watches.all.offline_for": "5m" },
+        { "streams.all.filters": ["a/#"], "streams.all.per_tenant": true },
+        { "sinks.k.type": "kafka", "sinks.k.brokers": ["127.0.0.1:9"], "sinks.k.topic": "t" },
+        { "auth_jwt.require_acl": true }
+      ]
+    ) assert.match((await patch(a, { set })).body.message ?? "", /release of c@t does not know/, JSON.stringify(set))
     assert.strictEqual((await patch(a, { set: { "quotas.sessions": 5 } })).status, 200)
   })
 

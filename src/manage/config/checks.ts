@@ -3,14 +3,12 @@ import { isTree } from "../../config/SettingsSource.ts"
 import type { StoredValues } from "../../config/stored/Revision.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
+import { someOf } from "../../std/text.ts"
 import type { AlertCheck } from "../alerts/AlertCheck.ts"
 import { unknownKinds } from "../channels/unknownKinds.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { reloadFailed, settingsDiffer, settingsNotApplied, settingsNotInForce, settingsWarning } from "./alerts.ts"
 import { insteadOfLatest } from "./stored/usableSettings.ts"
-
-const someOf = (keys: ReadonlyArray<string>): string =>
-  keys.slice(0, 5).join(", ") + (keys.length > 5 ? ` and ${keys.length - 5} more` : "")
 
 function* ofStored(node: ManagedNode): Iterable<Finding> {
   const { errors, inForce, mode, revisions } = node.nodeSettings
@@ -95,7 +93,13 @@ const additions: ReadonlyArray<{ readonly uniformKey: string; readonly has: (ent
     (key === "auto_subscribe.topics" && [value].flat().some((one) => isTree(one) && ("users" in one || "zones" in one)))
 }, {
   uniformKey: "channels.*",
-  has: ([key]) => /^(?:channels|alerts|tenant_quotas|usage)\.|^quotas\.exempt_|^message_rules\..+\.notify$/.test(key)
+  has: ([key]) =>
+    [
+      /^(?:alerts|backup|channels|devices|home_assistant|jwt_issuers|kafka_sources|sso|tenants|usage|watches)\./,
+      /^(?:acme\.profile|plugins\.connects_at_a_time|shared\.groups)$|^quotas\.exempt_|^tenant_quotas\./,
+      /^auth_\w+\.(?:\w*tenant\w*|id_tokens|require_acl)$|^http(?:_listeners\..+)?\.login_\w+$/,
+      /^(?:bridges|listeners|message_rules|sinks|streams)\..+\.(?:brokers|notify|\w+_response_topic|\w+_tenant)$/
+    ].some((keys) => keys.test(key))
 }]
 
 /**
