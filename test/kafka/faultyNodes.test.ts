@@ -89,16 +89,22 @@ describe("a Kafka node", () => {
     expect([tries > 0, hanging.sockets.length]).toEqual([true, tries])
   })
 
-  it("that throttles may respond after the time limit", async () => {
-    let isFirst = true
-    const { brokers } = await imitate(async (request) => {
-      if (!isFirst) await delay(300)
-      isFirst = false
-      return itself(request, patience)
-    })
+  const throttling = async (millis: number) => {
+    const node = { requests: 0 }
+    const { brokers } = await imitate((request) => itself(request, node.requests++ === 0 ? millis : 0))
     const client = openTestClient({ brokers })
     await run(client.metadata([], fresh))
-    await run(client.request(7, anyRequest, 20))
+    return { client, node }
+  }
+
+  it("that throttles gets no request meanwhile, and the time limit waits too", async () => {
+    const { client, node } = await throttling(patience)
+    const outcome = run(client.request(7, anyRequest, 20)).then(() => "responded", () => "failed")
+    expect([await Promise.race([outcome, delay(300, "waits")]), node.requests]).toEqual(["waits", 1])
+  })
+
+  it("that has throttled gets the next request", async () => {
+    await run((await throttling(50)).client.request(7, anyRequest, patience))
   })
 
   it("that is too old is named with its versions", async () => {

@@ -166,7 +166,6 @@ export class TopicRequests {
       // An abandoned fetch may be ahead of this one.
       const response = yield* client.request(leader, request, timeoutMillis + 2 * longPollMillis)
       yield* requireNone([response], subject)
-      yield* response.throttleTimeMs > 0 ? Effect.sleep(Math.min(response.throttleTimeMs, 60_000)) : Effect.void
       return response.topics.flatMap((one) => one.partitions)
     })
   }

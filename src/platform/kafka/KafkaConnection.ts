@@ -76,8 +76,7 @@ export class KafkaConnection {
     const body = await this.exchange(request, version, encode(), timeoutMillis)
     try {
       const response = parse(body)
-      const throttle = throttleOf(response)
-      if (throttle > 0) this.throttledUntil = performance.now() + throttle
+      this.throttle(throttleOf(response))
       return response
     } catch (error) {
       throw this.close(this.unavailable(`its response to ${request.name} is malformed: ${errorMessage(error)}`))
@@ -103,6 +102,14 @@ export class KafkaConnection {
     }
     this.drained?.()
     return failure
+  }
+
+  /** A client above its quota has to hold its next request back (KIP-219). */
+  private throttle(millis: number): void {
+    if (!(millis > 0)) return
+    this.throttledUntil = Math.max(this.throttledUntil, performance.now() + millis)
+    this.socket.cork()
+    setTimeout(() => this.socket.uncork(), millis).unref()
   }
 
   private unavailable(reason: string): KafkaFailed {

@@ -24,31 +24,23 @@ export const kafkaFailed = (kind: KafkaFailureKind, message: string): KafkaFaile
 /** The codes that callers treat in a way of their own. */
 export const KafkaCode = {
   OffsetOutOfRange: 1,
-  CorruptMessage: 2,
   UnknownTopicOrPartition: 3,
   LeaderNotAvailable: 5,
-  NotLeaderOrFollower: 6,
-  RequestTimedOut: 7,
   MessageTooLarge: 10,
-  CoordinatorLoadInProgress: 14,
   CoordinatorNotAvailable: 15,
-  NotCoordinator: 16,
   InvalidTopic: 17,
   RecordListTooLarge: 18,
-  NotEnoughReplicas: 19,
-  NotEnoughReplicasAfterAppend: 20,
   UnknownMemberId: 25,
   TopicAuthorizationFailed: 29,
-  GroupAuthorizationFailed: 30,
   InvalidTimestamp: 32,
-  UnsupportedSaslMechanism: 33,
-  IllegalSaslState: 34,
   OutOfOrderSequenceNumber: 45,
   DuplicateSequenceNumber: 46,
   InvalidProducerEpoch: 47,
+  InvalidProducerIdMapping: 49,
   SaslAuthenticationFailed: 58,
   UnknownProducerId: 59,
-  InvalidRecord: 87
+  InvalidRecord: 87,
+  ProducerFenced: 90
 } as const
 
 const meanings: ReadonlyMap<number, readonly [KafkaFailureKind, string]> = new Map([

@@ -57,18 +57,14 @@ const largestRecord = 100_000_000
 const metadataAgeMillis = 60_000
 /** A leader that has moved is found at once. Longer failures get the back-off of the message rule. */
 const retryPausesMillis = [20, 200]
-const longestThrottleMillis = 60_000
-
-const invalidProducerIdMapping = 49
-const producerFenced = 90
 
 /** Kafka has forgotten the producer, or has lost records that it had accepted. */
 const ofProducerId: ReadonlySet<number> = new Set([
   KafkaCode.OutOfOrderSequenceNumber,
   KafkaCode.InvalidProducerEpoch,
   KafkaCode.UnknownProducerId,
-  invalidProducerIdMapping,
-  producerFenced
+  KafkaCode.InvalidProducerIdMapping,
+  KafkaCode.ProducerFenced
 ])
 
 const ofTopic: ReadonlySet<number> = new Set([
@@ -100,8 +96,6 @@ export class Producer {
   /** The size of batches for the topics that have refused larger ones. */
   private readonly limits = new TtlCache<number>(10_000, 600_000)
   private isMetadataStale = false
-  /** Kafka reads no request of a client above its quota until then. A time of `performance.now()`. */
-  private throttledUntil = 0
 
   constructor(client: KafkaClient, access: TopicAccess, settings: Settings) {
     this.client = client
@@ -147,8 +141,6 @@ export class Producer {
 
   private readonly round = Effect.fnUntraced({ self: this }, function* (this: Producer, attempt: Attempt) {
     const { access, client, settings: { timeoutMillis } } = this
-    const throttle = this.throttledUntil - performance.now()
-    if (throttle > 0) yield* Effect.sleep(throttle)
     const names = access.fixed === undefined ? Array.from(attempt.left, ({ topic }) => topic) : [access.fixed]
     const maxAgeMillis = this.isMetadataStale ? 0 : metadataAgeMillis
     const { clusterId, topics } = yield* client.metadata(names, { maxAgeMillis, timeoutMillis })
@@ -250,9 +242,7 @@ export class Producer {
     const request = produce(topics, Math.ceil(timeoutMillis * 0.8))
     return Effect.match(this.client.request(leader, request, timeoutMillis), {
       onFailure: (failure) => fail(attempt, asSinkFailed(name, failure)),
-      onSuccess: ({ responses, throttleTimeMs }) => {
-        const until = performance.now() + Math.min(throttleTimeMs, longestThrottleMillis)
-        this.throttledUntil = Math.max(this.throttledUntil, until)
+      onSuccess: ({ responses }) => {
         const byPlace = new Map(
           responses.flatMap(({ name, partitionResponses }) =>
             partitionResponses.map((one) => [`${name} ${one.index}`, one])
