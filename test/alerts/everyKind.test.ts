@@ -1,10 +1,12 @@
 // Causes each kind of alert for real, and sees it begin, reach a channel, and end. The rows are in causes/.
+// CI has the kinds from the severity "error" on, and the release check has all.
 import { assert, describe, it } from "@effect/vitest"
 import { readdirSync } from "node:fs"
 import { onTestFinished } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
 import { assignmentSource } from "../../src/config/SettingsSource.ts"
 import { alertKinds } from "../../src/manage/alerts/alertKinds.ts"
+import { isAtLeast } from "../../src/metrics/AlertKind.ts"
 import type { AlertRow } from "../../src/metrics/AlertRow.ts"
 import { settlingMillis } from "../../src/notify/Notifier.ts"
 import { openInbox, skip } from "../notify/Inbox.ts"
@@ -12,6 +14,7 @@ import { adminCall } from "../support/adminCall.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import type { Cause, Scene } from "./Cause.ts"
 
 const parts = await Promise.all(
@@ -99,7 +102,8 @@ it("each kind has a row", () => {
 for (const { causes, file } of parts) {
   describe(file, () => {
     for (const row of causes) {
-      it([row.kind.name, row.name ?? []].flat().join(": "), onlyIf(row.applies ?? true), () => see(row))
+      const applies = row.applies !== false && (isReleaseCheck || isAtLeast(row.kind.severity, "error"))
+      it([row.kind.name, row.name ?? []].flat().join(": "), onlyIf(applies), () => see(row))
     }
   })
 }

@@ -10,7 +10,8 @@
 //   topic filter makes each stored delivery as large as many real ones. No queue reaches a million messages.
 // The messages of three days come in one burst, and the app starts once in that time. A power cut is a kill:
 // test/crash/ covers writes that were not synced.
-// The release check takes 1 GB, a daily app and many more events, for half a year. YEARS_DISK=real does so for two years.
+// CI takes eight months. The release check takes two years, and also half a year with 1 GB, a daily app and many more
+// events. YEARS_DISK=real takes that load for two years.
 import { execFile, spawn } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
@@ -32,13 +33,15 @@ import type { Figures } from "./years/broker.ts"
 const bun = path.join(projectRoot, "node_modules/.bin/bun")
 const dayMillis = 86_400_000
 const [roundsPerMonth, daysPerRound, devices] = [10, 3, 60]
-const months = isReleaseCheck ? 6 : 24
 /** The counts are those of one round. */
-const { apps, diskBytes, eventBytes, events, filterBytes } = isReleaseCheck || process.env["YEARS_DISK"] === "real"
-  ? { diskBytes: 1e9, apps: 3, events: 1_800, eventBytes: 100, filterBytes: 400 }
-  : { diskBytes: 1e9 / 128, apps: 1, events: 12, eventBytes: 2_000, filterBytes: 1_400 }
+const scaled = { diskBytes: 1e9 / 128, apps: 1, events: 12, eventBytes: 2_000, filterBytes: 1_400 }
+const real = { diskBytes: 1e9, apps: 3, events: 1_800, eventBytes: 100, filterBytes: 400 }
+const runs = process.env["YEARS_DISK"] === "real"
+  ? [{ ...real, months: 24 }]
+  : isReleaseCheck
+  ? [{ ...scaled, months: 24 }, { ...real, months: 6 }]
+  : [{ ...scaled, months: 8 }]
 const [states, stateBytes, eventsAtOnce] = [110, 5_000, 30]
-const eventPrefix = `home/${"x".repeat(filterBytes)}`
 const memoryBytes = 256 * 2 ** 20
 /** The first sessions expire after 90 days. */
 const warmUpMonths = 4
@@ -87,7 +90,8 @@ class Home {
   /** The acknowledged events that the historian has not got yet. */
   private owed: Array<string> = []
 
-  async liveMonth(node: Node): Promise<Figures> {
+  async liveMonth(node: Node, { apps, eventBytes, events, filterBytes }: typeof real): Promise<Figures> {
+    const eventPrefix = `home/${"x".repeat(filterBytes)}`
     const clients = await Promise.all(
       Array.from({ length: devices }, (_, at) => node.connect(5, { clientId: `d${at}` }))
     )
@@ -127,10 +131,11 @@ class Home {
   }
 }
 
-it(
-  `a small machine levels off in ${months} months`,
+it.for(runs)(
+  "a small machine levels off in $months months",
   { ...onlyIf(canMount), timeout: 3_600_000 },
-  async () => {
+  async ({ months, ...load }) => {
+    const { diskBytes } = load
     const disk = new SmallDisk(diskBytes)
     onTestFinished(() => disk.remove())
     const program = await bundle()
@@ -139,7 +144,7 @@ it(
     for (let month = 1; month <= months; month++) {
       const node = await boot(program, disk.directory, home.now + 60_000)
       if (month === 1) await home.returnOfHistorian(node)
-      history.push({ ...await home.liveMonth(node), logBytes: node.log().length })
+      history.push({ ...await home.liveMonth(node, load), logBytes: node.log().length })
       await node.cutPower()
       expect(history.at(-1)?.alerts, "abandoned sessions need no operator").toEqual([])
       expect(node.log()).not.toMatch(/level=error|refused/)

@@ -14,6 +14,7 @@ import { BrokerCluster, type ClusteredBroker, until, withoutWait } from "../clus
 import { killAndWait } from "../cluster/deadMembers.ts"
 import { payloads } from "../stream/reading.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
+import { jumpClock } from "../support/jumpClock.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { addCustomer, addOperator, call, device, historyOf, ok, service, withHistory } from "./removalSupport.ts"
 import { loginOf, password } from "./support.ts"
@@ -24,7 +25,11 @@ let cluster: BrokerCluster | undefined
 afterEach(() => cluster?.stop())
 
 const start = async (names: ReadonlyArray<string>, change = (settings: Settings) => settings) => {
-  const all = cluster = new BrokerCluster((settings) => change(withoutWait(withHistory(settings))))
+  const all = cluster = new BrokerCluster((settings) => {
+    // A node alone would wait three seconds for its peers.
+    const peers = names.length === 1 ? [] : settings.cluster.peers
+    return change(withoutWait(withHistory({ ...settings, cluster: { ...settings.cluster, peers } })))
+  })
   const nodes = await all.start(...names)
   const [a, b] = nodes
   assert(a !== undefined)
@@ -40,6 +45,11 @@ const start = async (names: ReadonlyArray<string>, change = (settings: Settings)
   await until("all nodes have the users", () => (b ?? a).broker.builtIn.users.size === 3)
   return { a, b: b ?? a, all }
 }
+
+const withMaxExpiry = (maxExpiryMillis: number) => (settings: Settings): Settings => ({
+  ...settings,
+  session: { ...settings.session, maxExpiryMillis }
+})
 
 const will = { topic: "t/will", payload: Buffer.from("old"), qos: 1, retain: true } as const
 
@@ -194,10 +204,7 @@ describe("the removal of a tenant", { timeout: 60_000 }, () => {
   })
 
   it("does not hide the loss of the operator's later group queue", async () => {
-    const { a } = await start(
-      ["a"],
-      (settings) => ({ ...settings, session: { ...settings.session, maxExpiryMillis: 2_000 } })
-    )
+    const { a } = await start(["a"], withMaxExpiry(2_000))
     await remove(a, "acme")
     const worker = await service(a, "worker")
     await worker.subscribe("$share/g/tenants/acme/job", 1)
@@ -205,6 +212,18 @@ describe("the removal of a tenant", { timeout: 60_000 }, () => {
     await (await service(a, "sender")).publish("tenants/acme/job", "new", { qos: 1 })
     await until("the queue has ended", () => a.broker.services.groups.size === 0)
     assert.isTrue(a.broker.services.log.alerts.active.some(({ subject }) => subject === "$share/g/tenants/acme/job"))
+  })
+
+  it("reports no loss of its group queue on disk, whose member expires while the removal runs", async () => {
+    const { a, all } = await start(["a"], withMaxExpiry(600_000))
+    await fill(a, "acme")
+    await all.kill("a")
+    const { broker, broker: { services: { groups, log, removals, tenants } } } = await all.startOne("a")
+    removals.learned.emit = () => {}
+    tenants.remove("acme", Date.now())
+    jumpClock(broker, 86_400_000)
+    await until("the queue has ended", () => groups.size === 0)
+    assert.isEmpty(log.alerts.active.filter(({ subject }) => subject.startsWith("$share/")))
   })
 
   it("shows the operator's history from before the tenant", async () => {
