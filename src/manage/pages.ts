@@ -44,6 +44,12 @@ export const tenantQuery = { tenant: Schema.optional(Schema.String) }
 /** For the operator, a row names the tenant beside the id. Without a tenant the field is missing. */
 export const tenantOfRow = { tenant: Schema.optional(Schema.String) }
 
+/** The query parameters of an export as CSV. */
+export const csvQuery = {
+  bom: Schema.optional(Schema.Literals(["true", "false"])),
+  separator: Schema.optional(Schema.Literals(["comma", "semicolon"]))
+}
+
 export type PageRequest = Schema.Struct.Type<typeof pageQuery>
 
 export interface Page<Row> {

@@ -3,6 +3,7 @@
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import type { Notifier } from "../notify/Notifier.ts"
 import { RuleResults } from "../notify/RuleResults.ts"
+import { truncated } from "../std/text.ts"
 import { templateFields } from "./Envelope.ts"
 import type { Taken } from "./RuleReaders.ts"
 import type { RuleTally } from "./RunningRule.ts"
@@ -19,10 +20,6 @@ interface NoticeParts {
 }
 
 const longestText = 1_000
-
-/** A slice would keep the whole text in memory, so this makes a copy. */
-const shortened = (text: string): string =>
-  text.length <= longestText ? text.toWellFormed() : [...text.slice(0, longestText).toWellFormed(), "…"].join("")
 
 export class NoticeWriter {
   private readonly parts: NoticeParts
@@ -51,7 +48,8 @@ export class NoticeWriter {
     const { dueAt } = this.results
     for (const { done: forget, result } of taken) {
       const fields = templateFields(result)
-      const text = shortened(settings.template === "" ? jsonOf(fields) : filledText(template, fields))
+      const whole = settings.template === "" ? jsonOf(fields) : filledText(template, fields)
+      const text = truncated(whole.toWellFormed(), longestText)
       const done = () => {
         tally.written++
         forget()

@@ -18,15 +18,14 @@ export const sinkModules = {
   kafka: () => import("./sinks/kafka/sink.ts")
 }
 
-/**
- * Finds a setting that only other types have. Those that 0.3.0 has let pass stay valid, so it must be in a sink for
- * Kafka, or belong to Kafka alone.
- */
+const isStrict = (type: SinkSettings["type"]): boolean => sinkDeclarations[type].isStrict === true
+
+/** Finds a setting that only other types have. */
 const foreignKey = (settings: SinkSettings): string | undefined =>
   entriesOf("sinks", sinks, settings).find(({ property, setting, value }) => {
     const types = sinkTypes.filter((type) => property in sinkDeclarations[type].fields)
     if (types.length === 0 || types.includes(settings.type) || property === "poolSize") return false
-    const isChecked = settings.type === "kafka" || types.every((type) => type === "kafka")
+    const isChecked = isStrict(settings.type) || types.every(isStrict)
     return isChecked && !isDeepStrictEqual(revealed(value), revealed(setting.default))
   })?.key
 

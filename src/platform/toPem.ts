@@ -2,7 +2,7 @@
 // PKCS #7 and PKCS #12, and names the formats that it cannot read. The runtime does all decryption.
 // Each command loads it, so it imports neither Effect nor node:tls and node:crypto. No error quotes the file.
 import { InputError } from "../std/InputError.ts"
-import { type Element, elementAt, elementsIn, signedFields } from "./der.ts"
+import { type Element, elementAt, elementsIn, partsOf, signedFields } from "./der.ts"
 import { derOf, pemBlocks } from "./pem.ts"
 
 /** The file needs a passphrase, or another one. */
@@ -43,12 +43,11 @@ const armor = (label: string, base64: string): string =>
 
 const bytesOf = (der: Buffer, { end, start }: Element): Buffer => der.subarray(start, end)
 
-const partsOf = (der: Buffer, element = elementAt(der, 0, der.length)): ReadonlyArray<Element> =>
-  element === undefined ? [] : [...elementsIn(der, element)]
+const topParts = (der: Buffer): ReadonlyArray<Element> => partsOf(der, elementAt(der, 0, der.length))
 
 /** The PEM label of a DER structure, from the types of its parts. */
 const labelOf = (der: Buffer): string | undefined => {
-  const tags = partsOf(der).map(({ tag }) => tag)
+  const tags = topParts(der).map(({ tag }) => tag)
   const begins = (...wanted: ReadonlyArray<number>) => wanted.every((tag, at) => tags[at] === tag)
   if (begins(sequence, sequence, bitString)) {
     const fields = signedFields(der)
@@ -81,9 +80,9 @@ const inChainOrder = (certificates: ReadonlyArray<Buffer>): ReadonlyArray<string
 
 /** The certificates and CRLs of a SignedData (RFC 5652 section 5.1). A .p7b file has no signature to verify. */
 const fromPkcs7 = (der: Buffer): string | InputError => {
-  const [, content] = partsOf(der)
-  const [signedData] = content === undefined ? [] : partsOf(der, content)
-  const fields = signedData === undefined ? [] : partsOf(der, signedData)
+  const [, content] = topParts(der)
+  const [signedData] = partsOf(der, content)
+  const fields = partsOf(der, signedData)
   const items = (wanted: number) =>
     fields.filter(({ tag }) => tag === wanted).flatMap((set) => partsOf(der, set)).map((one) => bytesOf(der, one))
   const lists = items(first + 1).map((list) => armor("X509 CRL", list.toString("base64")))
@@ -155,7 +154,7 @@ const tlsPurposes = new Set(["06082b06010505070301", "06082b06010505070302", "06
 /** OpenSSL appends the purposes for which it trusts and rejects a CA. A CA that is not for TLS must stay unused. */
 const fromTrusted = (der: Buffer): string | undefined => {
   const [certificate, trust] = elementsIn(der, { content: 0, end: der.length })
-  const lists = trust === undefined ? [] : partsOf(der, trust)
+  const lists = partsOf(der, trust)
   const hasTls = (list: Element) => partsOf(der, list).some((one) => tlsPurposes.has(bytesOf(der, one).toString("hex")))
   const isForTls = lists.every((list) => list.tag === sequence ? hasTls(list) : list.tag !== first || !hasTls(list))
   return certificate && isForTls ? armor("CERTIFICATE", bytesOf(der, certificate).toString("base64")) : undefined

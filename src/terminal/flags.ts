@@ -48,6 +48,11 @@ export const listFlags = {
   search: textFlag("search", "TEXT", "Show only entries whose name contains this text")
 }
 
+export const csvFlags = {
+  bom: switchFlag("bom", "Begin with a byte order mark, so that Excel recognizes UTF-8"),
+  separator: choiceFlag("separator", ["comma", "semicolon"], "Separate columns by this (default: comma)")
+}
+
 /** Names one thing, such as a client. An empty name is wrong usage: it usually is a variable that a script has not set. */
 export const namedArgument = (name: string, description: string) =>
   Argument.String(name).pipe(

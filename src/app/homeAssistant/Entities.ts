@@ -5,13 +5,14 @@ import { shownClient } from "../../config/sessionIds.ts"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { nextQuietBeat } from "../../otp/beats.ts"
 import type { Route } from "../../router/Route.ts"
+import { wellFormedJson } from "../../std/text.ts"
 import { monitorOf } from "../../manage/alerts/AlertMonitor.ts"
 import { absentMembers } from "../../manage/cluster/checks.ts"
 import { isOutOfCluster } from "../../manage/cluster/ClusteredNode.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import { sensorsOf, watcherOf } from "../../manage/watches/checks.ts"
 import { announcedIn } from "./announced.ts"
-import { brokerConfig, refreshMillis, sensorConfig, sensorStateTopic, stateTopic, toJson } from "./discovery.ts"
+import { brokerConfig, refreshMillis, sensorConfig, sensorStateTopic, stateTopic } from "./discovery.ts"
 import { brokerStateOf, devicesOf, type Report, reportOf } from "./report.ts"
 import { reportRequest } from "./reportRequest.ts"
 import { RetainedConfigs } from "./RetainedConfigs.ts"
@@ -162,7 +163,7 @@ export class Entities {
   private statesOf(reports: ReadonlyArray<Report>): ReadonlyMap<string, string> {
     const { settings } = this
     const devices = devicesOf(reports)
-    const states = new Map([[stateTopic(settings.id), toJson(brokerStateOf(reports, (id) => this.nameOf(id)))]])
+    const states = new Map([[stateTopic(settings.id), wellFormedJson(brokerStateOf(reports, (id) => this.nameOf(id)))]])
     for (const clientId of this.configs.withSensor(settings)) {
       const state = devices.get(clientId)
       if (state === undefined || state === "expected") continue

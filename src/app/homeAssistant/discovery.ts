@@ -8,6 +8,7 @@ import { isTenantKey } from "../../config/tenantNames.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"
 import { BoundedMap } from "../../std/BoundedMap.ts"
 import { getOrInsert } from "../../std/collections.ts"
+import { wellFormedJson } from "../../std/text.ts"
 import type { Announced } from "./announced.ts"
 import packageJson from "../../../package.json" with { type: "json" }
 
@@ -27,10 +28,6 @@ export const sensorStateTopic = (id: string, clientId: string): string => `emqtt
 export const brokerConfigTopic = ({ id, prefix }: Announced): string => `${prefix}/device/${id}/config`
 
 export const sensorConfigFilter = ({ id, prefix }: Announced): string => `${prefix}/binary_sensor/${id}/+/config`
-
-/** Home Assistant refuses JSON with half of a surrogate pair. */
-export const toJson = (json: unknown): string =>
-  JSON.stringify(json, (_, value: unknown) => typeof value === "string" ? value.toWellFormed() : value)
 
 const origin = { name: "emqttd" }
 const deviceOf = (id: string) => ({ identifiers: [`emqttd_${id}`], name: id })
@@ -75,7 +72,7 @@ export const brokerConfig = (place: Announced): Config => {
   ])
   return [
     brokerConfigTopic(place),
-    toJson({
+    wellFormedJson({
       device: { ...deviceOf(id), model: "emqttd", sw_version: packageJson.version },
       origin,
       state_topic: stateTopic(id),

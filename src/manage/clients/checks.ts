@@ -6,7 +6,7 @@ import { type Finding, thisNode } from "../../metrics/Alerts.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import { briefRefusal, describeEvent, describeRefusal } from "../../metrics/describeEvent.ts"
 import { withoutPort } from "../../platform/hostPort.ts"
-import { counted } from "../../std/text.ts"
+import { counted, someOf, truncated } from "../../std/text.ts"
 import type { AlertCheck } from "../alerts/AlertCheck.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { recordersOf } from "../server/recorders.ts"
@@ -19,19 +19,17 @@ const manyConflicts = 5
 /** The same from one address. */
 const quickMillis = 30_000
 const recentMillis = 5 * 60_000
-const maxNames = 5
+const maxAddresses = 5
 const shortestToken = 16
 const maxOtherReasons = 3
 
-const someOf = (names: ReadonlyArray<string>): string =>
-  names.slice(0, maxNames).map((name) => name.length > 64 ? `${name.slice(0, 64).toWellFormed()}…` : name).join(", ") +
-  (names.length > maxNames ? ` and ${names.length - maxNames} more` : "")
+const someNames = (names: ReadonlyArray<string>): string => someOf(names.map((name) => truncated(name, 64)))
 
 /** Some devices send a token as their user name. A name is none if its user has a password. */
 const withoutToken = (info: EventInfo): EventInfo => {
   const { cause, userName = "" } = info
   const isName = userName.length < shortestToken || cause === "wrong_password"
-  return isName ? info : { ...info, userName: `${userName.slice(0, 4).toWellFormed()}…` }
+  return isName ? info : { ...info, userName: truncated(userName, 4) }
 }
 
 /** The largest group comes first. */
@@ -54,7 +52,7 @@ function* ofRefusals(node: ManagedNode): Iterable<Finding> {
   const { now } = node.services.scheduler
   const locked = lockouts.lockedOut(now)
   if (locked.length > 0) {
-    const names = someOf(locked.map(({ address, clientId }) => shownClient(clientId) || `one at ${address}`))
+    const names = someNames(locked.map(({ address, clientId }) => shownClient(clientId) || `one at ${address}`))
     yield {
       kind: clientsLockedOut,
       subject: thisNode,
@@ -71,7 +69,7 @@ function* ofRefusals(node: ManagedNode): Iterable<Finding> {
   )
   const last = others.at(-1)
   if (last === undefined || others.length < manyRefusals) return
-  const addresses = someOf(groupsOf(others, ({ address }) => address).map(([address]) => address))
+  const addresses = someNames(groupsOf(others, ({ address }) => address).map(([address]) => address))
   yield {
     kind: strangersRefused,
     subject: thisNode,
@@ -85,8 +83,8 @@ function* ofRefusals(node: ManagedNode): Iterable<Finding> {
 function* ofDenials(node: ManagedNode): Iterable<Finding> {
   const denied = recordersOf(node).troubles.denials.current(node.services.scheduler.now)
   if (denied.length === 0) return
-  const names = someOf(denied.map(({ clientId }) => shownClient(clientId)))
-  const describe = (info: EventInfo) => describeEvent({ ...info, topic: someOf([info.topic ?? ""]) })
+  const names = someNames(denied.map(({ clientId }) => shownClient(clientId)))
+  const describe = (info: EventInfo) => describeEvent({ ...info, topic: someNames([info.topic ?? ""]) })
   yield {
     kind: accessDenied,
     subject: thisNode,
@@ -133,7 +131,9 @@ function* ofLostConnections(node: ManagedNode): Iterable<Finding> {
   yield* all.filter(({ kind }) => kind === clientLoop)
   const names = all.filter(({ kind }) => kind === clientsReconnecting).map(({ subject }) => subject)
   if (names.length > 0) {
-    const message = `${counted(names.length, "client")} lost several connections within five minutes: ${someOf(names)}.`
+    const message = `${counted(names.length, "client")} lost several connections within five minutes: ${
+      someNames(names)
+    }.`
     yield { kind: clientsReconnecting, subject: thisNode, message, count: names.length }
   }
   const lost = recordersOf(node).troubles.lost.recent(node.services.scheduler.now)
@@ -154,7 +154,7 @@ const otherReasons = (all: ReadonlyArray<RecentEvent>): string => {
 export const refusedAddresses = (node: ManagedNode): ReadonlyArray<Finding> => {
   const { lockouts, refused } = recordersOf(node).troubles
   const recent = refused.recent(node.services.scheduler.now)
-  return groupsOf(recent, ({ address }) => address).slice(0, maxNames).map(([subject, all]) => ({
+  return groupsOf(recent, ({ address }) => address).slice(0, maxAddresses).map(([subject, all]) => ({
     kind: all.some(({ clientId, info }) => info.isLoggedIn === true || lockouts.wasLockedOut(clientId, subject))
       ? clientsLockedOut
       : strangersRefused,

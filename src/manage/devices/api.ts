@@ -4,7 +4,7 @@ import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, gathered, holder, mergedPages } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { csvQuery, nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 /** In ms since 1970. Null means never. */
 const Time = Schema.NullOr(Schema.Finite)
@@ -54,8 +54,7 @@ export const ExportQuery = Schema.Struct({
   search: pageQuery.search,
   state: DevicesQuery.fields.state,
   tag: DevicesQuery.fields.tag,
-  bom: Schema.optional(Schema.Literals(["true", "false"])),
-  separator: Schema.optional(Schema.Literals(["comma", "semicolon"]))
+  ...csvQuery
 })
 
 /** A missing field keeps its value. */

@@ -4,10 +4,10 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import {
   choiceFlag,
+  csvFlags,
   listFlags,
   onlyTenant,
   sortFlag,
-  switchFlag,
   tenantOfClient,
   textFlag
 } from "../../terminal/flags.ts"
@@ -84,11 +84,7 @@ const set = Command.make(
 
 const exportCommand = Command.make(
   "export",
-  {
-    ...filters,
-    bom: switchFlag("bom", "Begin with a byte order mark, so that Excel recognizes UTF-8"),
-    separator: choiceFlag("separator", ["comma", "semicolon"], "Separate columns by this (default: comma)")
-  },
+  { ...filters, ...csvFlags },
   Effect.fnUntraced(function* ({ bom, separator, ...filter }) {
     const { csvHead, csvLines } = yield* Effect.promise(() => import("./deviceCsv.ts"))
     const node = yield* nodeClient

@@ -6,6 +6,7 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, requiredFlag, switchFlag, tenantOfClient } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { ask, print, printsJson, wrongUsage } from "../ctl/subcommand.ts"
+import { removalFlags } from "../removal/ctlConfirm.ts"
 import type { DeviceRemoval, RemovalItem, RemovalQuery } from "./removal/api.ts"
 
 const hintFor = ({ kind }: RemovalItem, isBanned: boolean): string =>
@@ -34,8 +35,7 @@ export const removeCommand = Command.make("remove", {
   ban: switchFlag("ban", "Also ban its client id, and a user name that the broker cannot revoke"),
   revoke: requiredFlag("revoke", "NAME", "Revoke this user or certificate although other devices may need it")
     .pipe(Flag.atLeast(0)),
-  isDryRun: switchFlag("dry-run", "Only show what would go"),
-  isConfirmed: switchFlag("yes", "Do not ask")
+  ...removalFlags
 }, ({ ban, clientId, isConfirmed, isDryRun, retained, revoke, tenant }) =>
   Effect.gen(function* () {
     const send = (more: RemovalQuery) =>

@@ -1,6 +1,6 @@
-// The list of devices as CSV, for the API and for `emqttd ctl`. No cell is a formula for a spreadsheet.
-import { csvCellBeside } from "../../messageRules/sinks/file/csv.ts"
-import type { DeviceRow, ExportQuery } from "./api.ts"
+// The list of devices as CSV.
+import { csvLine, headLine, type Separator } from "../csvExport.ts"
+import type { DeviceRow } from "./api.ts"
 
 const columns = [
   "client_id",
@@ -22,27 +22,17 @@ const columns = [
   "protocol"
 ] as const
 
-/** It comes last, so the other columns keep their places. */
-const withTenant = [...columns, "tenant"] as const
+/** The tenant comes last, so the other columns keep their places. */
+const columnsOf = (hasTenants: boolean): ReadonlyArray<keyof DeviceRow> => hasTenants ? [...columns, "tenant"] : columns
 
-type Separator = ExportQuery["separator"]
+export const csvHead = (hasBom: boolean, separator: Separator, hasTenants: boolean): string =>
+  headLine(columnsOf(hasTenants), hasBom, separator)
 
-const characterOf = (separator: Separator): string => separator === "semicolon" ? ";" : ","
-
-/** With a byte order mark, a spreadsheet recognizes UTF-8. */
-export const csvHead = (hasBom: boolean, separator: Separator, hasTenants = false): string =>
-  `${hasBom ? "\ufeff" : ""}${(hasTenants ? withTenant : columns).join(characterOf(separator))}\r\n`
-
-const cellOf = (row: DeviceRow, column: (typeof withTenant)[number], between: string): string => {
-  const value = row[column]
-  if (typeof value !== "number") {
-    return csvCellBeside(between, typeof value === "string" ? value : value?.join(",") ?? "")
-  }
-  return column === "protocol" ? String(value) : new Date(value).toISOString()
+const cellOf = (row: DeviceRow, column: keyof DeviceRow): string | number => {
+  const value = row[column] ?? ""
+  if (typeof value === "object") return value.join(",")
+  return typeof value === "number" && column !== "protocol" ? new Date(value).toISOString() : value
 }
 
-export const csvLines = (rows: ReadonlyArray<DeviceRow>, separator: Separator, hasTenants = false): string => {
-  const between = characterOf(separator)
-  const shown = hasTenants ? withTenant : columns
-  return rows.map((row) => `${shown.map((column) => cellOf(row, column, between)).join(between)}\r\n`).join("")
-}
+export const csvLines = (rows: ReadonlyArray<DeviceRow>, separator: Separator, hasTenants: boolean): string =>
+  rows.map((row) => csvLine(columnsOf(hasTenants).map((column) => cellOf(row, column)), separator)).join("")

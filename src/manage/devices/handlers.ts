@@ -7,7 +7,7 @@ import { until } from "../../otp/until.ts"
 import { Invalid } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
-import { missingHeaders } from "../server/jointResponse.ts"
+import { downloadHeaders } from "../server/jointResponse.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { askMembers } from "../server/OtherNodes.ts"
 import { type Listing, makePage, pageResponse } from "../server/pageResponse.ts"
@@ -117,12 +117,7 @@ const exportCsv = Effect.fnUntraced(function* (node: ManagedNode, { bom, separat
   )
   return HttpServerResponse.stream(body, {
     contentType: "text/csv; charset=utf-8",
-    headers: {
-      "content-disposition": `attachment; filename="devices.csv"`,
-      "transfer-encoding": "chunked",
-      "cache-control": "no-store",
-      ...missingHeaders(missing)
-    }
+    headers: downloadHeaders("devices.csv", missing)
   })
 })
 

@@ -1,5 +1,6 @@
 // Deletes what this node has of removed tenants and users, as soon as it learns of a removal. It repeats the search
-// with a back-off, because a session or a record may still be on its way from another node.
+// with a back-off, because a session or a record may still be on its way from another node. The repeats never
+// end after the removal of a tenant, because a node may return after months.
 import { Effect, Queue, type Scope } from "effect"
 import { keyOfTenant } from "../../access/tenants/Tenant.ts"
 import type { TenantChange } from "../../access/tenants/Tenants.ts"

@@ -184,8 +184,13 @@ export const leftOutHeader = "emqttd-left-out"
  */
 export const workersHeader = "emqttd-workers"
 
-export const missingHeaders = (missing: ReadonlyArray<Missing>): Readonly<Record<string, string>> =>
-  missing.length === 0 ? {} : { [missingHeader]: asciiJson(missing) }
+/** The headers of a file that is streamed to the client. */
+export const downloadHeaders = (file: string, missing: ReadonlyArray<Missing>): Readonly<Record<string, string>> => ({
+  "content-disposition": `attachment; filename="${file}"`,
+  "transfer-encoding": "chunked",
+  "cache-control": "no-store",
+  ...missing.length > 0 && { [missingHeader]: asciiJson(missing) }
+})
 
 export const readResponse = async (response: Response): Promise<JointNodeResponse> => {
   const { body: stream, status } = response

@@ -9,7 +9,7 @@ import { lossText } from "../../stream/reading/LogSource.ts"
 import type { CursorPage } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import { missingHeaders } from "../server/jointResponse.ts"
+import { downloadHeaders } from "../server/jointResponse.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import type { ExportQuery, KeptMessage } from "./api.ts"
 import { openColumns } from "./exportColumns.ts"
@@ -69,12 +69,7 @@ export const exportRange = Effect.fnUntraced(
     )
     return HttpServerResponse.stream(body, {
       contentType: exportFormats[format].contentType,
-      headers: {
-        "content-disposition": `attachment; filename="${name}.${format}"`,
-        "transfer-encoding": "chunked",
-        "cache-control": "no-store",
-        ...missingHeaders(first.missing)
-      }
+      headers: downloadHeaders(`${name}.${format}`, first.missing)
     })
   }
 )

@@ -4,6 +4,7 @@ import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { gathered, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid } from "../errors.ts"
+import { csvQuery } from "../pages.ts"
 
 const UsageRow = Schema.Struct({
   /** In UTC, as in "2026-03-31". */
@@ -58,11 +59,7 @@ export const UsageApi = group("usage", {
     combining: gathered
   })),
   HttpApiEndpoint.get("export", "/csv", {
-    query: {
-      ...UsageQuery.fields,
-      bom: Schema.optional(Schema.Literals(["true", "false"])),
-      separator: Schema.optional(Schema.Literals(["comma", "semicolon"]))
-    },
+    query: { ...UsageQuery.fields, ...csvQuery },
     success: HttpApiSchema.StreamUint8Array({ contentType: "text/csv" }),
     error: Invalid
   }).pipe(declared({

@@ -2,7 +2,7 @@
 import { Console, Effect } from "effect"
 import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { choiceFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { csvFlags, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain } from "../../terminal/render.ts"
 import { inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import type { UsagePage, UsageQuery } from "./api.ts"
@@ -61,11 +61,7 @@ const list = Command.make("list", selection, (query) => {
 
 const exportCommand = Command.make(
   "export",
-  {
-    ...selection,
-    bom: switchFlag("bom", "Begin with a byte order mark, for Excel"),
-    separator: choiceFlag("separator", ["comma", "semicolon"], "Separate columns by this (default: comma)")
-  },
+  { ...selection, ...csvFlags },
   Effect.fnUntraced(function* ({ bom, separator, ...query }) {
     const { csvHead, csvLines } = yield* Effect.promise(() => import("./usageCsv.ts"))
     let head = csvHead(bom, separator)

@@ -8,7 +8,7 @@ import type { Missing } from "../combining.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import { missingHeaders } from "../server/jointResponse.ts"
+import { downloadHeaders } from "../server/jointResponse.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { UsageApi, UsagePage, UsageQuery, UsageRow } from "./api.ts"
 import { csvHead, csvLines } from "./usageCsv.ts"
@@ -39,12 +39,7 @@ export const handlers: Handlers<typeof UsageApi> = (node) => ({
     )
     return HttpServerResponse.stream(body, {
       contentType: "text/csv; charset=utf-8",
-      headers: {
-        "content-disposition": `attachment; filename="usage.csv"`,
-        "transfer-encoding": "chunked",
-        "cache-control": "no-store",
-        ...missingHeaders(first.missing ?? [])
-      }
+      headers: downloadHeaders("usage.csv", first.missing ?? [])
     })
   })
 })

@@ -1,5 +1,5 @@
-// The daily usage as CSV, for the API and for `emqttd ctl`. No cell is a formula for a spreadsheet.
-import { csvCellBeside } from "../../messageRules/sinks/file/csv.ts"
+// The daily usage as CSV.
+import { csvLine, headLine, type Separator } from "../csvExport.ts"
 import type { UsagePage } from "./api.ts"
 
 const columns = [
@@ -16,15 +16,8 @@ const columns = [
   "stored_bytes"
 ] as const
 
-type Separator = "comma" | "semicolon" | undefined
-
-const lineOf = (cells: ReadonlyArray<string | number | boolean>, separator: Separator): string => {
-  const between = separator === "semicolon" ? ";" : ","
-  return `${cells.map((cell) => typeof cell === "string" ? csvCellBeside(between, cell) : cell).join(between)}\r\n`
-}
-
 export const csvHead = (hasBom: boolean, separator: Separator): string =>
-  (hasBom ? "\ufeff" : "") + lineOf([...columns, "complete"], separator)
+  headLine([...columns, "complete"], hasBom, separator)
 
 export const csvLines = ({ complete, usage }: UsagePage, separator: Separator): string =>
-  usage.map((row) => lineOf([...columns.map((column) => row[column] ?? ""), complete], separator)).join("")
+  usage.map((row) => csvLine([...columns.map((column) => row[column] ?? ""), complete], separator)).join("")

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { formatDuration } from "../../config/Quantity.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { listFlags, namedArgument, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { listFlags, namedArgument, requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
 import { changeSettings } from "../config/ctl.ts"
@@ -40,11 +40,7 @@ const exists = (name: string) =>
   Effect.map(ask((api) => api.watches.list()), ({ watches }) => watches.some((one) => one.name === name))
 
 const repeated = (name: string, metavar: string, description: string) =>
-  Flag.String(name).pipe(
-    Flag.withMetavar(metavar),
-    Flag.withDescription(`${description}. Can be repeated`),
-    Flag.atLeast(0)
-  )
+  requiredFlag(name, metavar, `${description}. Can be repeated`).pipe(Flag.atLeast(0))
 
 const add = Command.make(
   "add",

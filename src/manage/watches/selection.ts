@@ -2,27 +2,14 @@
 import type { WatchSettings } from "../../config/sections/watches.ts"
 import { shownId, shownTenant } from "../../config/sessionIds.ts"
 import { splitLevels } from "../../mqtt/Topic.ts"
-
-/** `parts` are the texts between the stars. A regular expression could take very long on a long client id. */
-const fits = (parts: ReadonlyArray<string>, clientId: string): boolean => {
-  const [first = "", last = ""] = [parts[0], parts.at(-1)]
-  if (!clientId.startsWith(first) || !clientId.endsWith(last)) return false
-  let at = first.length
-  for (let index = 1; index < parts.length - 1; index++) {
-    const part = parts[index] ?? ""
-    at = clientId.indexOf(part, at)
-    if (at === -1) return false
-    at += part.length
-  }
-  return at <= clientId.length - last.length
-}
+import { fitsGlob } from "../../std/text.ts"
 
 export const isPattern = (text: string): boolean => text.includes("*")
 
 const anyId = (given: ReadonlyArray<string>): (clientId: string) => boolean => {
   const exact = new Set(given)
   const patterns = given.filter(isPattern).map((pattern) => pattern.split("*"))
-  return (clientId) => exact.has(clientId) || patterns.some((parts) => fits(parts, clientId))
+  return (clientId) => exact.has(clientId) || patterns.some((parts) => fitsGlob(parts, clientId))
 }
 
 /** The device of a tenant has the name TENANT/CLIENT-ID here. */

@@ -5,9 +5,10 @@ import { notificationPublisher } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { brokerSource } from "../../publish/Source.ts"
+import { wellFormedJson } from "../../std/text.ts"
 import { ChannelFailed, type Notification } from "../Channel.ts"
 import { notificationJson } from "./notificationJson.ts"
-import { timedOut, timeLimitMillis, wellFormedJson } from "./openWeb.ts"
+import { timedOut, timeLimitMillis } from "./openWeb.ts"
 import { type OpenChannel, wrongSetting } from "./readChannel.ts"
 
 /** Subscribers may be small devices. */

@@ -6,6 +6,7 @@ import { type DialLimits, dialRefusedCode } from "../../platform/outbound/addres
 import { fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
 import { beginningOf, type Header, requestError, retryAfter } from "../../platform/outbound/httpExchange.ts"
 import { errorCode } from "../../std/errors.ts"
+import { wellFormedJson } from "../../std/text.ts"
 import { ChannelFailed } from "../Channel.ts"
 import type { ReadChannel } from "./readChannel.ts"
 
@@ -87,10 +88,6 @@ export const openWeb = Effect.fnUntraced(function* (service: WebService) {
 
 export const timedOut = (host: string): ChannelFailed =>
   new ChannelFailed({ message: `${host} does not respond in time`, isPermanent: false })
-
-/** Many parsers refuse a whole text for one lone surrogate. */
-export const wellFormedJson = (json: unknown): string =>
-  JSON.stringify(json, (_, value: unknown) => typeof value === "string" ? value.toWellFormed() : value)
 
 /** The service of a channel that sends its token or its login in the header Authorization. */
 export const withLogin = (channel: ReadChannel): WebService => {

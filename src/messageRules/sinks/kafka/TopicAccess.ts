@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import type { KafkaClient } from "../../../platform/kafka/KafkaClient.ts"
 import { failureOf, KafkaCode, type KafkaFailed } from "../../../platform/kafka/KafkaFailed.ts"
 import { metadata } from "../../../platform/kafka/wire.ts"
+import { counted, fitsGlob } from "../../../std/text.ts"
 import type { Template } from "../../template.ts"
 
 /** The bit of Write among the authorized operations. Servers that do not report them send a negative number. */
@@ -18,18 +19,8 @@ const codeOf = ({ errorCode, topicAuthorizedOperations: operations = -1 }: Descr
   errorCode || (operations < 0 || (operations & write) !== 0 ? 0 : KafkaCode.TopicAuthorizationFailed)
 
 /** True if values for the placeholders can give this name. */
-const fits = ({ texts }: Template, name: string): boolean => {
-  const [first = "", ...others] = texts
-  const last = others.pop() ?? ""
-  if (!name.startsWith(first) || (first === "" && name.startsWith("_"))) return false
-  let at = first.length
-  for (const text of others) {
-    const found = name.indexOf(text, at)
-    if (found < 0) return false
-    at = found + text.length
-  }
-  return name.slice(at).endsWith(last)
-}
+const fits = ({ texts }: Template, name: string): boolean =>
+  fitsGlob(texts, name) && !(texts[0] === "" && name.startsWith("_"))
 
 export class TopicAccess {
   /** Undefined if the topic has placeholders. */
@@ -83,7 +74,7 @@ export class TopicAccess {
       concurrency: 8
     })
     const isKnown = (described?.topicAuthorizedOperations ?? -1) >= 0
-    return `topic "${name}" has ${leaders.length} ${leaders.length === 1 ? "partition" : "partitions"}, and ` +
+    return `topic "${name}" has ${counted(leaders.length, "partition")}, and ` +
       (isKnown ? "the user may write to it" : "the server does not tell whether the user may write to it")
   })
 }

@@ -37,5 +37,6 @@ export const declaration = sinkType({
     recordTimestamp,
     ...recordHeaders
   ],
-  givenFields: ["id", "clientid", "topic", "timestamp"]
+  givenFields: ["id", "clientid", "topic", "timestamp"],
+  isStrict: true
 })

@@ -3,6 +3,7 @@ import { Effect, Result } from "effect"
 import { kafkaTarget } from "../../../config/kafkaTarget.ts"
 import { openKafka } from "../../../platform/kafka/KafkaClient.ts"
 import { isAvailable } from "../../../platform/kafka/recordBatch.ts"
+import { catching } from "../../../std/errors.ts"
 import type { Envelope } from "../../Envelope.ts"
 import { type OpenSink, type Refusal, SinkFailed, wrongSetting } from "../../Sink.ts"
 import { parseTemplate } from "../../template.ts"
@@ -55,12 +56,8 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings, host) {
         const producer = new Producer(client, access, settings)
         const paths = new RecordPaths(client, topicFor, host)
         const form = (result: Envelope): Outgoing | string => {
-          try {
-            return recordOf(result, paths.textOf)
-          } catch (error) {
-            if (error instanceof Unfit) return `${table}: ${error.message}`
-            throw error
-          }
+          const record = catching(Unfit, () => recordOf(result, paths.textOf))
+          return record instanceof Unfit ? `${table}: ${record.message}` : record
         }
         return {
           ...parts,
