@@ -4,8 +4,9 @@
 import { isUtf8 } from "node:buffer"
 import { timingSafeEqual } from "node:crypto"
 import type { RefusalCause } from "../../mqtt/ReasonCode.ts"
+import { digest, hashOf, hmac } from "../../platform/scram.ts"
 import { InputError } from "../../std/InputError.ts"
-import { digest, hashOf, hmac, type ScramKeys, type ScramMechanism } from "./ScramKeys.ts"
+import type { ScramKeys, ScramMechanism } from "./ScramKeys.ts"
 
 export type ScramStep =
   | { readonly _tag: "Challenge"; readonly data: Uint8Array }

@@ -1,23 +1,12 @@
 // The keys that a server stores for a password with SCRAM (RFC 5802 section 3). They are enough to check a proof, but
-// not to make one. The many iterations run beside the event loop. Only a few hashes are computed on the event loop.
+// not to make one.
 import { Effect } from "effect"
-import { createHash, createHmac, pbkdf2, randomBytes } from "node:crypto"
+import { randomBytes } from "node:crypto"
 import type { ScramMechanism } from "../../config/sections/scramMechanisms.ts"
 import { prepared } from "../../platform/saslprep.ts"
+import { deriveKeys, hashOf, hmac } from "../../platform/scram.ts"
 
 export { type ScramMechanism, scramMechanisms } from "../../config/sections/scramMechanisms.ts"
-
-interface HashOf {
-  /** The digest's name in node:crypto. */
-  readonly name: string
-  readonly size: number
-}
-
-export const hashOf: { readonly [Mechanism in ScramMechanism]: HashOf } = {
-  "SCRAM-SHA-1": { name: "sha1", size: 20 },
-  "SCRAM-SHA-256": { name: "sha256", size: 32 },
-  "SCRAM-SHA-512": { name: "sha512", size: 64 }
-}
 
 export interface ScramKeys {
   readonly salt: Uint8Array
@@ -28,12 +17,6 @@ export interface ScramKeys {
 
 export const saltSize = 16
 
-export const hmac = (hash: string, key: Uint8Array, message: string): Uint8Array =>
-  new Uint8Array(createHmac(hash, key).update(message, "utf8").digest())
-
-export const digest = (hash: string, bytes: Uint8Array): Uint8Array =>
-  new Uint8Array(createHash(hash).update(bytes).digest())
-
 /** Tests give the `salt`. Otherwise it is new. */
 export const makeScramKeys = Effect.fnUntraced(function* (
   mechanism: ScramMechanism,
@@ -41,18 +24,10 @@ export const makeScramKeys = Effect.fnUntraced(function* (
   iterations: number,
   salt: Uint8Array = new Uint8Array(randomBytes(saltSize))
 ): Effect.fn.Return<ScramKeys> {
-  const { name, size } = hashOf[mechanism]
-  const salted = yield* Effect.callback<Uint8Array>((resume) => {
-    pbkdf2(prepared(password), salt, iterations, size, name, (error, key) => {
-      resume(error === null ? Effect.succeed(new Uint8Array(key)) : Effect.die(error))
-    })
-  })
-  return {
-    salt,
-    iterations,
-    storedKey: digest(name, hmac(name, salted, "Client Key")),
-    serverKey: hmac(name, salted, "Server Key")
-  }
+  const { serverKey, storedKey } = yield* Effect.promise(() =>
+    deriveKeys(mechanism, prepared(password), salt, iterations)
+  )
+  return { salt, iterations, storedKey, serverKey }
 })
 
 /**

@@ -1,6 +1,6 @@
 // Logs in to a Kafka node with SASL: PLAIN (RFC 4616), SCRAM (RFC 5802) or OAUTHBEARER (RFC 7628).
-import { createHmac, hash, pbkdf2, randomBytes } from "node:crypto"
-import { promisify } from "node:util"
+import { randomBytes } from "node:crypto"
+import { deriveKeys, hashOf, hmac } from "../scram.ts"
 import type { KafkaConnection } from "./KafkaConnection.ts"
 import { failureOf, KafkaCode, KafkaFailed, kafkaFailed } from "./KafkaFailed.ts"
 import type { KafkaTarget, OauthLogin, PasswordLogin } from "./KafkaTarget.ts"
@@ -26,8 +26,7 @@ const iterationRange = { least: 4_096, most: 1_000_000 }
 
 /** Like Kafka, it does not apply SASLprep. */
 const scram = async ({ mechanism, password, username }: PasswordLogin, { say, subject }: Dialogue): Promise<void> => {
-  const [digest, keyBytes] = mechanism === "SCRAM-SHA-256" ? ["sha256", 32] : ["sha512", 64]
-  const hmac = (key: Buffer, text: string) => createHmac(digest, key).update(text).digest()
+  const kind = mechanism === "SCRAM-SHA-256" ? mechanism : "SCRAM-SHA-512"
   const secret = await password()
   const nonce = randomBytes(24).toString("hex")
   const first = `n=${username.replaceAll("=", "=3D").replaceAll(",", "=2C")},r=${nonce}`
@@ -37,14 +36,14 @@ const scram = async ({ mechanism, password, username }: PasswordLogin, { say, su
   if (!bothNonces.startsWith(nonce) || !(iterations >= iterationRange.least && iterations <= iterationRange.most)) {
     throw kafkaFailed("setting", `${subject}: its SCRAM challenge has a wrong nonce or number of iterations`)
   }
-  const salted = await promisify(pbkdf2)(secret, Buffer.from(salt, "base64"), iterations, keyBytes, digest)
+  const { clientKey, serverKey, storedKey } = await deriveKeys(kind, secret, Buffer.from(salt, "base64"), iterations)
   const last = `c=biws,r=${bothNonces}`
   const signed = `${first},${challenge},${last}`
-  const clientKey = hmac(salted, "Client Key")
-  const signature = hmac(hash(digest, clientKey, "buffer"), signed)
+  const sign = (key: Uint8Array) => Buffer.from(hmac(hashOf[kind].name, key, signed))
+  const signature = sign(storedKey)
   const proof = Buffer.from(clientKey.map((byte, index) => byte ^ signature.readUInt8(index))).toString("base64")
   const [verifier] = (await say(`${last},p=${proof}`, proof)).split(",")
-  if (verifier !== `v=${hmac(hmac(salted, "Server Key"), signed).toString("base64")}`) {
+  if (verifier !== `v=${sign(serverKey).toString("base64")}`) {
     throw kafkaFailed("setting", `${subject}: the server does not prove that it knows the password`)
   }
 }
