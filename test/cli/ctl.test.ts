@@ -1,6 +1,8 @@
 // `emqttd ctl` against a broker as a process. Each command runs once as a process, and further cases run in this one.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { once } from "node:events"
 import * as fs from "node:fs"
+import { createServer } from "node:http"
 import * as os from "node:os"
 import * as path from "node:path"
 import { eventually } from "../support/eventually.ts"
@@ -116,6 +118,17 @@ describe("emqttd ctl", () => {
       assert.include(trace.stderr, "the trace was cut off")
     }
   )
+
+  it("trace says that it was cut off within a line", async (context) => {
+    fs.mkdirSync(path.join(directory, "halved"))
+    const server = createServer((_, response) =>
+      response.writeHead(200, { "content-type": "text/event-stream" }).end(`data: {"at":`)
+    )
+    context.onTestFinished(() => void server.close())
+    await once(server.listen(path.join(directory, "halved", "emqttd.sock")), "listening")
+    const { stderr } = await ctl("trace", "client", "c", "--data", "halved")
+    assert.include(stderr, "the trace was cut off")
+  })
 
   it("users: added, listed, changed and deleted; the password comes from standard input", async () => {
     const asked = (input: string, ...args: ReadonlyArray<string>) =>

@@ -22,13 +22,13 @@ const lineOf = ({ at, by_text, client_id, kind, name, peer, tenant, text }: Trac
 
 const cutOff = "emqttd: the trace was cut off. The node has stopped"
 
-/** Returns the lines of an event stream. An event may arrive in several parts. */
-const linesOf = <E>(bytes: Stream.Stream<Uint8Array, E>): Stream.Stream<TraceLine, E> =>
+/** Returns the lines of an event stream. An event may arrive in several parts, and the last one may be cut off. */
+const linesOf = <E>(bytes: Stream.Stream<Uint8Array, E>) =>
   bytes.pipe(
     Stream.decodeText(),
     Stream.splitLines,
     Stream.filter((line) => line.startsWith("data: ")),
-    Stream.map((line): TraceLine => JSON.parse(line.slice("data: ".length)))
+    Stream.mapEffect((line) => Effect.try((): TraceLine => JSON.parse(line.slice("data: ".length))))
   )
 
 const follow = (subject: TraceSubject, argument: string, about: string, description: string) =>
