@@ -350,6 +350,12 @@ describe("the operator", { timeout: 120_000 }, () => {
     assert.include(await ctl("events", "dev1", "--tenant", "acme"), "disconnected by the administrator")
   })
 
+  it("is warned that a user without a tenant reaches all tenants", async () => {
+    const { ctl } = await start()
+    assert.include(await ctl("users", "add", "own", "--generate"), "can use the topics of all tenants")
+    assert.notInclude(await ctl("users", "add", "dev2", "--generate", "--tenant", "acme"), "all tenants")
+  })
+
   it("cannot give --tenant to a node of an earlier release, which would ignore it", async () => {
     const directory = mkdtempSync(join(tmpdir(), "emqttd-earlier-"))
     const asked: Array<string> = []
@@ -380,7 +386,10 @@ describe("the operator", { timeout: 120_000 }, () => {
     assert.match(await remote("devices", "list"), /^CLIENT ID +NAME .*\ndev1 .*\n?$/)
     assert.match(await remote("devices", "show", "dev1"), /^device +dev1\n/)
     assert.match(await remote("devices", "export"), /,protocol\r\ndev1,/)
-    assert.match(await remote("users", "add", "dev3", "--generate"), /^(?![^]*Only the operator)[^]*acme\/dev3/)
+    assert.match(
+      await remote("users", "add", "dev3", "--generate"),
+      /^(?![^]*(?:Only the operator|all tenants))[^]*acme\/dev3/
+    )
     assert.match(await remote("users", "list"), /^USER .*\nacme\/dev .*\nacme\/dev3 .*\n?$/)
     assert.include(await remote("status"), "Only the operator")
   })

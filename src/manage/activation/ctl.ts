@@ -61,9 +61,18 @@ const activate = Effect.fnUntraced(function* (activation: Activation) {
 
 export const enableFlag = switchFlag("enable", "Also change the settings so that it takes effect, without a question")
 
+/** Runs after a user or a certificate was added without a tenant. The list fails for a tenant's own login. */
+export const warnWithoutTenant = Effect.gen(function* () {
+  const page = yield* ask((api) => Effect.orElseSucceed(api.tenants.list({ query: { limit: 0 } }), () => undefined))
+  if (page === undefined || page.total === 0) return
+  const reach = "a client without a tenant can use the topics of all tenants, unless access rules forbid that"
+  printNotice(`warning: ${reach}. Add the device of a customer with --tenant`, "warning")
+})
+
 /** Runs after a user or an access rule was added. `isConfirmed` is the value of `enableFlag`. */
 export const offerActivation = Effect.fnUntraced(function* (subject: Subject, isConfirmed: boolean, tenant?: string) {
   const { active, command, inactive } = words[subject]
+  if (subject === "users" && tenant === undefined) yield* warnWithoutTenant
   // A node of an earlier release does not know the request. That matters only if the operator wants the change.
   const activation = yield* ask((api) =>
     Effect.catch(api.activation[subject](), (error) => isConfirmed ? Effect.fail(error) : Effect.undefined)

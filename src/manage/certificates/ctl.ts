@@ -14,6 +14,7 @@ import {
 } from "../../terminal/flags.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { plain, timeText } from "../../terminal/render.ts"
+import { warnWithoutTenant } from "../activation/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"
 import { caCommand } from "./ctlCa.ts"
@@ -96,6 +97,7 @@ const client = Command.make("client", {
         ...issued.client_command.includes("--cafile") ? ["  emqttd ctl certificates authority > emqttd-ca.crt"] : [],
         `  ${issued.client_command}`
       ].map(plain))
+    if (tenant === undefined) yield* warnWithoutTenant
   })).pipe(
     Command.withDescription(
       "Issue a client certificate for mutual TLS, and write NAME.crt and NAME.key into this folder. It overwrites nothing."
