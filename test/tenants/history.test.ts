@@ -3,7 +3,17 @@ import { afterEach, assert, describe, it } from "@effect/vitest"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { killAndWait } from "../cluster/deadMembers.ts"
 import { payloads, publishInside } from "../stream/reading.ts"
-import { addCustomer, addOperator, call, device, historyOf, ok, service, withHistory } from "./removalSupport.ts"
+import {
+  addCustomer,
+  addOperator,
+  call,
+  device,
+  historyOf,
+  ok,
+  service,
+  withHistory,
+  withNodes
+} from "./removalSupport.ts"
 
 await import("../../src/manage/server/webHandler.ts")
 
@@ -11,7 +21,7 @@ let cluster: BrokerCluster
 afterEach(() => cluster.stop())
 
 const start = async (...names: ReadonlyArray<string>) => {
-  cluster = new BrokerCluster(withHistory)
+  cluster = new BrokerCluster((settings) => withNodes(names.length, withHistory(settings)))
   const [a, b] = await cluster.start(...names)
   assert(a !== undefined)
   await Promise.all([addCustomer(a, "acme"), addCustomer(a, "Big Co"), addOperator(a)])

@@ -16,7 +16,17 @@ import { payloads } from "../stream/reading.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 import { jumpClock } from "../support/jumpClock.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
-import { addCustomer, addOperator, call, device, historyOf, ok, service, withHistory } from "./removalSupport.ts"
+import {
+  addCustomer,
+  addOperator,
+  call,
+  device,
+  historyOf,
+  ok,
+  service,
+  withHistory,
+  withNodes
+} from "./removalSupport.ts"
 import { loginOf, password } from "./support.ts"
 
 await import("../../src/manage/server/webHandler.ts")
@@ -25,11 +35,9 @@ let cluster: BrokerCluster | undefined
 afterEach(() => cluster?.stop())
 
 const start = async (names: ReadonlyArray<string>, change = (settings: Settings) => settings) => {
-  const all = cluster = new BrokerCluster((settings) => {
-    // A node alone would wait three seconds for its peers.
-    const peers = names.length === 1 ? [] : settings.cluster.peers
-    return change(withoutWait(withHistory({ ...settings, cluster: { ...settings.cluster, peers } })))
-  })
+  const all = cluster = new BrokerCluster((settings) =>
+    change(withNodes(names.length, withoutWait(withHistory(settings))))
+  )
   const nodes = await all.start(...names)
   const [a, b] = nodes
   assert(a !== undefined)

@@ -25,6 +25,10 @@ export const withHistory = (settings: Settings): Settings => ({
   ]
 })
 
+/** A single node gets no peers. Its first client would wait 3 s for them after each start. */
+export const withNodes = (count: number, settings: Settings): Settings =>
+  count > 1 ? settings : { ...settings, cluster: { ...settings.cluster, peers: [] } }
+
 const apis = new WeakMap<Broker, ReturnType<typeof lazyApi>>()
 
 /** A request of the operator, or of an administrator of this tenant. */
