@@ -2,6 +2,7 @@
 // writes it as in a file. Used by the tables in `sections/`.
 // The error of a codec names the expected value with its range, and the actual value unless it is a secret.
 import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation } from "effect"
+import { isLoopback } from "../platform/addresses.ts"
 import { networkOf } from "../platform/network.ts"
 import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"
 import { namesFile, type Secret, shownCommand, shownSecret } from "./Secret.ts"
@@ -320,6 +321,12 @@ export const shownSecretAddress = (value: string): string =>
 /** True for a URL with one of these schemes and a host, and without a login. */
 export const isAddressOf = (schemes: ReadonlyArray<string>, value: string): boolean =>
   schemes.includes(/^(\w+):\/\/[^\s/?#@\\]+(?:[/?#]\S*)?$/.exec(value)?.[1] ?? "") && URL.canParse(value)
+
+/** True for an http:// address on another machine. */
+export const isUnencrypted = (address: string): boolean => {
+  const url = URL.parse(address)
+  return url?.protocol === "http:" && !isLoopback(url.hostname)
+}
 
 export const addressList = (expected: string): ValueCodec<ReadonlyArray<string>> => ({
   ...wordList(expected, undefined, (list) => list.map(shownAddress)),

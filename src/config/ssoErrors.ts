@@ -1,15 +1,15 @@
 // Checks that the settings of `[sso]` fit each other. Pure.
-import { isLoopback } from "../platform/addresses.ts"
 import type { CrossError } from "./listenerErrors.ts"
 import type { SsoSettings } from "./sections/sso.ts"
+import { isUnencrypted } from "./settingCodecs.ts"
 
 export const ssoWarnings = (settings: SsoSettings): ReadonlyArray<string> => {
   const { administrators, issuer, tenantAdministrators, tenantViewers, viewers } = settings
-  const url = URL.parse(issuer)
-  if (url === null) return []
-  const isPlain = url.protocol === "http:" && !isLoopback(url.hostname.replace(/^\[(.*)\]$/, "$1"))
+  if (issuer === "") return []
   return [
-    ...isPlain ? ["sso.issuer has no TLS, so anybody on the way to the provider can log in. Use https://"] : [],
+    ...isUnencrypted(issuer)
+      ? ["sso.issuer has no TLS, so anybody on the way to the provider can log in. Use https://"]
+      : [],
     ...[administrators, viewers, tenantAdministrators, tenantViewers].flat().length === 0
       ? ["sso.administrators and sso.viewers are empty, so nobody can log in by single sign-on"]
       : []

@@ -3,12 +3,10 @@
 import { Effect, Predicate } from "effect"
 import type { AccountRole } from "../access/accounts/accountRoles.ts"
 import { personOf, personPrincipalName, severalTenants } from "../access/accounts/personOf.ts"
-import { readPem } from "../access/readText.ts"
 import type { Claims } from "../access/tokens/claims.ts"
 import { type KeysHost, roughly } from "../access/tokens/RemoteKeys.ts"
 import { quoted } from "../access/tokens/Token.ts"
-import { makeProviderVerifier, mismatch, type TokenVerifier } from "../access/tokens/TokenVerifier.ts"
-import { dialLimitsOf } from "../config/guard/dialLimitsOf.ts"
+import { makeSsoVerifier, mismatch, type TokenVerifier } from "../access/tokens/TokenVerifier.ts"
 import type { SsoSettings } from "../config/sections/sso.ts"
 import type { Settings } from "../config/Settings.ts"
 
@@ -20,22 +18,11 @@ export type TokenCheck =
 
 export type CheckAccessToken = (token: string) => Promise<TokenCheck>
 
-/** A new token must work although the broker's clock is a little behind. The end of a token has no leeway. */
-const leewayMillis = 30_000
-
 /** The keys stay fresh until the scope ends. Fails with a line for the operator. */
 export const makeAccessTokens = Effect.fnUntraced(function* (settings: Settings, host: KeysHost) {
-  const { sso } = settings
-  const verifier = yield* makeProviderVerifier({
-    name: "sso.issuer",
-    issuer: sso.issuer,
-    audience: [sso.audience],
-    ca: yield* readPem("sso.ca", sso.ca),
-    dialLimits: dialLimitsOf(settings),
-    leewayMillis
-  }, host)
+  const verifier = yield* makeSsoVerifier(settings, "access", host)
   yield* Effect.forkScoped(verifier.keepFresh)
-  return (token: string) => Effect.runPromise(check(verifier, sso, token))
+  return (token: string) => Effect.runPromise(check(verifier, settings.sso, token))
 })
 
 const check = (verifier: TokenVerifier, sso: SsoSettings, token: string): Effect.Effect<TokenCheck> =>
@@ -54,6 +41,7 @@ const check = (verifier: TokenVerifier, sso: SsoSettings, token: string): Effect
 const clientClaims = ["azp", "client_id", "appid", "cid"]
 
 const claimsError = (claims: Claims, { apiClients, ctlClientId }: SsoSettings, now: number): string | undefined => {
+  // The end of a token has no leeway.
   const overdueMillis = now - Number(claims["exp"]) * 1_000
   if (overdueMillis >= 0) return `expired ${roughly(overdueMillis)} ago`
   const allowed = [ctlClientId, ...apiClients].filter((one) => one !== "")

@@ -323,6 +323,18 @@ describe("the recheck", { timeout: 120_000 }, () => {
     await eventually("the provider confirms it", async () => await whoIs(url, login) === ann && !isDue())
   })
 
+  it("does not confirm a login by its access token alone while UserInfo fails", async () => {
+    const { alerts, logInAs, pass, provider, url } = await start()
+    const login = await logInAs("ann")
+    // Only the ID token and UserInfo make her an administrator. A refresh need not bring an ID token.
+    provider.users.set("ann", { groups: [], roles: ["staff"] })
+    provider.issued.push = (body) => Number(Reflect.deleteProperty(body, "id_token"))
+    provider.gate = (path) => void (provider.isDown = path === "/me")
+    pass(5 * minute)
+    assert.strictEqual(await whoIs(url, login), ann)
+    await eventually("the alert begins", () => /UserInfo.*503/.test(alerts()))
+  })
+
   it("does not hold up a request for a slow provider, nor bring back a login that ends meanwhile", async () => {
     const { broker, logInAs, pass, provider, refreshes, url } = await start()
     const login = await logInAs("ann")
@@ -398,6 +410,23 @@ describe("a logout", { timeout: 120_000 }, () => {
     assert.strictEqual(new URL(location).searchParams.get("id_token_hint"), provider.issued[0]?.id_token)
     assert.strictEqual(await provider.visit(location, "ann", cookies), `${url}/`)
     assert.strictEqual(await whoIs(url, await logInAs("bob", cookies)), bob)
+  })
+
+  it("at the dashboard revokes the refresh token, and does not wait for that", async () => {
+    const { logInAs, provider, url } = await start()
+    const login = await logInAs("ann")
+    const { promise: held, resolve: release } = Promise.withResolvers<void>()
+    provider.gate = (path) => path === "/token/revocation" ? held : undefined
+    assert.strictEqual((await send("POST", `${url}/logout`, login)).status, 204)
+    release()
+    const [{ refresh_token = "" }] = provider.issued
+    await eventually("the provider refuses the token", async () => {
+      const { client_id, client_secret } = provider.settings
+      // With a scope that was not granted, a valid token is not used up.
+      const form = { client_id, client_secret, grant_type: "refresh_token", refresh_token, scope: "other" }
+      const response = await fetch(`${provider.issuer}/token`, { method: "POST", body: new URLSearchParams(form) })
+      return (await response.json()).error === "invalid_grant"
+    })
   })
 
   it("at the provider ends the logins of that session only", async () => {

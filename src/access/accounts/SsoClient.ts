@@ -1,18 +1,19 @@
-// The dashboard's client at the OpenID Connect provider: the code flow with PKCE, the refresh, and the URL for a logout.
+// The dashboard's client at the OpenID Connect provider: the code flow with PKCE, the refresh, and the logout.
 // This file and openid-client are loaded at the first login.
 // A login needs no state in the broker. The browser keeps the verifier of PKCE, and state and nonce follow from it.
 // The tokens come straight from the token endpoint, so TLS vouches for them (OpenID Connect Core, 3.1.3.7).
 import { Effect, Predicate, Result } from "effect"
-import { decodeJwt } from "jose"
 import { createHmac } from "node:crypto"
 import * as oidc from "openid-client"
 import type { SsoSettings } from "../../config/sections/sso.ts"
 import { hidden } from "../../config/shownAddress.ts"
 import type { DialLimits } from "../../platform/outbound/addressGuard.ts"
+import { boundedBody } from "../../platform/outbound/boundedBody.ts"
 import { fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
 import { requestError } from "../../platform/outbound/httpExchange.ts"
 import { errorCode, tryOr } from "../../std/errors.ts"
 import type { Claims } from "../tokens/claims.ts"
+import { quoted, readToken } from "../tokens/Token.ts"
 import type { Confirmation, KeptTokens } from "./PersonLogins.ts"
 import { personOf } from "./personOf.ts"
 import { readSsoFiles } from "./readSsoFiles.ts"
@@ -105,6 +106,13 @@ export class SsoClient {
     }
   }
 
+  /** Does nothing if the provider has no revocation endpoint. */
+  async revoke({ refreshToken }: KeptTokens): Promise<SsoFailed | void> {
+    if (refreshToken === undefined || this.configuration.serverMetadata().revocation_endpoint === undefined) return
+    return oidc.tokenRevocation(this.configuration, refreshToken, { token_type_hint: "refresh_token" })
+      .catch((error) => failureOf("the revocation", error, [refreshToken]))
+  }
+
   /** Returns undefined if the provider has no end-session endpoint. */
   logoutUrl({ idToken, redirectUri }: KeptTokens): string | undefined {
     const parameters = {
@@ -128,10 +136,11 @@ export class SsoClient {
 
   private async read(response: TokenResponse, kept: KeptTokens): Promise<ProviderResponse | SsoFailed> {
     const { settings } = this
-    const [id_token, decoded] = [response.claims(), tryOr(() => decodeJwt(response.access_token), undefined)]
+    const [id_token, access] = [response.claims(), readToken(response.access_token)]
     // The access token may be opaque, or meant for another service, as that for Microsoft Graph is.
-    const isOwn = decoded?.iss === settings.issuer && (decoded.sub ?? kept.sub) === kept.sub
-    const inTokens = { ...id_token && { id_token }, ...isOwn && { access_token: decoded } }
+    const isOwn = access?._tag === "Token" && access.claims["iss"] === settings.issuer &&
+      (access.claims["sub"] ?? kept.sub) === kept.sub
+    const inTokens = { ...id_token && { id_token }, ...isOwn && { access_token: access.claims } }
     const hasRole = personOf(settings, ...Object.values(inTokens)).role !== undefined
     const tokens = {
       ...kept,
@@ -140,8 +149,8 @@ export class SsoClient {
     }
     // Some providers name the groups only there.
     const userinfo = id_token && hasRole ? undefined : await this.userInfo(response.access_token, kept.sub)
-    if (userinfo instanceof SsoFailed && !hasRole) return new SsoFailed("broken", userinfo.message, tokens)
-    const claims = { ...inTokens, ...userinfo && !(userinfo instanceof SsoFailed) && { userinfo } }
+    if (userinfo instanceof SsoFailed) return new SsoFailed("broken", userinfo.message, tokens)
+    const claims = { ...inTokens, ...userinfo && { userinfo } }
     const sid = id_token?.["sid"]
     return {
       claims,
@@ -157,12 +166,8 @@ export class SsoClient {
     try {
       return await oidc.fetchUserInfo(this.configuration, accessToken, sub)
     } catch (error) {
-      const cause = error instanceof Error ? error.cause : undefined
-      const status = error instanceof oidc.WWWAuthenticateChallengeError
-        ? error.status
-        : cause instanceof Response
-        ? cause.status
-        : undefined
+      const response = error instanceof oidc.WWWAuthenticateChallengeError ? error.response : causeOf(error)
+      const status = response instanceof Response ? response.status : undefined
       if (status === 400 || status === 401 || status === 403) return undefined
       return status === undefined ? failureOf("UserInfo", error, [accessToken]) : new SsoFailed(
         "broken",
@@ -177,38 +182,40 @@ export const discoverProvider = async (settings: SsoSettings, limits: DialLimits
   const files = await Effect.runPromise(Effect.result(readSsoFiles(settings)))
   if (Result.isFailure(files)) return new SsoFailed("broken", files.failure.message)
   const { ca, secret } = files.success
-  try {
-    return new SsoClient(
-      settings,
-      await configure(settings, secret, fetchFor(settings, ca, limits))
-    )
-  } catch (error) {
-    return failureOf("discovery", error, [])
-  }
-}
-
-const configure = async (settings: SsoSettings, secret: string, send: oidc.CustomFetch) => {
-  const { clientId, issuer } = settings
   // The body comes first, because providers disagree about the encoding of Basic credentials.
   const authenticate: oidc.ClientAuth = (server, ...rest) => {
     const inBody = server.token_endpoint_auth_methods_supported?.includes("client_secret_post") === true
     const method = secret === "" ? oidc.None() : (inBody ? oidc.ClientSecretPost : oidc.ClientSecretBasic)(secret)
     method(server, ...rest)
   }
+  try {
+    const client = { client_id: settings.clientId }
+    const configuration = await readDiscovery(settings.issuer, client, authenticate, fetchFor(settings, ca, limits))
+    // This throws if the provider has no such endpoint.
+    oidc.buildAuthorizationUrl(configuration, {})
+    return new SsoClient(settings, configuration)
+  } catch (error) {
+    return failureOf("discovery", error, [])
+  }
+}
+
+/** `emqttd ctl login` uses it too. Throws SsoFailed if the document names another issuer. */
+export const readDiscovery = async (
+  issuer: string,
+  client: oidc.ClientMetadata,
+  authenticate: oidc.ClientAuth,
+  send: oidc.CustomFetch
+) => {
   const document = new URL(`${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`)
-  const configuration = await oidc.discovery(document, clientId, undefined, authenticate, {
+  const configuration = await oidc.discovery(document, client.client_id, client, authenticate, {
     [oidc.customFetch]: send,
     timeout: timeoutSeconds,
     execute: issuer.startsWith("http:") ? [oidc.allowInsecureRequests] : []
   })
   // The library's own comparison would accept all tenants of Microsoft Entra.
   const named = configuration.serverMetadata().issuer
-  if (named !== issuer) {
-    throw new SsoFailed("broken", `the provider calls itself ${quoted(named)}, and sso.issuer must be exactly that`)
-  }
-  // This throws if the provider has no such endpoint.
-  oidc.buildAuthorizationUrl(configuration, {})
-  return configuration
+  if (named === issuer) return configuration
+  throw new SsoFailed("broken", `the provider calls itself ${quoted(named)}, and sso.issuer must be exactly that`)
 }
 
 /** Requests are rare, so each has its own connection, and nothing has to be closed later. */
@@ -219,7 +226,9 @@ const fetchFor =
     try {
       const response = await trusting.fetch(url, { ...init as RequestInit, ...trusting.optionsFor(url) })
       const { headers, status } = response
-      return new Response(await limitedBody(response), { headers, status })
+      const body = await boundedBody(response, maxResponseBytes)
+      if (body === undefined) throw new Error("its response is larger than 1 MiB")
+      return new Response(body.length === 0 ? null : body, { headers, status })
     } catch (error) {
       throw new SsoFailed("broken", `${new URL(url).host} cannot be reached: ${requestError(error)}`)
     } finally {
@@ -227,17 +236,7 @@ const fetchFor =
     }
   }
 
-const limitedBody = async ({ body }: Response) => {
-  const chunks: Array<Uint8Array> = []
-  let bytes = 0
-  for await (const chunk of body ?? []) {
-    if ((bytes += chunk.length) > maxResponseBytes) throw new Error("its response is larger than 1 MiB")
-    chunks.push(chunk)
-  }
-  return bytes === 0 ? null : Buffer.concat(chunks)
-}
-
-const quoted = (text: string): string => JSON.stringify(text.slice(0, 200))
+const causeOf = (error: unknown): unknown => error instanceof Error ? error.cause : undefined
 
 const wordsOf = (...parts: ReadonlyArray<string | null | undefined>): string => quoted(parts.filter(Boolean).join(": "))
 
@@ -254,7 +253,7 @@ const adviceByError: ReadonlyMap<string, string> = new Map([
 /** A provider may quote what it has refused, so the message leaves out the `secrets`. */
 const failureOf = (step: string, error: unknown, secrets: ReadonlyArray<string>): SsoFailed => {
   if (error instanceof SsoFailed) return error
-  const cause = error instanceof Error ? error.cause : undefined
+  const cause = causeOf(error)
   if (cause instanceof SsoFailed) return cause
   if (error instanceof oidc.ResponseBodyError) {
     const description = secrets.reduce((text, one) => text.replaceAll(one, hidden), error.error_description ?? "")

@@ -16,14 +16,14 @@ import type { KeptKeys } from "./KeptKeys.ts"
 import { type KeySet, parseKeySet } from "./KeySet.ts"
 import { quoted } from "./Token.ts"
 
-export interface KeyTimes {
+interface KeyTimes {
   readonly refreshMillis: number
   readonly cooldownMillis: number
   readonly maxAgeMillis: number
   readonly timeoutMillis: number
 }
 
-export const usualKeyTimes: KeyTimes = {
+const usualKeyTimes: KeyTimes = {
   refreshMillis: 600_000,
   cooldownMillis: 30_000,
   maxAgeMillis: 86_400_000,
@@ -65,9 +65,7 @@ export class RemoteKeys {
   failure = ""
   private readonly times: KeyTimes
   private readonly host: KeysHost
-  private readonly download: Effect.Effect<KeySet, string>
-  private readonly clock: Clock.Clock
-  private readonly scope: Scope.Scope
+  private readonly parts: { download: Effect.Effect<KeySet, string>; clock: Clock.Clock; scope: Scope.Scope }
   /** A digest, because a URL may have a secret. */
   private readonly source: string
   private keys: KeySet | undefined
@@ -78,18 +76,12 @@ export class RemoteKeys {
   constructor(
     { address, name, times = usualKeyTimes }: RemoteKeysOptions,
     host: KeysHost,
-    parts: {
-      readonly download: Effect.Effect<KeySet, string>
-      readonly clock: Clock.Clock
-      readonly scope: Scope.Scope
-    }
+    parts: RemoteKeys["parts"]
   ) {
     this.name = name
     this.times = { ...times, refreshMillis: Math.min(times.refreshMillis, times.maxAgeMillis / 2) }
     this.host = host
-    this.download = parts.download
-    this.clock = parts.clock
-    this.scope = parts.scope
+    this.parts = parts
     this.source = hash("sha256", "issuer" in address ? `issuer ${address.issuer}` : address.jwksUrl, "base64url")
     const kept = host.tokenKeys?.find(this.source)
     this.keys = kept && parseKeySet(kept.text)
@@ -148,7 +140,7 @@ export class RemoteKeys {
   }
 
   private get now(): number {
-    return Number(this.clock.monotonicTimeNanosUnsafe() / 1_000_000n)
+    return Number(this.parts.clock.monotonicTimeNanosUnsafe() / 1_000_000n)
   }
 
   /** Waits for the download under way, or begins one. It continues if nobody waits for it any more. */
@@ -156,12 +148,12 @@ export class RemoteKeys {
     return Effect.suspend(() => {
       if (this.fetching !== undefined) return Deferred.await(this.fetching)
       const fetching = Deferred.makeUnsafe<void>()
-      const work = Effect.match(this.download, {
+      const work = Effect.match(this.parts.download, {
         onFailure: (reason) => this.failed(reason),
         onSuccess: (keys) => this.take(keys)
       })
       this.fetching = fetching
-      const begin = Effect.map(Effect.forkIn(work, this.scope), (fiber) =>
+      const begin = Effect.map(Effect.forkIn(work, this.parts.scope), (fiber) =>
         fiber.addObserver(() => {
           this.fetching = undefined
           Deferred.doneUnsafe(fetching, Effect.void)

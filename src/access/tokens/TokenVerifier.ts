@@ -1,8 +1,10 @@
 // Verifies the tokens of one issuer: algorithm, signature, kind, issuer, audience and times (RFC 7519, RFC 8725).
 // A refusal names the values. A key that the token itself brings or names by URL counts for nothing.
 import { Clock, Effect } from "effect"
-import type { DialLimits } from "../../platform/outbound/addressGuard.ts"
+import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
+import { readPem } from "../readText.ts"
 import type { Claims } from "./claims.ts"
 import type { KeySet, SigningKey } from "./KeySet.ts"
 import { type KeysHost, RemoteKeys, roughly } from "./RemoteKeys.ts"
@@ -28,7 +30,7 @@ export interface VerifiedToken {
   readonly expiresAt: number | undefined
 }
 
-export interface Expectations {
+export interface VerifierOptions {
   /** Empty accepts any. */
   readonly issuers: ReadonlyArray<string>
   /** The token must have one of these. Empty accepts any. */
@@ -38,9 +40,6 @@ export interface Expectations {
   readonly requireExp: boolean
   /** Empty accepts all for which there is a secret or a key. */
   readonly algorithms: ReadonlyArray<string>
-}
-
-export interface VerifierOptions extends Expectations {
   readonly secret?: SigningKey | undefined
   readonly keys?: KeySet | RemoteKeys | undefined
   /** In ms since 1970. */
@@ -170,34 +169,20 @@ const wrongSignature = ({ header }: Token, { hint }: SigningKey): string =>
     ? "this token is for Microsoft Graph. Ask for a scope of the broker's own application"
     : `the signature is not by a configured key${hint === undefined ? "" : `. ${hint}`}`
 
-export interface ProviderOptions extends Partial<Omit<Expectations, "issuers">> {
-  /** The setting with the issuer, for messages. */
-  readonly name: string
-  readonly issuer: string
-  readonly audience: ReadonlyArray<string>
-  /** PEM. Undefined means the CAs of the system. */
-  readonly ca?: string | undefined
-  readonly dialLimits: DialLimits
-}
-
-/**
- * Makes the verifier of an OpenID Connect provider, whose keys are found by discovery. By default it takes only access
- * tokens. It sends no request yet, and fails with a line for the operator.
- */
-export const makeProviderVerifier = Effect.fnUntraced(function* (options: ProviderOptions, host: KeysHost) {
-  const { algorithms = [], audience, ca, dialLimits, issuer, name } = options
-  const { kinds = ["access"], leewayMillis = 0, requireExp = true } = options
-  const keys = yield* RemoteKeys.make({ name, address: { issuer, dialLimits }, ca }, host)
+/** Makes a verifier for one kind of token of the provider of `[sso]`. Sends no request. Fails with a line for the log. */
+export const makeSsoVerifier = Effect.fnUntraced(function* (settings: Settings, kind: TokenKind, host: KeysHost) {
+  const { audience, ca, clientId, issuer } = settings.sso
+  const address = { issuer, dialLimits: dialLimitsOf(settings) }
   const clock = yield* Clock.Clock
-  const systemTime = () => clock.currentTimeMillisUnsafe()
   return new TokenVerifier({
-    algorithms,
-    audience,
     issuers: [issuer],
-    keys,
-    kinds,
-    leewayMillis,
-    requireExp,
-    systemTime
+    audience: [kind === "access" ? audience : clientId],
+    kinds: [kind],
+    // A new token must work although the broker's clock is a little behind.
+    leewayMillis: 30_000,
+    requireExp: true,
+    algorithms: [],
+    keys: yield* RemoteKeys.make({ name: "sso.issuer", address, ca: yield* readPem("sso.ca", ca) }, host),
+    systemTime: () => clock.currentTimeMillisUnsafe()
   })
 })

@@ -11,6 +11,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { decodePem } from "../../platform/decodeText.ts"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
 import { dialRefusedCode } from "../../platform/outbound/addressGuard.ts"
+import { boundedBody } from "../../platform/outbound/boundedBody.ts"
 import { fetchTrusting, type Trusting } from "../../platform/outbound/fetchTrusting.ts"
 import { backoffMillis } from "../../std/backoff.ts"
 import { errorCode, errorMessage, messageWithCauses } from "../../std/errors.ts"
@@ -87,16 +88,6 @@ export const expect = <A>(schema: Schema.Codec<A, unknown>, reply: Reply): A => 
 /** True if the same request may succeed later. */
 export const isTransient = ({ status }: Reply): boolean => status === 429 || status >= 500
 
-const textOf = async (url: string, { body }: Response): Promise<string> => {
-  const chunks: Array<Uint8Array> = []
-  let size = 0
-  for await (const chunk of body ?? []) {
-    if ((size += chunk.length) > largestResponseBytes) throw unexpected(url, "is too large")
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString()
-}
-
 export const failedAs = (code: string) => (error: unknown) =>
   error instanceof OrderFailed ? error : new OrderFailed(code, errorMessage(error))
 
@@ -141,7 +132,9 @@ export class AcmeServer {
     try {
       const response = await this.fetch(url, { ...init, signal: AbortSignal.any([this.signal, late]) })
       this.nonce = response.headers.get("replay-nonce") ?? undefined
-      return { url, status: response.status, headers: response.headers, text: await textOf(url, response) }
+      const body = await boundedBody(response, largestResponseBytes)
+      if (body === undefined) throw unexpected(url, "is too large")
+      return { url, status: response.status, headers: response.headers, text: body.toString() }
     } catch (error) {
       if (error instanceof OrderFailed) throw error
       const reason = late.aborted ? `no response within ${requestMillis / 1000} s` : messageWithCauses(error)

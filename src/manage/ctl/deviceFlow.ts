@@ -2,6 +2,8 @@
 // It is loaded only for these. No message contains a token.
 import { Clock, Effect } from "effect"
 import * as oidc from "openid-client"
+import { readDiscovery } from "../../access/accounts/SsoClient.ts"
+import { SsoFailed } from "../../access/accounts/SsoFailed.ts"
 import { hidden } from "../../config/shownAddress.ts"
 import { fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
 import { requestError } from "../../platform/outbound/httpExchange.ts"
@@ -14,11 +16,10 @@ import type { StoredLogin } from "./StoredLogin.ts"
 /** The node and the provider of a login. */
 export type LoginTarget = Pick<StoredLogin, "ca" | "client_id" | "issuer" | "url">
 
-const timeoutSeconds = 10
-
 const refused = (message: string) => new RemoteFailed({ message, exitCode: ExitCode.Refused })
 
 const failureOf = ({ issuer, refresh_token }: Partial<StoredLogin>, step: string, error: unknown): RemoteFailed => {
+  if (error instanceof SsoFailed) return refused(plain(error.message))
   if (error instanceof oidc.ResponseBodyError && error.status < 500 && error.status !== 429) {
     const said = [error.error, error.error_description].filter(Boolean).join(": ")
     const shown = refresh_token ? said.replaceAll(refresh_token, hidden) : said
@@ -39,22 +40,16 @@ const failureOf = ({ issuer, refresh_token }: Partial<StoredLogin>, step: string
 const attempt = <A>(target: LoginTarget, step: string, send: (signal: AbortSignal) => Promise<A>) =>
   Effect.tryPromise({ try: send, catch: (error) => failureOf(target, step, error) })
 
-const discover = Effect.fnUntraced(function* (target: LoginTarget) {
-  const { ca, client_id, issuer } = target
-  const configuration = yield* attempt(target, "discovery", () => {
+const discover = (target: LoginTarget) =>
+  attempt(target, "discovery", () => {
     // The process ends after the command, which closes the connections.
-    const trusting = fetchTrusting({ dialLimits: undefined, ca })
-    const document = new URL(`${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`)
+    const trusting = fetchTrusting({ dialLimits: undefined, ca: target.ca })
+    const send: oidc.CustomFetch = (url, init) =>
+      trusting.fetch(url, { ...init as RequestInit, ...trusting.optionsFor(url) })
     // ctl does not use the ID token. So the check of its times must not fail a login on a machine with a wrong clock.
-    return oidc.discovery(document, client_id, { [oidc.clockTolerance]: Number.MAX_SAFE_INTEGER }, oidc.None(), {
-      [oidc.customFetch]: (url, init) => trusting.fetch(url, { ...init as RequestInit, ...trusting.optionsFor(url) }),
-      timeout: timeoutSeconds,
-      execute: issuer.startsWith("http:") ? [oidc.allowInsecureRequests] : []
-    })
+    const client = { client_id: target.client_id, [oidc.clockTolerance]: Number.MAX_SAFE_INTEGER }
+    return readDiscovery(target.issuer, client, oidc.None(), send)
   })
-  const named = configuration.serverMetadata().issuer
-  return named === issuer ? configuration : yield* refused(plain(`the provider calls itself ${named}, not ${issuer}`))
-})
 
 const withTokens = (former: LoginTarget & Partial<StoredLogin>, tokens: oidc.TokenEndpointResponse) =>
   Effect.map(Clock.currentTimeMillis, (now): StoredLogin => {

@@ -1,7 +1,7 @@
 // Carries out `emqttd ctl login` and `emqttd ctl logout`. A login is stored only if the node accepts its token.
 import { Effect, Schema } from "effect"
 import { HttpClientError } from "effect/http"
-import { isLoopback } from "../../platform/addresses.ts"
+import { isUnencrypted } from "../../config/settingCodecs.ts"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
@@ -46,11 +46,6 @@ const get = <A>(node: RemoteNode, path: string, schema: Schema.Decoder<A>, login
     const message = `the node on ${url} did not respond as expected`
     return cause instanceof RemoteFailed ? cause : new RemoteFailed({ message, exitCode: ExitCode.Unavailable })
   }))
-}
-
-const isUnencrypted = (address: string): boolean => {
-  const url = URL.parse(address)
-  return url?.protocol === "http:" && !isLoopback(url.hostname.replace(/^\[(.*)\]$/, "$1"))
 }
 
 export const logIn = Effect.fnUntraced(function* (providerCacert: string | undefined) {

@@ -28,7 +28,7 @@ import { html, htmlPage } from "../htmlPage.ts"
 import { cookieHeader, loginsOf, tokenHeader } from "../loginCookie.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
-import { logoutUrlOf } from "../sso/ssoClientOf.ts"
+import { logOutAtProvider } from "../sso/ssoClientOf.ts"
 import { checkPassword } from "./checkPassword.ts"
 
 /** The information that the page needs before it asks the API. */
@@ -173,7 +173,7 @@ export const logOut = async (services: SiteServices, asked: SiteRequest): Promis
   const found = loginsOf(logins, asked.request)
   const tokens = node.builtIn.people.tokensOf(found[0]?.secret ?? "")
   for (const { secret } of found) logins.end(secret)
-  const [isStored, location] = await Promise.all([settle(services), tokens && logoutUrlOf(node, tokens)])
+  const [isStored, location] = await Promise.all([settle(services), tokens && logOutAtProvider(node, tokens)])
   const headers = { "set-cookie": cookieHeader("", 0, asked), ...location === undefined ? {} : { location } }
   if (isStored) return new Response(null, { status: 204, headers })
   const message = "You are logged out, but the store cannot write. After a restart a copy of the cookie may work again."

@@ -1,12 +1,11 @@
 // Ends the logins that the provider names in a logout token (OpenID Connect Back-Channel Logout 1.0).
 // The request has no credentials, so only the token's signature counts.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Predicate, Result, Scope } from "effect"
-import { readSsoFiles } from "../../access/accounts/readSsoFiles.ts"
 import { SsoFailed } from "../../access/accounts/SsoFailed.ts"
 import { personIsTold } from "../../access/alerts.ts"
 import { kindOf, readToken } from "../../access/tokens/Token.ts"
-import { makeProviderVerifier } from "../../access/tokens/TokenVerifier.ts"
-import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
+import { makeSsoVerifier } from "../../access/tokens/TokenVerifier.ts"
 import { hasDashboardClient } from "../../config/sections/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ManagedNode, oncePerNode } from "../../manage/server/ManagedNode.ts"
@@ -15,21 +14,11 @@ import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { reportFailure } from "./ssoClientOf.ts"
 
 const maxBodyBytes = 16_384
-const leewayMillis = 30_000
 
-const makeVerifier = Effect.fnUntraced(function* ({ services: { counters, log } }: ManagedNode, settings: Settings) {
-  const { clientId, issuer } = settings.sso
-  const { ca } = yield* Effect.mapError(readSsoFiles(settings.sso), ({ message }) => message)
-  const expected = { issuer, audience: [clientId], kinds: ["logout"], leewayMillis } as const
-  return yield* makeProviderVerifier({ name: "sso.issuer", ca, dialLimits: dialLimitsOf(settings), ...expected }, {
-    counters,
-    log
-  })
-})
-
-const open = (node: ManagedNode, settings: Settings) => {
+const open = ({ services: { counters, log } }: ManagedNode, settings: Settings) => {
   const scope = Scope.makeUnsafe()
-  const making = Scope.provide(makeVerifier(node, settings), scope)
+  const making = makeSsoVerifier(settings, "logout", { counters, log })
+    .pipe(Scope.provide(scope), Effect.provide(NodeFileSystem.layer))
   return { settings, scope, verifier: Effect.runPromise(Effect.result(making)) }
 }
 

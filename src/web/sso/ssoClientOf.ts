@@ -44,7 +44,10 @@ export const ssoClientOf = (node: ManagedNode): Promise<SsoClient | SsoFailed> =
   return client
 }
 
-export const logoutUrlOf = async (node: ManagedNode, tokens: KeptTokens): Promise<string | undefined> => {
+/** Revokes the refresh token without waiting. Returns the URL at which the browser logs out of the provider. */
+export const logOutAtProvider = async (node: ManagedNode, tokens: KeptTokens): Promise<string | undefined> => {
   const client = await ssoClientOf(node)
-  return client instanceof SsoFailed ? undefined : client.logoutUrl(tokens)
+  if (client instanceof SsoFailed) return undefined
+  void client.revoke(tokens).then((failure) => failure && reportFailure(node, failure))
+  return client.logoutUrl(tokens)
 }

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync, type KeyObject, sign as signBytes } from "node:crypto"
 import { KeySet, keySetOfPem, parseKeySet } from "../../../src/access/tokens/KeySet.ts"
-import { keyAlgorithms } from "../../../src/access/authenticators/jwt/declaration.ts"
+import { jwtAlgorithms } from "../../../src/access/authenticators/jwt/declaration.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import {
   ask,
@@ -36,7 +36,7 @@ describe("a JWT that is good", () => {
       }
     }))
 
-  for (const algorithm of keyAlgorithms) {
+  for (const algorithm of jwtAlgorithms.filter((name) => !name.startsWith("HS"))) {
     it.effect(`${algorithm} with a public key, as PEM and as JWK`, () =>
       Effect.gen(function* () {
         const key = yield* Effect.promise(() => keyPair(algorithm))

@@ -7,6 +7,7 @@ import {
   duration,
   filePath,
   integer,
+  isUnencrypted,
   pemFile,
   secret,
   text,
@@ -16,25 +17,13 @@ import {
 } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
 import { isTenantName } from "../../../config/tenantNames.ts"
-import { isLoopback } from "../../../platform/addresses.ts"
 import type { Dialling } from "../../../platform/outbound/addressGuard.ts"
 
-export const secretAlgorithms = ["HS256", "HS384", "HS512"] as const
-export const keyAlgorithms = [
-  "RS256",
-  "RS384",
-  "RS512",
-  "PS256",
-  "PS384",
-  "PS512",
-  "ES256",
-  "ES384",
-  "ES512",
+export const jwtAlgorithms = [
+  ...["HS", "RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`)),
   "EdDSA",
   "Ed25519"
-] as const
-
-const jwtAlgorithms: ReadonlyArray<string> = [...secretAlgorithms, ...keyAlgorithms]
+]
 
 const file = filePath("a file")
 const claim = text("the name of a claim, or a path such as a.b")
@@ -153,11 +142,6 @@ export const asksForTokens = ({ authentication, listeners }: TokenSettings): boo
   [authentication.links, ...listeners.map((one) => one.authentication)].some((links) => links.includes("jwt"))
 
 export const notAsked = `authentication.links lacks "jwt"`
-
-const isUnencrypted = (address: string): boolean => {
-  const parsed = URL.parse(address)
-  return parsed?.protocol === "http:" && !isLoopback(parsed.hostname)
-}
 
 const issuerWarnings = (table: string, settings: IssuerSettings, hasSecret = false): ReadonlyArray<string> => {
   const { audience, issuer, jwksFile, jwksUrl, publicKeyFile } = settings

@@ -11,7 +11,7 @@ import { keySetOfPem, parseKeySet, secretKey, type SigningKey } from "../../toke
 import { type KeyAddress, type KeysHost, RemoteKeys } from "../../tokens/RemoteKeys.ts"
 import { quoted } from "../../tokens/Token.ts"
 import { TokenVerifier, type VerifierOptions } from "../../tokens/TokenVerifier.ts"
-import { type AuthJwtSettings, type IssuerSettings, keyAlgorithms, secretAlgorithms } from "./declaration.ts"
+import { type AuthJwtSettings, type IssuerSettings, jwtAlgorithms } from "./declaration.ts"
 
 export interface Issuer {
   /** "auth_jwt" or "jwt_issuers.NAME". */
@@ -94,7 +94,7 @@ const issuersOf = Effect.fnUntraced(function* ({ secret, settings, table }: Tabl
       keys,
       systemTime: () => clock.currentTimeMillisUnsafe()
     })
-    return [...secretAlgorithms, ...keyAlgorithms].some((one) => verifier.accepts(one))
+    return jwtAlgorithms.some((one) => verifier.accepts(one))
       ? Effect.succeed<Issuer>({ table, settings, verifier })
       : Effect.fail("auth_jwt.algorithms: there is no secret or key for any of them")
   }
