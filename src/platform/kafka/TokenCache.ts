@@ -6,6 +6,7 @@ import { errorCode } from "../../std/errors.ts"
 import { decodePem } from "../decodeText.ts"
 import { readRoundedJson } from "../json/readJson.ts"
 import { dialRefusedCode } from "../outbound/addressGuard.ts"
+import { boundedBody } from "../outbound/boundedBody.ts"
 import { fetchTrusting } from "../outbound/fetchTrusting.ts"
 import { requestError } from "../outbound/httpExchange.ts"
 import { systemCas } from "../outbound/systemCas.ts"
@@ -26,14 +27,9 @@ interface Token {
 }
 
 /** Returns no fields if the body is too large or no JSON object. */
-const fieldsOf = async ({ body }: Response): Promise<Readonly<Record<string, unknown>>> => {
-  const chunks: Array<Uint8Array> = []
-  let bytes = 0
-  for await (const chunk of body ?? []) {
-    if ((bytes += chunk.length) > largestResponseBytes) return {}
-    chunks.push(chunk)
-  }
-  const fields = readRoundedJson(Buffer.concat(chunks).toString())
+const fieldsOf = async (response: Response): Promise<Readonly<Record<string, unknown>>> => {
+  const body = await boundedBody(response, largestResponseBytes)
+  const fields = body && readRoundedJson(body.toString())
   return Predicate.isObject(fields) ? fields : {}
 }
 
