@@ -17,6 +17,9 @@ it("the form of an issuer requires access rules, and tests a token", patient, as
   await ui.sees(begin)
   assert.notMatch(await ui.page.locator("main").innerText(), /issuer|claim/i)
   await ui.press(begin)
+  // The proposals of the form are no entries, so it closes without a question.
+  await ui.press("Cancel")
+  await ui.press(begin)
   const form = ui.page.getByRole("form", { name: "New issuer of tokens" })
   await ui.enter({ Issuers: provider.issuer, Audiences: "mqtt" }, form)
   await ui.fill(tester, { Token: await provider.token() }, "Test the token")

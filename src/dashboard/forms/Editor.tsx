@@ -96,8 +96,8 @@ export const Editor = (
     if (attempt !== undefined) form.current?.querySelector<HTMLElement>("[aria-invalid=true]")?.focus()
   }, [attempt])
 
-  // The proposals for a new table are no loss.
-  const isUnsaved = isWritable && isChanged && drafts.some(({ isNew, isTouched }) => isTouched || !isNew)
+  // The proposals of the form for a new table are no loss.
+  const isUnsaved = isWritable && isChanged && (!drafts[0].isNew || drafts.some(({ isTouched }) => isTouched))
   useLayoutEffect(() => {
     guardRoute(isUnsaved ? askToLeave : undefined)
     return () => guardRoute(undefined)
