@@ -1497,7 +1497,7 @@ export interface BrokerSettings {
   }> | undefined
   /** A watch raises an alert when a device or a topic stops (docs/reference/devices.md). Each table [watches.NAME] needs devices, tags or topics, and offline_for or no_message_for. */
   readonly watches?: Named<{
-    /** The client ids of the devices to watch. * stands for any text, as in "meter-*". A pattern such as "acme/*" covers devices of a tenant. */
+    /** The client ids of the devices to watch. * stands for any text, as in "meter-*". "acme/meter" and "acme/*" cover devices of the tenant acme. */
     readonly devices?: ReadonlyArray<string> | undefined
     /** The watch also covers each device that has one of these tags. */
     readonly tags?: ReadonlyArray<string> | undefined

@@ -15,6 +15,7 @@ import { eventually } from "../support/eventually.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
+import { addTenant, loginOf } from "../tenants/support.ts"
 import { jumpClock } from "../support/jumpClock.ts"
 
 interface Node {
@@ -90,6 +91,19 @@ describe("one node", () => {
     ])
     await connect(node, "boiler")
     expect(await late(node)).toEqual(["new", "pump-1"])
+  })
+
+  it("finds the device of a tenant by its exact name", async () => {
+    const node = await start(`[watches.named]\ndevices = ["acme/meter", "acme/absent"]\noffline_for = "10m"`)
+    await addTenant(node, "acme", ["dev"])
+    const meter = await node.connect(5, { clientId: "meter", keepalive: 0, ...loginOf("acme", "dev") })
+    await pass(11, node)
+    expect(await counts(node)).toEqual(["named 1/2"])
+    await meter.disconnect()
+    await eventually("it is offline", () => node.broker.sessions.clientCount === 0)
+    await pass(11, node)
+    expect((await alerts(node)).map(({ message }) => message.replace(/ since .*/, "")).sort())
+      .toEqual(["The device absent has not connected", "The device meter is offline"])
   })
 
   it("raises the alert while nobody looks", async () => {

@@ -8,8 +8,8 @@ const limit = duration("1s", "365d", "never")
 
 const fields = {
   devices: setting("devices", "Client IDs", textList("client ids"), [])`
-    The client ids of the devices to watch. * stands for any text, as in "meter-*". A pattern such as "acme/*"
-    covers devices of a tenant.`,
+    The client ids of the devices to watch. * stands for any text, as in "meter-*". "acme/meter" and "acme/*"
+    cover devices of the tenant acme.`,
   tags: setting("tags", "Tags", textList("tags"), [])`
     The watch also covers each device that has one of these tags.`,
   topics: setting("topics", "Topic filters", filters, [])`

@@ -4,7 +4,7 @@
 import { formatDuration } from "../../config/Quantity.ts"
 import { maxSensors } from "../../config/sections/homeAssistant.ts"
 import type { WatchSettings } from "../../config/sections/watches.ts"
-import { shownId } from "../../config/sessionIds.ts"
+import { sessionIdOf, shownId } from "../../config/sessionIds.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Device } from "../devices/Device.ts"
 import { type Devices, isDeviceId } from "../devices/Devices.ts"
@@ -57,7 +57,7 @@ export class DeviceWatches {
   /** True if the device is expected even if no node has seen it. */
   isNamed(clientId: string): boolean {
     return this.list.labels.find(clientId) !== undefined ||
-      this.watches.some(({ settings }) => settings.devices.includes(clientId))
+      this.watches.some(({ settings }) => settings.devices.some((name) => this.namedBy(name).includes(clientId)))
   }
 
   /** Counts the devices that are in time, and returns the others. */
@@ -122,12 +122,22 @@ export class DeviceWatches {
       }
       yield* exact
     }
-    const exact = new Set(given.filter((one) => !isPattern(one) && isDeviceId(one)))
+    const exact = new Set(given.flatMap((name) => this.namedBy(name)))
     if (hasPattern) { for (const device of list.all()) yield [device?.clientId ?? "", device] }
     for (const clientId of named()) {
       const device = list.find(clientId)
       yield [hasPattern && device !== undefined ? "" : clientId, device]
     }
+  }
+
+  /** With a tenant "acme", the name "acme/meter" expects its device. It also covers a listed device of that client id. */
+  private namedBy(name: string): ReadonlyArray<string> {
+    if (isPattern(name)) return []
+    const { tenants } = this.node.services
+    const tenant = tenants.claimedBy(name)
+    if (tenant === undefined) return [name].filter(isDeviceId)
+    const ofTenant = sessionIdOf(name.slice(tenant.length + 1), tenants.keyOf(tenant))
+    return (this.list.find(name) === undefined ? [ofTenant] : [ofTenant, name]).filter(isDeviceId)
   }
 
   private describe({ clientId, seenAt }: Suspect, watch: WatchSettings, isOffline: boolean, since: number) {
