@@ -56,7 +56,11 @@ interface Result {
 }
 
 /** Does the jobs on the page of this node. After `emqttd init` there is TLS already, so the user adds an own certificate. */
-const doJobs = async (node: FreshNode, table: string, { isAfterInit = false } = {}): Promise<Result> => {
+const doJobs = async (
+  node: FreshNode,
+  table: string,
+  { isAfterInit = false, isCluster = false } = {}
+): Promise<Result> => {
   const ui = await openPage(browser, node.url, await node.loginLink())
   const form = ui.page.locator("form")
   const save = async () => {
@@ -112,6 +116,7 @@ const doJobs = async (node: FreshNode, table: string, { isAfterInit = false } = 
   await ui.press("connection.receive_maximum")
   await ui.enter({ "Receive maximum": String(receiveMaximum) })
   await save()
+  assert.strictEqual(await ui.page.getByRole("navigation").getByText("Cluster").count(), Number(isCluster))
   await ui.close()
   return { listener, ca, table }
 }
@@ -166,7 +171,7 @@ describe("the five jobs of a newcomer", patient, () => {
     )
     await absent.stop()
 
-    const result = await doJobs(first, "of_cluster")
+    const result = await doJobs(first, "of_cluster", { isCluster: true })
     await confirmJobs(second, result)
     await start(absent)
     await confirmJobs(absent, result)

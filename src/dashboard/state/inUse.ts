@@ -2,12 +2,13 @@
 // apart from the search of the settings and a choice after "Add".
 import type { Config } from "../../manage/config/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
+import type { TenantsPage } from "../../manage/tenants/api.ts"
 import { isOpen } from "./api.ts"
 import { useResponses } from "./live.ts"
 import { Shared, useShared } from "./Shared.ts"
 
 const features = ["tenants", "kafka", "cluster"] as const
-export type Feature = (typeof features)[number]
+type Feature = (typeof features)[number]
 
 const settingsOf: Readonly<Record<Feature, RegExp>> = {
   tenants: /^(?:tenants|tenant_quotas|usage)\.|[._]tenants?(?:_\w+)?$/,
@@ -21,33 +22,33 @@ const alertKindsOf: Readonly<Record<Feature, RegExp>> = {
   cluster: /^(?:cluster|member|forward|outbox)_|_differ$|^(?:link_refused|session_replaced|watch_incomplete)$/
 }
 
-/** The features whose settings are set, and those that have tenants or nodes. */
-const signs = new Shared<Readonly<Partial<Record<`${Feature} ${"set" | "found"}`, boolean>>>>({})
+const signs = new Shared({ hasTenants: false, hasKafka: false, hasClusterSettings: false, hasNodes: false })
 
 const note = (sign: keyof typeof signs.value, isThere: boolean): void => {
-  if ((signs.value[sign] ?? false) !== isThere) signs.set({ ...signs.value, [sign]: isThere })
+  if (signs.value[sign] !== isThere) signs.set({ ...signs.value, [sign]: isThere })
 }
 
 const noteSettings = ({ fixed, stored }: Config): void => {
-  // A single broker may have a name too.
-  const all = [...fixed, ...stored].filter(({ key }) => key !== "node.name")
-  for (const feature of features) note(`${feature} set`, all.some(({ key }) => settingsOf[feature].test(key)))
-  note("kafka found", all.some(({ key, value }) => /^sinks\..*\.type$/.test(key) && value === "kafka"))
+  const all = [...fixed, ...stored]
+  note(
+    "hasKafka",
+    all.some(({ key, value }) => settingsOf.kafka.test(key) || (/^sinks\..*\.type$/.test(key) && value === "kafka"))
+  )
+  note("hasClusterSettings", all.some(({ key }) => key.startsWith("cluster.")))
 }
 
 /** The frame of the page calls this once. */
 export const useSignsOfUse = (): void => {
   useResponses<Config>("config", ({ value }) => value && noteSettings(value))
-  useResponses<JointStatus>("status", ({ value }) => value && note("cluster found", value.nodes !== undefined))
-  useResponses<{ readonly total: number }>(
-    "tenants?limit=0",
-    ({ value }) => value && note("tenants found", value.total > 0)
-  )
+  useResponses<JointStatus>("status", ({ value }) => value && note("hasNodes", value.nodes !== undefined))
+  useResponses<TenantsPage>("tenants?limit=0", ({ value }) => value && note("hasTenants", value.total > 0))
 }
 
 /** False for a tenant's login, which knows nothing about the rest of the broker. */
-export const isInUse = (feature: Feature): boolean =>
-  isOpen("tenants") && Boolean(signs.value[`${feature} set`] || signs.value[`${feature} found`])
+export const isInUse = (feature: Feature): boolean => {
+  const { hasClusterSettings, hasKafka, hasNodes, hasTenants } = signs.value
+  return isOpen("tenants") && { tenants: hasTenants, kafka: hasKafka, cluster: hasClusterSettings || hasNodes }[feature]
+}
 
 /** Renders the component again when a feature comes into use, or goes out of it. */
 export const useFeatures = (): void => void useShared(signs)

@@ -1,4 +1,4 @@
-// The operator's page of tenants. The navigation lists it only while tenants are in use.
+// The operator's page of tenants. The navigation lists it only while there is a tenant.
 import { isInUse } from "../state/inUse.ts"
 import { addPart } from "../state/parts.ts"
 import { texts } from "../texts.ts"
