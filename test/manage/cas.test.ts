@@ -68,6 +68,19 @@ const newFolder = () => {
   return folder
 }
 
+it("a rotation lists the clients of two tenants that have the same ID on all nodes", async () => {
+  const { a, b, ca, meter } = await startFleet()
+  const clients = [await connect(a, ca, meter, "meter")]
+  for (const tenant of ["acme", "globex"]) {
+    await adminCall(b, "POST", "/api/v1/tenants", { name: tenant })
+    clients.push(await connect(b, ca, await post(b, "/clients", { name: "meter", tenant }), "meter"))
+  }
+  await post(a, "/cas/rotate", { purpose: "client" })
+  const listed = (await get(a, "/cas/connections")).clients.map(({ client_id, tenant }: never) => [client_id, tenant])
+  assert.deepStrictEqual(listed, [["meter", undefined], ["meter", "acme"], ["meter", "globex"]])
+  for (const client of clients) client.end(true)
+})
+
 it("a rotation for clients waits for connected and sleeping devices, and its end holds on a node that was away", async () => {
   const { a, b, ca, meter, nodes } = await startFleet()
   const sleeper = await post(a, "/clients", { name: "sleeper", key_type: "rsa" })

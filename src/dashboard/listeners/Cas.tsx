@@ -4,6 +4,7 @@ import type { ClientCertificatesPage } from "../../manage/certificates/api.ts"
 import type { Ca, CaList, CasChanged, OldConnectionsPage } from "../../manage/certificates/caApi.ts"
 import { ask, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
+import { clientText } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
@@ -30,7 +31,7 @@ const OldDevices = () => {
     withQuery("certificates/clients", { old_ca: "true", limit: shownDevices })
   ).value
   const lists = [
-    [t.connected, connected?.total, connected?.clients.map(({ client_id }) => client_id)],
+    [t.connected, connected?.total, connected?.clients.map(({ client_id: id, tenant }) => clientText({ id, tenant }))],
     [t.notReplaced, issued?.total, issued?.certificates.map(({ name }) => name)]
   ] as const
   return (

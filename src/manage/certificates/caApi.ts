@@ -5,7 +5,7 @@ import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, mergedPages, Missing, missing } from "../combining.ts"
 import { declared } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+import { nodeField, pageFields, pageQuery, paging, tenantOfRow } from "../pages.ts"
 import { joinCas } from "./joinCas.ts"
 
 const Purpose = Schema.Literals(["client", "server"])
@@ -42,6 +42,7 @@ const OldConnectionsPage = Schema.Struct({
   ...pageFields,
   clients: Schema.Array(Schema.Struct({
     client_id: Schema.String,
+    ...tenantOfRow,
     /** The common name of its certificate. */
     name: Schema.NullOr(Schema.String),
     address: Schema.String,

@@ -17,6 +17,7 @@ import { sumOf } from "../../std/collections.ts"
 import { counted } from "../../std/text.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { Invalid, NotFound, refuse } from "../errors.ts"
+import { Scope } from "../Scope.ts"
 import { commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
@@ -65,12 +66,13 @@ export const caHandlers = (node: ManagedNode): CaHandlers => {
 
     oldConnections: Effect.fnUntraced(function* ({ query }) {
       const { connections } = yield* usesOf(node)
+      const scope = new Scope()
       return yield* pageResponse(node, "clients", query, () => ({
         entries: connections(),
-        nameOf: ({ connection }) => connection.subject.clientId,
+        nameOf: ({ connection }) => scope.position(connection.sessionId),
         matches: ({ cas }) => cas.some(isOld),
-        rowOf: ({ cas, connection: { socket, subject } }) => ({
-          client_id: subject.clientId,
+        rowOf: ({ cas, connection: { sessionId, socket, subject } }) => ({
+          ...scope.client(sessionId),
           name: socket.peerCertificate?.commonName ?? null,
           address: subject.address ?? "",
           ca: cas.filter(isOld).map(({ id }) => id).join(" ")

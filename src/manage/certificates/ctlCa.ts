@@ -143,7 +143,12 @@ const devices = Command.make(
         "Connected with an old CA",
         connected.total,
         ["CLIENT ID", "NAME", "ADDRESS", "CA"],
-        connected.clients.map(({ address, ca, client_id, name }) => [client_id, name ?? "-", address, ca])
+        connected.clients.map(({ address, ca, client_id, name, tenant }) => [
+          tenant === undefined ? client_id : `${client_id} (tenant ${tenant})`,
+          name ?? "-",
+          address,
+          ca
+        ])
       ),
       ...part(
         "Certificates of an old CA without a successor in use",

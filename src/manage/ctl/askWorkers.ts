@@ -18,6 +18,7 @@ import {
   responseOf,
   workersHeader
 } from "../server/jointResponse.ts"
+import { isListOfCluster } from "../server/socket.ts"
 import type { JointNodeResponse } from "../server/OtherNodes.ts"
 import { jsonOfBody } from "../server/readJsonBody.ts"
 
@@ -156,6 +157,7 @@ export const askWorkers = (
   if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(partsOf(request)))) {
     return askFirst(workers, request)
   }
+  if (isListOfCluster(request.method, request.url.pathname)) return askFirst(workers, request)
   if (workers.length === 1) return askFirst(workers, withWorkers(request, 1))
   switch (combining._tag) {
     case "Merged":
