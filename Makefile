@@ -28,7 +28,7 @@ TEST_NODE ?= node
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all release-check test-release test-platforms test-libraries test-upgrade test-kafka test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help help-all release-check test-release test-platforms test-libraries test-upgrade test-installation test-kafka test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 # A description follows `##` if `make help` shows the target, and `#-` if only `make help-all` does.
 describe = awk -F ':.*$(1) ' '/^[a-z0-9-]+:.*$(1) / { printf "  %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -64,10 +64,14 @@ test-platforms: dist/emqttd #- run the packages under systemd, the image under P
 	@TEST_PART=platforms EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=1 $(ARGS)
 
 # `.ci/run` installs the compilers that a machine lacks into these folders.
-test-libraries: export PATH := $(PATH):$(CACHE)/python/bin:$(CACHE)/go/bin:$(CACHE)/rust/bin:$(CACHE)/java/bin
+test-libraries test-installation: export PATH := $(PATH):$(CACHE)/python/bin:$(CACHE)/go/bin:$(CACHE)/rust/bin:$(CACHE)/java/bin
 test-libraries: dist/emqttd #- run client libraries in Java, Go, Rust and Python, and Home Assistant; ARGS="-t 'Paho Go'"
 	@test/libraries/build.sh
 	@TEST_PART=libraries EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=1 $(ARGS)
+
+test-installation: dist/emqttd #- upgrade three nodes, switch all features on, and run them through faults; MINUTES=30 SEED=1
+	@test/libraries/build.sh go python
+	@TEST_PART=installation EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
 
 test-kafka: dist/emqttd #- run the tests of Kafka with 4.4 and 4.0, also three nodes that fail under load; KAFKA=4.4.0
 	@$(BUN) scripts/release/npm/buildNpmPackage.ts

@@ -2,7 +2,8 @@
 // then leaves the files of the store as a disk may have them: what was synced, and any part of the rest. A new or
 // deleted file counts as synced only after a sync of its folder.
 // Invariant: the records explain every byte of the real files. Otherwise `cutPower` throws, because it missed a write.
-import { spawnSync } from "node:child_process"
+import { spawn, spawnSync } from "node:child_process"
+import { once } from "node:events"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { oncePerRun } from "../support/runDirectory.ts"
@@ -75,32 +76,55 @@ export class RecordedDisk {
   private readonly data: string
   private readonly records: string
   private readonly killOrder: string
+  private readonly pauseOrder: string
   private atStart = new Map<string, Buffer>()
 
-  /** The store is in the directory `data`. The records go into `scratch`. */
+  /** The stores of all workers are in the directory `data`. The records go into `scratch`. */
   constructor(data: string, scratch: string) {
     fs.mkdirSync(data, { recursive: true, mode: 0o700 })
     this.data = fs.realpathSync(data)
     this.records = path.join(scratch, "records")
     this.killOrder = path.join(scratch, "kill")
+    this.pauseOrder = path.join(scratch, "pause")
     this.environment = {
       LD_PRELOAD: library(),
       DISK_FOLDER: this.data,
       DISK_RECORDS: this.records,
-      DISK_KILL: this.killOrder
+      DISK_KILL: this.killOrder,
+      DISK_PAUSE: this.pauseOrder
     }
   }
 
-  /** Call this before each start of a process. The files count as synced. */
+  /** Call this before each start of a process, or within `whileHalted`. The files count as synced. */
   begin(): void {
     this.atStart = this.realFiles()
     fs.writeFileSync(this.records, "")
     fs.rmSync(this.killOrder, { force: true })
+    fs.rmSync(this.pauseOrder, { force: true })
   }
 
-  /** The process is killed instead of making this step, counted from now. A step is a write, a sync or a deletion. */
-  killAt(step: number): void {
-    fs.writeFileSync(`${this.killOrder}.new`, `${step}`)
+  /** Records nothing until the next `begin`. The records of a long run would fill the disk. */
+  pause(): void {
+    fs.writeFileSync(this.pauseOrder, "")
+  }
+
+  /** Runs the action between two steps. */
+  async whileHalted(action: () => void): Promise<void> {
+    const holder = spawn("flock", [this.records, "sh", "-c", "echo; read line"])
+    await once(holder.stdout, "data")
+    try {
+      action()
+    } finally {
+      holder.stdin.end()
+    }
+  }
+
+  /**
+   * The process is killed instead of making this step, counted from now. A step is a write, a sync or a deletion. The
+   * `companions` are the IDs of processes that die with it.
+   */
+  killAt(step: number, companions: ReadonlyArray<number> = []): void {
+    fs.writeFileSync(`${this.killOrder}.new`, [step, ...companions].join(" "))
     fs.renameSync(`${this.killOrder}.new`, this.killOrder)
   }
 
@@ -129,9 +153,7 @@ export class RecordedDisk {
       const padded = name.endsWith("-wal") ? Buffer.concat([other], Math.max(one.length, other.length)) : other
       if (!one.equals(padded)) throw new Error(`${name} was changed in a way that recordDisk.c does not see`)
     }
-    for (const name of fs.readdirSync(this.data)) {
-      if (name.startsWith("store.sqlite")) fs.rmSync(path.join(this.data, name))
-    }
+    for (const name of this.storeFiles()) fs.rmSync(path.join(this.data, name))
     for (const [name, bytes] of this.replay(steps, keeps)) {
       fs.writeFileSync(path.join(this.data, name), bytes, { mode: 0o600 })
     }
@@ -141,8 +163,10 @@ export class RecordedDisk {
     const files = new Map([...this.atStart].map(([name, bytes]) => [name, new File(bytes)]))
     let syncedFolder = new Map(files)
     for (const step of steps) {
-      if (step.kind === Kind.SyncFolder) syncedFolder = new Map(files)
-      else if (step.kind === Kind.Unlink) files.delete(step.name)
+      if (step.kind === Kind.SyncFolder) {
+        const isInside = ([name]: [string, File]) => path.dirname(name) === path.normalize(step.name)
+        syncedFolder = new Map([...[...syncedFolder].filter((one) => !isInside(one)), ...[...files].filter(isInside)])
+      } else if (step.kind === Kind.Unlink) files.delete(step.name)
       else {
         const file = files.get(step.name) ?? new File()
         files.set(step.name, file)
@@ -174,8 +198,12 @@ export class RecordedDisk {
     return steps
   }
 
+  private storeFiles(): ReadonlyArray<string> {
+    return fs.globSync(["store.sqlite*", "worker-*/store.sqlite*"], { cwd: this.data })
+  }
+
   private realFiles(): Map<string, Buffer> {
-    const names = fs.readdirSync(this.data).filter((name) => /^store\.sqlite(?!-shm|\.lock)/.test(name))
+    const names = this.storeFiles().filter((name) => !/-shm|\.lock/.test(name))
     return new Map(names.map((name) => [name, fs.readFileSync(path.join(this.data, name))]))
   }
 }

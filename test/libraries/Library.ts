@@ -2,6 +2,8 @@
 // A program connects to 127.0.0.1 with the client ID NAME, a persistent session and reconnect. All else is the library's
 // default. It subscribes to the topic NAME, publishes each line `TOPIC PAYLOAD` of its input, and ends with its input.
 // It prints `ready` once it has subscribed, `received PAYLOAD`, and `failed REASON` for a publish.
+// Paho for Python and for Go also print `acknowledged PAYLOAD`, and log in with MQTT_USERNAME and MQTT_PASSWORD if these
+// are set. With MQTT_CA, MQTT_CERTIFICATE and MQTT_KEY, Paho for Python uses mutual TLS, and reads them at each connect.
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -35,6 +37,7 @@ export type Variant = keyof typeof variants
 
 export class Library {
   readonly received: Array<string> = []
+  readonly acknowledged: Array<string> = []
   readonly failures: Array<string> = []
   readonly ready: Promise<void>
   /** The end of its error output. */
@@ -43,9 +46,12 @@ export class Library {
   /** Paho for Java keeps its state in the working directory. Each process starts without one. */
   private readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-library-"))
 
-  constructor(variant: Variant, port: number, name: string, qos: number) {
+  constructor(variant: Variant, port: number, name: string, qos: number, environment: NodeJS.ProcessEnv = {}) {
     const [command, ...args] = variants[variant]
-    const child = this.child = spawn(command!, [...args, `${port}`, name, `${qos}`], { cwd: this.folder })
+    const child = this.child = spawn(command!, [...args, `${port}`, name, `${qos}`], {
+      cwd: this.folder,
+      env: { ...process.env, ...environment }
+    })
     child.stderr.on("data", (chunk) => this.errors = `${this.errors}${chunk}`.slice(-2000))
     child.stdin.on("error", (error) => this.errors += error.message)
     this.ready = new Promise((resolve, reject) => {
@@ -55,6 +61,7 @@ export class Library {
         const rest = line.slice(line.indexOf(" ") + 1)
         if (line === "ready") resolve()
         else if (line.startsWith("received ")) this.received.push(rest)
+        else if (line.startsWith("acknowledged ")) this.acknowledged.push(rest)
         else this.failures.push(rest)
       })
     })

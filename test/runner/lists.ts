@@ -3,7 +3,14 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { denoTests, denoTestsOfRelease } from "./denoTests.ts"
 import { longTests } from "./longTests.ts"
-import { kafkaFailoverTest, kafkaTests, libraryTests, platformTests, releaseTests } from "./releaseTests.ts"
+import {
+  installationTest,
+  kafkaFailoverTest,
+  kafkaTests,
+  libraryTests,
+  platformTests,
+  releaseTests
+} from "./releaseTests.ts"
 
 export const root = path.resolve(import.meta.dirname, "../..")
 
@@ -15,7 +22,7 @@ export const usersOfReleaseCheck = (): Array<string> =>
     .filter((file) => /^import .*\/releaseCheck\.ts"$/m.test(fs.readFileSync(path.join(root, file), "utf8")))
 
 const all = ["test/**/*.test.ts"]
-const notInCi = [...releaseTests, ...libraryTests, ...platformTests, kafkaFailoverTest]
+const notInCi = [...releaseTests, ...libraryTests, ...platformTests, kafkaFailoverTest, installationTest]
 
 export const filesOfPart = (part: string | undefined): { include: Array<string>; exclude: Array<string> } => {
   switch (part) {
@@ -33,6 +40,8 @@ export const filesOfPart = (part: string | undefined): { include: Array<string>;
       return { include: platformTests, exclude: [] }
     case "kafka":
       return { include: kafkaTests, exclude: [] }
+    case "installation":
+      return { include: [installationTest], exclude: [] }
     case "libraries":
       return { include: libraryTests, exclude: [] }
     case "deno-release":

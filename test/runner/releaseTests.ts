@@ -16,6 +16,9 @@ export const platformTests = ["test/platforms/*.test.ts"]
 /** These need Java, Go, Rust and Python, so they have a step of their own: `make test-libraries`. */
 export const libraryTests = ["test/libraries/*.test.ts", "test/docs/guides/clientLibraries.test.ts"]
 
+/** This one takes 30 minutes, so it has a step of its own: `make test-installation`. */
+export const installationTest = "test/installation/installation.test.ts"
+
 /** These run with two versions of Kafka, so they have a step of their own: `make test-kafka`. */
 export const kafkaTests = ["test/kafka/*.test.ts", "test/bridge/kafka/*.test.ts"]
 

@@ -369,10 +369,10 @@ export class Kafka {
     return this.call("produce", { topic, records: written, ...options })
   }
 
-  /** Returns all committed records that the topic has now, by partition and offset. */
-  async consume(topic: string): Promise<ReadonlyArray<ConsumedRecord>> {
+  /** Returns all committed records that the topic has now, by partition and offset. `from` has first offsets. */
+  async consume(topic: string, from: Readonly<Record<number, number>> = {}): Promise<ReadonlyArray<ConsumedRecord>> {
     type Row = [number, number, number, Encoded, Encoded, Array<[string, Encoded]>]
-    const rows = await this.call<Array<Row>>("consume", { topic })
+    const rows = await this.call<Array<Row>>("consume", { topic, from })
     return rows.sort((one, other) => one[0] - other[0] || one[1] - other[1]).map((
       [partition, offset, timestamp, key, value, headers]
     ) => ({

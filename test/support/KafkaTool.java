@@ -102,7 +102,7 @@ public class KafkaTool {
       case "produce":
         return produce(topic, command);
       case "consume":
-        return consume(topic);
+        return consume(topic, command.path("from"));
       default:
         throw new IllegalArgumentException("unknown action");
     }
@@ -177,13 +177,14 @@ public class KafkaTool {
     }
   }
 
-  static Object consume(String topic) throws Exception {
+  static Object consume(String topic, JsonNode from) throws Exception {
     var settings = Map.<String, Object>of(
       "bootstrap.servers", servers, "isolation.level", "read_committed", "fetch.max.wait.ms", 20, "max.poll.records", 10_000,
       "auto.offset.reset", "earliest", "request.timeout.ms", 5000);
     try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
       var partitions = consumer.partitionsFor(topic).stream().map(one -> new TopicPartition(topic, one.partition())).toList();
       consumer.assign(partitions);
+      texts(from).forEach((index, offset) -> consumer.seek(new TopicPartition(topic, Integer.parseInt(index)), Long.parseLong(offset)));
       var ends = consumer.endOffsets(partitions);
       var records = new ArrayList<Object>();
       while (partitions.stream().anyMatch(one -> consumer.position(one) < ends.get(one))) {

@@ -2,7 +2,7 @@
 // Invariant: a node that ends with exit code 74, because another one has its store, is started again.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { EmqttdProcess, run } from "../../cli/EmqttdProcess.ts"
+import { EmqttdProcess, run, type SpawnOptions } from "../../cli/EmqttdProcess.ts"
 
 /** The things that an operator changes from one start to the next. */
 export interface Setup {
@@ -11,6 +11,9 @@ export interface Setup {
   /** The PostgreSQL of a node. Without it the store is SQLite. */
   readonly storeUrl?: (node: string) => string
   readonly ownership?: "database"
+  /** These two apply to the broker, and not to `ctl`. */
+  readonly environment?: Readonly<Record<string, string>>
+  readonly within?: ReadonlyArray<string>
 }
 
 const storeIsInUse = 74
@@ -27,7 +30,7 @@ export class Service {
   private readonly badEnds: Array<string> = []
   private setup: Setup = {}
 
-  /** The node uses three ports from `port` on. */
+  /** The node uses three ports from `port` on, and one more for each further worker. */
   constructor(directory: string, name: string, port: number) {
     this.name = name
     this.port = port
@@ -70,6 +73,12 @@ ${tables}`
     return this.processes.at(-1)?.stderr ?? ""
   }
 
+  /** The lines of all starts, with the node's name after their time. */
+  get logLines(): ReadonlyArray<string> {
+    return this.processes.flatMap(({ stderr }) => stderr.split("\n")).filter((line) => line !== "")
+      .map((line) => line.replace(/^(ts=\S+ )?/, `$1[${this.name}] `))
+  }
+
   /** The ends that the test has not caused, and the defects in the log. */
   get crashes(): ReadonlyArray<string> {
     return [...this.badEnds, ...this.processes.flatMap(({ stderr }) => stderr.match(/.*(?:defect|"crashed").*/g) ?? [])]
@@ -97,8 +106,13 @@ ${tables}`
     if (signal === "SIGTERM" && ended?.code !== 0) this.badEnds.push(`${this.name} stopped with code ${ended?.code}`)
   }
 
-  async ctl(...args: ReadonlyArray<string>): Promise<string> {
-    const { code, stderr, stdout } = await run(["ctl", ...args, "--data", this.data], this.setup)
+  ctl(...args: ReadonlyArray<string>): Promise<string> {
+    return this.ctlWith({}, args)
+  }
+
+  async ctlWith(options: Pick<SpawnOptions, "cwd" | "input">, args: ReadonlyArray<string>): Promise<string> {
+    const all = { ...this.setup, environment: {}, within: [], ...options }
+    const { code, stderr, stdout } = await run(["ctl", ...args, "--data", this.data], all)
     if (code !== 0) throw new Error(`${this.name}: ctl ${args.join(" ")}: ${stderr}${stdout}`)
     return stdout
   }
@@ -106,7 +120,7 @@ ${tables}`
   private spawn(): void {
     const process = new EmqttdProcess(["--config", `${this.data}.toml`], {
       ...this.setup,
-      environment: { EMQTTD_HTTP__ENABLED: "true" }
+      environment: { EMQTTD_HTTP__ENABLED: "true", ...this.setup.environment }
     })
     this.processes.push(process)
     void process.ended.then(({ code, stderr, stdout }) => {

@@ -164,7 +164,8 @@ export class Site {
   /** Writes the events of the clients and the logs of the nodes, in the order of their times. */
   writeLog(file: string, findings: object): void {
     fs.mkdirSync(path.dirname(file), { recursive: true })
-    fs.writeFileSync(file, [...[...this.events, ...this.logLines].sort(), JSON.stringify(findings, null, 1)].join("\n"))
+    const lines = [...this.events, ...this.nodes.flatMap(({ logLines }) => logLines)]
+    fs.writeFileSync(file, [...lines.sort(), JSON.stringify(findings, null, 1)].join("\n"))
   }
 
   async close(): Promise<void> {
@@ -176,13 +177,6 @@ export class Site {
   private start(node: Service, setup: Setup): void {
     this.tell(`STEP ${node.name} starts`)
     node.start(setup, this.nodes, this.tables)
-  }
-
-  private get logLines(): ReadonlyArray<string> {
-    return this.nodes.flatMap(({ name, processes }) =>
-      processes.flatMap(({ stderr }) => stderr.split("\n")).filter((line) => line !== "")
-        .map((line) => line.replace(/^(ts=\S+ )?/, `$1[${name}] `))
-    )
   }
 
   /** A sink may get a result twice. Each node writes a file of its own, so the files have no common order. */

@@ -29,6 +29,8 @@ func paho3(address *url.URL, name string, qos byte) publish {
 	client := mqtt.NewClient(mqtt.NewClientOptions().
 		AddBroker(address.String()).
 		SetClientID(name).
+		SetUsername(os.Getenv("MQTT_USERNAME")).
+		SetPassword(os.Getenv("MQTT_PASSWORD")).
 		SetCleanSession(false).
 		SetDefaultPublishHandler(func(_ mqtt.Client, message mqtt.Message) {
 			fmt.Printf("received %s\n", message.Payload())
@@ -40,6 +42,8 @@ func paho3(address *url.URL, name string, qos byte) publish {
 		go func() {
 			if token.Wait(); token.Error() != nil {
 				fmt.Println("failed", token.Error())
+			} else {
+				fmt.Println("acknowledged", payload)
 			}
 		}()
 	}

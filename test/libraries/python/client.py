@@ -1,6 +1,8 @@
 """The Python libraries behind the command line that Library.ts describes."""
 
 import asyncio
+import os
+import ssl
 import sys
 
 import aiomqtt
@@ -28,11 +30,31 @@ async def lines():
         yield line.decode().split()
 
 
-async def run_paho(client, **session):
-    def on_publish(_client, _data, _id, reason, _properties):
-        if reason.is_failure:
-            say(f"failed {reason}")
+def log_in(client):
+    def read_files(*_):
+        context.load_verify_locations(os.environ["MQTT_CA"])
+        context.load_cert_chain(os.environ["MQTT_CERTIFICATE"], os.environ["MQTT_KEY"])
 
+    if "MQTT_USERNAME" in os.environ:
+        client.username_pw_set(os.environ["MQTT_USERNAME"], os.environ["MQTT_PASSWORD"])
+    if "MQTT_CA" in os.environ:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        client.tls_set_context(context)
+        client.on_pre_connect = read_files
+
+
+async def run_paho(client, **session):
+    loop, payloads = asyncio.get_running_loop(), {}
+
+    def report(message_id, reason):
+        payload = payloads.pop(message_id, "")
+        say(f"failed {reason}" if reason.is_failure else f"acknowledged {payload}")
+
+    def on_publish(_client, _data, message_id, reason, _properties):
+        # Paho's thread may get here before `publish` has returned the ID.
+        loop.call_soon_threadsafe(report, message_id, reason)
+
+    log_in(client)
     client.on_connect = lambda *_: client.subscribe(NAME, QOS)
     client.on_subscribe = lambda *_: say("ready")
     client.on_message = lambda _client, _data, message: received(message.payload)
@@ -40,7 +62,7 @@ async def run_paho(client, **session):
     client.connect(HOST, PORT, **session)
     client.loop_start()
     async for topic, payload in lines():
-        client.publish(topic, payload, QOS)
+        payloads[client.publish(topic, payload, QOS).mid] = payload
 
 
 async def paho3():

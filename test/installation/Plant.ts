@@ -1,0 +1,160 @@
+// The devices of the operator and of each tenant, and their traffic. All tenants have the same client IDs and topics.
+// Each device sends eight messages a second to the devices of its tenant, and fewer if acknowledgements are late.
+import { randomBytes } from "node:crypto"
+import { type Client, type ClientOptions, MqttJs, Paho } from "./clients.ts"
+import type { Cluster } from "./Cluster.ts"
+import type { Message, Receiver } from "./count.ts"
+import type { Credentials } from "./Credentials.ts"
+import type { Diary } from "./Diary.ts"
+
+export interface Device extends Receiver {
+  readonly id: string
+  readonly client: Client
+  readonly publishes: boolean
+}
+
+export interface DeviceKind {
+  readonly id: string
+  readonly library: "MQTT.js 3" | "MQTT.js 5" | "Paho Python 3" | "Paho Python 5" | "Paho Go 3"
+  readonly login: "password" | "certificate"
+  /** It subscribes to `#`. Otherwise its filter is its ID. */
+  readonly readsAll?: boolean
+  readonly onlyListens?: boolean
+  /** It drops its connection every few seconds, so its session moves from node to node. */
+  readonly roams?: boolean
+}
+
+const tickMillis = 125
+
+export class Plant {
+  readonly messages: Array<Message> = []
+  readonly devices: Array<Device> = []
+  /** All that get messages, also outside the broker. */
+  readonly receivers: Array<Receiver> = []
+  private readonly roaming: Array<MqttJs> = []
+  private readonly ticks = setInterval(() => this.tick(), tickMillis)
+  private readonly cluster: Cluster
+  private readonly credentials: Credentials
+  private readonly diary: Diary
+  private readonly random: (below: number) => number
+
+  constructor(cluster: Cluster, credentials: Credentials, diary: Diary, random: (below: number) => number) {
+    this.cluster = cluster
+    this.credentials = credentials
+    this.diary = diary
+    this.random = random
+  }
+
+  /** The tenant "" is the operator. */
+  async add(tenant: string, kinds: ReadonlyArray<DeviceKind>): Promise<void> {
+    const added: Array<Device> = []
+    for (const { id, library, login, onlyListens = false, readsAll = false, roams = false } of kinds) {
+      const name = tenant === "" ? id : `${id} (tenant ${tenant})`
+      const options: ClientOptions = {
+        id,
+        port: (login === "password" ? this.cluster.plain : this.cluster.tls).port,
+        login: await this.credentials[login](tenant, id),
+        note: (event) => this.diary.note(`${name} ${event}`)
+      }
+      const client = library === "MQTT.js 3" || library === "MQTT.js 5"
+        ? new MqttJs(library === "MQTT.js 3" ? 4 : 5, readsAll ? "#" : id, options)
+        : new Paho(library, options)
+      const wants = (message: Message) =>
+        readsAll ? tenant === "" || message.tenant === tenant : message.tenant === tenant && message.topic === id
+      const { qos, received: payloads } = client
+      added.push({ id, name, tenant, client, qos, payloads, wants, publishes: !onlyListens, owedFrom: Infinity })
+      this.devices.push(added.at(-1)!)
+      await client.ready
+      if (roams && client instanceof MqttJs) this.roaming.push(client)
+    }
+    await this.admit(added)
+  }
+
+  /** From now on, these receivers must get each message. */
+  async admit(receivers: ReadonlyArray<Receiver>): Promise<void> {
+    this.receivers.push(...receivers)
+    await this.served()
+    for (const receiver of receivers) receiver.owedFrom = this.messages.length
+  }
+
+  /** Returns the record of a message that is about to be sent. Most payloads are short, and all have UTF-8. */
+  record(origin: Pick<Message, "publisher" | "qos" | "tenant">): Message {
+    const targets = this.devices.filter(({ publishes, tenant }) => publishes && tenant === origin.tenant)
+    const filling = randomBytes(this.random(200) === 0 ? 8_000 : this.random(100)).toString("base64")
+    const payload = `${origin.tenant}/${origin.publisher}:${this.messages.length}:21°C:${filling}`
+    const message: Message = { ...origin, topic: targets[this.random(targets.length)]!.id, payload, state: "open" }
+    this.messages.push(message)
+    return message
+  }
+
+  /** Waits until each receiver that is awake has got a new message from each device that it listens to. */
+  async served(minutes = 4): Promise<void> {
+    const from = this.messages.length
+    const pending = new Set(
+      this.receivers.filter((one) => !this.isSwitchedOff(one)).map((receiver) => ({
+        receiver,
+        read: receiver.payloads.length,
+        unheard: new Set(this.publishersFor(receiver))
+      }))
+    )
+    await this.diary.until("each receiver gets new messages", () => {
+      for (const one of pending) {
+        for (const payload of one.receiver.payloads.slice(one.read)) {
+          const [publisher = "", index] = payload.split(":")
+          if (Number(index) >= from) one.unheard.delete(publisher)
+        }
+        one.read = one.receiver.payloads.length
+        if (one.unheard.size === 0) pending.delete(one)
+      }
+      return [...pending].map(({ receiver, unheard }) => `${receiver.name} from ${[...unheard].join(", ")}`)
+    }, { minutes, pauseMillis: 250 })
+  }
+
+  /** Switches a device of MQTT.js off. Returns the function that switches it on again. */
+  async switchOff(name: string): Promise<() => void> {
+    const client = this.devices.find((device) => device.name === name)?.client
+    if (!(client instanceof MqttJs)) throw new Error(`${name} cannot be switched off`)
+    await this.diary.until(`${name} is connected`, () => (client.sleep(), client.isAsleep ? [] : [name]))
+    return () => client.wake()
+  }
+
+  /** A device that keeps losing its connection raises the alert `client_loop`. */
+  endRoaming(): void {
+    for (const client of this.roaming.splice(0)) client.wake()
+  }
+
+  get withoutSession(): ReadonlyArray<string> {
+    return this.devices.filter(({ client }) => client instanceof MqttJs && client.sessionsLost > 0)
+      .map(({ name }) => name)
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.ticks)
+    await Promise.all(this.devices.map(({ client }) => client.close()))
+  }
+
+  private isSwitchedOff(receiver: Receiver): boolean {
+    const client = this.devices.find((device) => device === receiver)?.client
+    return client instanceof MqttJs && client.isAsleep && !this.roaming.includes(client)
+  }
+
+  private publishersFor({ wants }: Receiver): ReadonlyArray<string> {
+    const active = this.devices.filter((device) => device.publishes && !this.isSwitchedOff(device))
+    const reaches = ({ id: publisher, qos, tenant }: Device) =>
+      active.some(({ id: topic }) => wants({ tenant, publisher, topic, qos, payload: "", state: "open" }))
+    return active.filter(reaches).map(({ id, tenant }) => `${tenant}/${id}`)
+  }
+
+  private tick(): void {
+    for (const device of this.devices) {
+      const { client, id: publisher, publishes, qos, tenant } = device
+      if (publishes && this.receivers.includes(device) && client.canPublish) {
+        client.publish(this.record({ tenant, publisher, qos }))
+      }
+    }
+    for (const client of this.roaming) {
+      if (client.isAsleep) client.wake()
+      else if (this.random(60) === 0) client.sleep()
+    }
+  }
+}

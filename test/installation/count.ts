@@ -1,0 +1,82 @@
+// Compares what the publishers sent with what each receiver got, and with the losses that the operator was told by mail.
+// It is a pure function.
+
+export interface Message {
+  /** Empty for the operator's own messages. */
+  readonly tenant: string
+  readonly publisher: string
+  /** Without the tenant's mount point. */
+  readonly topic: string
+  /** No two messages have the same. */
+  readonly payload: string
+  readonly qos: 1 | 2
+  state: "open" | "acknowledged" | "refused"
+}
+
+export interface Receiver {
+  /** As the subject of an alert has it. */
+  readonly name: string
+  /** Empty for the operator's receivers, which may see all tenants. */
+  readonly tenant: string
+  readonly qos: 1 | 2
+  /** With repetitions. */
+  readonly payloads: ReadonlyArray<string>
+  readonly wants: (message: Message) => boolean
+  /** The index of the first message that was published after all nodes knew this receiver. */
+  owedFrom: number
+}
+
+export interface ToldLoss {
+  readonly subject: string
+  readonly count: number
+}
+
+export interface Findings {
+  /** Acknowledged and missing, and the alerts name fewer messages for this receiver. */
+  readonly lost: ReadonlyArray<string>
+  /** QoS 2 from end to end, and came more than once. */
+  readonly doubled: ReadonlyArray<string>
+  /** A tenant got a message from outside. */
+  readonly foreign: ReadonlyArray<string>
+  /** Nobody has published this payload for this receiver. A changed payload is stray, and its original is lost. */
+  readonly stray: ReadonlyArray<string>
+  /** An alert names a loss, but its subject misses nothing. */
+  readonly falseAlarms: ReadonlyArray<string>
+}
+
+export const missingAt = (receiver: Receiver, messages: ReadonlyArray<Message>): ReadonlyArray<Message> => {
+  const got = new Set(receiver.payloads)
+  return messages.slice(receiver.owedFrom)
+    .filter((message) => message.state === "acknowledged" && receiver.wants(message) && !got.has(message.payload))
+}
+
+/** Only the messages before the index `until` have to be there. Later ones may be on their way. */
+export const count = (
+  { losses, messages, receivers, until = messages.length }: {
+    readonly messages: ReadonlyArray<Message>
+    readonly until?: number
+    readonly receivers: ReadonlyArray<Receiver>
+    readonly losses: ReadonlyArray<ToldLoss>
+  }
+): Findings => {
+  const [lost, doubled, foreign, stray]: [Array<string>, Array<string>, Array<string>, Array<string>] = [[], [], [], []]
+  const known = new Map(messages.map((message) => [message.payload, message]))
+  const losers = new Set<string>()
+  for (const receiver of receivers) {
+    const { name, payloads, qos, tenant, wants } = receiver
+    const missing = missingAt(receiver, messages.slice(0, until))
+    const told = losses.reduce((sum, { count, subject }) => subject === name ? sum + count : sum, 0)
+    if (missing.length > 0) losers.add(name)
+    if (missing.length > told) { for (const { payload } of missing) lost.push(`${name}: ${payload}`) }
+    const seen = new Set<string>()
+    for (const payload of payloads) {
+      const message = known.get(payload)
+      if (message !== undefined && tenant !== "" && message.tenant !== tenant) foreign.push(`${name}: ${payload}`)
+      else if (message === undefined || !wants(message)) stray.push(`${name}: ${payload}`)
+      else if (seen.has(payload) && qos === 2 && message.qos === 2) doubled.push(`${name}: ${payload}`)
+      seen.add(payload)
+    }
+  }
+  const falseAlarms = losses.map(({ subject }) => subject).filter((subject) => !losers.has(subject))
+  return { lost, doubled, foreign, stray, falseAlarms }
+}

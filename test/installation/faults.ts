@@ -1,0 +1,42 @@
+// The faults of a run. Each lasts until the broker has noticed it, and then for a pause. It ends when all clients are
+// served and people can log in again.
+import { setTimeout as delay } from "node:timers/promises"
+import { tenants } from "./devices.ts"
+import type { Installation } from "./Installation.ts"
+import { Machine } from "./Machine.ts"
+
+const recovered = async ({ cluster, people, plant }: Installation): Promise<void> => {
+  await cluster.start()
+  await plant.served()
+  await people.logIn(tenants["acme"]!.map(({ id }) => id))
+}
+
+export const cutPower = async (site: Installation, machines: ReadonlyArray<Machine>, pauseMillis: number) => {
+  const { cluster, diary, random } = site
+  diary.step(`the power fails at ${machines.map(({ name }) => name).join(", ")}`)
+  await Machine.cutPower(machines, random)
+  if (machines.length < cluster.machines.length) await cluster.untilAlert("member_down")
+  await delay(pauseMillis)
+  diary.step("the power is back")
+  await recovered(site)
+}
+
+export const fillDisk = async (site: Installation, { disk, members, name }: Machine, pauseMillis: number) => {
+  const { cluster, diary, mailbox } = site
+  diary.step(`another program fills the disk of ${name}`)
+  disk.keepFull()
+  mailbox.expect(await cluster.untilAlert("store_full", members))
+  await delay(pauseMillis)
+  diary.step("the disk has room again")
+  disk.free()
+  await recovered(site)
+}
+
+export const unplugDevice = async (site: Installation, name: string): Promise<void> => {
+  const { cluster, diary, mailbox, plant } = site
+  diary.step(`${name} is unplugged`)
+  const plugIn = await plant.switchOff(name)
+  mailbox.expect(await cluster.untilAlert("device_missing", [name]))
+  plugIn()
+  await recovered(site)
+}
