@@ -1,5 +1,5 @@
-// Decides whether the broker uses tenants, Kafka or a cluster. The page says nothing about a feature that is not in use,
-// apart from the search of the settings and a choice after "Add".
+// Decides whether the broker uses tenants, Kafka sources or a cluster. The page says nothing about a feature that is
+// not in use, apart from the search of the settings and a choice after "Add".
 import type { Config } from "../../manage/config/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
 import type { TenantsPage } from "../../manage/tenants/api.ts"
@@ -7,22 +7,22 @@ import { isOpen } from "./api.ts"
 import { useResponses } from "./live.ts"
 import { Shared, useShared } from "./Shared.ts"
 
-const features = ["tenants", "kafka", "cluster"] as const
+const features = ["tenants", "kafkaSources", "cluster"] as const
 type Feature = (typeof features)[number]
 
 const settingsOf: Readonly<Record<Feature, RegExp>> = {
   tenants: /^(?:tenants|tenant_quotas|usage)\.|[._]tenants?(?:_\w+)?$/,
-  kafka: /^kafka_sources\./,
+  kafkaSources: /^kafka_sources\./,
   cluster: /^cluster\.|^node\.(?:name|workers?)$/
 }
 
 const alertKindsOf: Readonly<Record<Feature, RegExp>> = {
   tenants: /^tenants?_/,
-  kafka: /^kafka_/,
+  kafkaSources: /^kafka_/,
   cluster: /^(?:cluster|member|forward|outbox)_|_differ$|^(?:link_refused|session_replaced|watch_incomplete)$/
 }
 
-const signs = new Shared({ hasTenants: false, hasKafka: false, hasClusterSettings: false, hasNodes: false })
+const signs = new Shared({ hasTenants: false, hasSources: false, hasClusterSettings: false, hasNodes: false })
 
 const note = (sign: keyof typeof signs.value, isThere: boolean): void => {
   if (signs.value[sign] !== isThere) signs.set({ ...signs.value, [sign]: isThere })
@@ -30,10 +30,7 @@ const note = (sign: keyof typeof signs.value, isThere: boolean): void => {
 
 const noteSettings = ({ fixed, stored }: Config): void => {
   const all = [...fixed, ...stored]
-  note(
-    "hasKafka",
-    all.some(({ key, value }) => settingsOf.kafka.test(key) || (/^sinks\..*\.type$/.test(key) && value === "kafka"))
-  )
+  note("hasSources", all.some(({ key }) => settingsOf.kafkaSources.test(key)))
   note("hasClusterSettings", all.some(({ key }) => key.startsWith("cluster.")))
 }
 
@@ -46,8 +43,9 @@ export const useSignsOfUse = (): void => {
 
 /** False for a tenant's login, which knows nothing about the rest of the broker. */
 export const isInUse = (feature: Feature): boolean => {
-  const { hasClusterSettings, hasKafka, hasNodes, hasTenants } = signs.value
-  return isOpen("tenants") && { tenants: hasTenants, kafka: hasKafka, cluster: hasClusterSettings || hasNodes }[feature]
+  const { hasClusterSettings, hasNodes, hasSources, hasTenants } = signs.value
+  return isOpen("tenants") &&
+    { tenants: hasTenants, kafkaSources: hasSources, cluster: hasClusterSettings || hasNodes }[feature]
 }
 
 /** Renders the component again when a feature comes into use, or goes out of it. */

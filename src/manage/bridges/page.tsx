@@ -46,7 +46,7 @@ const Bridges = () => {
 const List = () => {
   const response = useLive<BridgesList>("bridges")
   // The settings file of another node may have a source.
-  const mayHaveSources = [useInUse("kafka"), useInUse("cluster")].includes(true)
+  const mayHaveSources = [useInUse("kafkaSources"), useInUse("cluster")].includes(true)
   return (
     <>
       <Card
