@@ -9,7 +9,6 @@ import { IsWorkerFailing } from "../app/startHeartbeat.ts"
 import { serviceEnvironment } from "../config/environment.ts"
 import { isWebSocketType } from "../config/listenerTypes.ts"
 import { filesOf, type LoadedSettings, type SettingsInvalid } from "../config/loadSettings.ts"
-import { defaultNodeName } from "../config/defaultNodeName.ts"
 import { hasSecret, nodeNameOf } from "../config/nodeAddresses.ts"
 import { secretFileWarnings } from "../config/secretFileWarnings.ts"
 import { isClustered } from "../config/sections/cluster.ts"
@@ -136,10 +135,9 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     // A request of the API runs without the logger of this fiber.
     broker.reloadSettings = Effect.provideContext(reload, context)
     broker.followHealth(isWorker ? tellParentOfHealth : manager.showHealth)
-    const name = nodeNameOf(settings)
-    yield* manager.ready(`${name} listens`)
+    yield* manager.ready(`${nodeNameOf(settings)} listens`)
     yield* Effect.logInfo(`emqttd ${version} is ready`, {
-      ...name !== defaultNodeName && { node: name },
+      node: nodeNameOf(settings),
       milliseconds: Math.round(performance.now())
     })
     if (isWorker) tellParent()

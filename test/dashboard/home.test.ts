@@ -9,9 +9,13 @@ import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 const unasked = /tenant|kafka|cluster|\b(?:node|member|worker)s?\b/i
 /** Released keys of settings, a choice after "Add", and what belongs to groups or to Sparkplug. */
 const allowed = /^node\.\w*$|^Kafka source$|^kafka$|whose members|\(member,|member of a shared|Sparkplug nodes/gi
+/** Scripts may read these parts of released output. */
+const released = /^node +emqttd@| node=emqttd@|^NODE +MESSAGES|^max_bytes .* on each node$/
 
 const mentionsIn = (place: string, text: string): ReadonlyArray<string> =>
-  text.split("\n").filter((line) => unasked.test(line.replace(allowed, ""))).map((line) => `${place}: ${line}`)
+  text.split("\n").filter((line) => unasked.test(line.replace(allowed, "").replace(released, ""))).map((line) =>
+    `${place}: ${line}`
+  )
 
 /** The texts of all elements, also of those that only a wide screen or a screen reader shows. */
 const allTexts = `[...document.querySelectorAll("#page *")].flatMap((one) => [

@@ -1,5 +1,4 @@
 // The text of `emqttd ctl status`. Plain code, so that a health check can print it without loading Effect.
-import { defaultNodeName } from "../../config/defaultNodeName.ts"
 import { hostPort } from "../../platform/hostPort.ts"
 import { aligned, bytesText, plain, spanText } from "../../terminal/render.ts"
 import type { ListenerStatus } from "../listeners/api.ts"
@@ -28,10 +27,9 @@ const healthRows = (health: Status["health"]): ReadonlyArray<ReadonlyArray<strin
 
 export const statusLines = (status: Status): ReadonlyArray<string> => {
   const { memory, overload, retained, store } = status
-  const program = `emqttd ${status.version} on ${status.runtime}, process ${status.process}`
   return [
     ...aligned([
-      status.node === defaultNodeName ? ["broker", program] : ["node", `${status.node}, ${program}`],
+      ["node", `${status.node}, emqttd ${status.version} on ${status.runtime}, process ${status.process}`],
       ...healthRows(status.health),
       ["up", spanText(status.uptime_seconds)],
       ["connections", `${status.connections} connected, ${status.handshakes} connecting`],

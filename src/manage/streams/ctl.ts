@@ -53,26 +53,15 @@ const list = Command.make("list", {
   Command.withDescription("List the streams with their sizes")
 )
 
-const isOnOneNode = ({ missing = [], nodes }: ListedStream & Pick<StreamsList, "missing">): boolean =>
-  nodes.length + missing.length <= 1
-
-const streamLines = (stream: ListedStream & Pick<StreamsList, "missing">): ReadonlyArray<string> => [
+const streamLines = (stream: ListedStream): ReadonlyArray<string> => [
   ...aligned([
     ["name", stream.name],
     ["filters", filtersText(stream)],
     ["max_age", stream.max_age_seconds === null ? "never" : spanText(stream.max_age_seconds)],
-    [
-      "max_bytes",
-      bytesText(stream.max_bytes) +
-      [stream.per_tenant && " for each tenant", !isOnOneNode(stream) && " on each node"].filter(Boolean).join(",")
-    ]
+    ["max_bytes", `${bytesText(stream.max_bytes)}${stream.per_tenant ? " for each tenant," : ""} on each node`]
   ]),
   "",
-  ...aligned(
-    isOnOneNode(stream)
-      ? [contentHeadings, contentCells(stream)]
-      : [["NODE", ...contentHeadings], ...stream.nodes.map((part) => [plain(part.node), ...contentCells(part)])]
-  )
+  ...aligned([["NODE", ...contentHeadings], ...stream.nodes.map((part) => [plain(part.node), ...contentCells(part)])])
 ]
 
 const show = Command.make("show", { name }, ({ name }) =>

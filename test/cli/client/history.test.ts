@@ -89,7 +89,7 @@ it("emqttd ctl streams shows, exports, reduces and clears a stream", async () =>
   const [show, csv, chart] = await Promise.all(
     ["show home", "export home home/yard --format csv", "chart home home/yard --intervals 1"].map(ctl)
   )
-  assert.match(show?.stdout ?? "", /^filters +home\/#\nmax_age +7 d\n[^]*^MESSAGES +SIZE/m)
+  assert.match(show?.stdout ?? "", /^filters +home\/#\nmax_age +7 d\n[^]*^NODE +MESSAGES/m)
   assert.match(csv?.stdout ?? "", /^time,topic,.*\r\n[\dT:.Z-]+,home\/yard,3,text,1,false,sensor,".*"\r\n$/)
   assert.match(chart?.stdout ?? "", /^FROM +MIN +MEAN +MAX +VALUES\n\S+ +3 +3 +3 +1\n$/)
   const table = await ctl("export home --column home/yard --column home/yard#t --decimal comma --time-zone Asia/Tokyo")
