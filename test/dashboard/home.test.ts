@@ -10,7 +10,7 @@ const unasked = /tenant|kafka|cluster|\b(?:node|member|worker)s?\b/i
 /** Released keys of settings, a choice after "Add", and what belongs to groups or to Sparkplug. */
 const allowed = /^node\.\w*$|^Kafka source$|^kafka$|whose members|\(member,|member of a shared|Sparkplug nodes/gi
 /** Scripts may read these parts of released output. */
-const released = /^node +emqttd@| node=emqttd@|^NODE +MESSAGES|^max_bytes .* on each node$/
+const released = /^node$|^node +emqttd@| node=emqttd@|^NODE +MESSAGES|^max_bytes .* on each node$/
 
 const mentionsIn = (place: string, text: string): ReadonlyArray<string> =>
   text.split("\n").filter((line) => unasked.test(line.replace(allowed, "").replace(released, ""))).map((line) =>
