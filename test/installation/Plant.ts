@@ -32,6 +32,7 @@ export class Plant {
   /** All that get messages, also outside the broker. */
   readonly receivers: Array<Receiver> = []
   private readonly roaming: Array<MqttJs> = []
+  private largeUntil = 0
   private readonly ticks = setInterval(() => this.tick(), tickMillis)
   private readonly cluster: Cluster
   private readonly credentials: Credentials
@@ -80,7 +81,8 @@ export class Plant {
   /** Returns the record of a message that is about to be sent. Most payloads are short, and all have UTF-8. */
   record(origin: Pick<Message, "publisher" | "qos" | "tenant">): Message {
     const targets = this.devices.filter(({ publishes, tenant }) => publishes && tenant === origin.tenant)
-    const filling = randomBytes(this.random(200) === 0 ? 8_000 : this.random(100)).toString("base64")
+    const isLarge = this.messages.length < this.largeUntil || this.random(1_000) === 0
+    const filling = randomBytes(isLarge ? 30_000 : this.random(100)).toString("base64")
     const payload = `${origin.tenant}/${origin.publisher}:${this.messages.length}:21°C:${filling}`
     const message: Message = { ...origin, topic: targets[this.random(targets.length)]!.id, payload, state: "open" }
     this.messages.push(message)
@@ -108,6 +110,11 @@ export class Plant {
       }
       return [...pending].map(({ receiver, unheard }) => `${receiver.name} from ${[...unheard].join(", ")}`)
     }, { minutes, pauseMillis: 250 })
+  }
+
+  /** The next 800 messages have 40 kB each. */
+  sendPictures(): void {
+    this.largeUntil = this.messages.length + 800
   }
 
   /** Switches a device of MQTT.js off. Returns the function that switches it on again. */

@@ -33,8 +33,9 @@ const eventsOfRound = (site: Installation, round: number): ReadonlyArray<() => P
   return [
     () => unplugDevice(site, ["press (tenant acme)", "press", "press (tenant globex)"][round % 3]!),
     () => credentials.rotateClientCa(() => cutPower(site, [machine(2)], pauseMillis)),
-    async () => fillDisk(site, round === 0 ? await cluster.machineOf("archive") : machine(0), pauseMillis),
+    async () => fillDisk(site, await cluster.machineOf("archive"), pauseMillis),
     () => cutPower(site, [machine(0)], pauseMillis),
+    () => fillDisk(site, machine(2), pauseMillis),
     () => credentials.rotateServerCa(() => cutPower(site, machines, pauseMillis))
   ]
 }
@@ -44,6 +45,8 @@ const play = async (site: Installation): Promise<void> => {
   await upgrade(site)
   await switchOn(site)
   const wakeArchive = await site.plant.switchOff("archive")
+  // Its queue becomes so large that it has to give way on a full disk.
+  site.plant.sendPictures()
   const events = Array.from({ length: rounds }, (_, round) => eventsOfRound(site, round)).flat()
   const began = performance.now()
   for (const [index, event] of events.entries()) {

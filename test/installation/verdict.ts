@@ -18,6 +18,9 @@ export const countMessages = async ({ cluster, diary, mailbox, plant }: Installa
   const { messages, receivers } = plant
   const until = messages.length
   await plant.served(10)
+  // Only MQTT.js has QoS 2, and says which of its messages were refused.
+  const open = () => messages.slice(0, until).filter(({ qos, state }) => qos === 2 && state === "open")
+  await diary.until("each publish has its response", () => open().map(({ payload }) => payload.slice(0, 80)))
   const losses = (await cluster.alerts()).filter(isLoss)
   for (const loss of losses) diary.step(textOf(loss))
   mailbox.expect(...losses)
