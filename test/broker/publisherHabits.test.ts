@@ -133,16 +133,29 @@ describe("the same payload with a waiting identifier", () => {
   })
 })
 
-it("in a store without digests, DUP tells a repeat from a new message", async () => {
-  const awaitingPubrel = [1, 2].map((packetIdentifier) => ({ session: 1, packetIdentifier, since: Date.now() }))
+const startWithoutDigests = (identifiers: ReadonlyArray<number>) => {
+  const awaitingPubrel = identifiers.map((packetIdentifier) => ({ session: 1, packetIdentifier, since: Date.now() }))
   const sessions = [{ ...session(1), clientId: "service", expiryMillis: Infinity, expiresAt: Infinity }]
-  await start(
+  return start(
     {},
     Effect.tap(
       openMemory,
       (engine) => Effect.orDie(engine.commit({ ...noChanges, sessions, awaitingPubrel }, Date.now()))
     )
   )
+}
+
+it("[MQTT-4.3.3-2] in a store without digests, a client that goes on counting repeats without DUP", async () => {
+  await startWithoutDigests([4_000, 4_001, 5_000])
+  const watcher = await watch()
+  const client = await broker.durable(4, "service")
+  await begin(client, first, [4_000, 4_001], old)
+  await begin(client, first, [4_002, 5_000], fresh)
+  await expectOnly(watcher, [fresh(4_002), fresh(5_000)])
+})
+
+it("in a store without digests, DUP tells a repeat from a new message", async () => {
+  await startWithoutDigests([1, 2])
   const watcher = await watch()
   const client = await broker.durable(4, "service")
   await begin(client, withDup, [1], old)

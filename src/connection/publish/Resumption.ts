@@ -28,12 +28,20 @@ export class Resumption {
   isRepeat(packetIdentifier: number, digest: number, dup: boolean, now: number): boolean {
     const { awaiting } = this
     const known = awaiting.digestOf(packetIdentifier)
-    if (known === unknownDigest) return dup
+    if (known === unknownDigest) return dup || this.goesOnCounting(packetIdentifier, now)
     if (known === digest && dup) return true
     this.needsDup ||= known !== digest || now > this.endsAt || this.newMessages > repeatsWithinMessages ||
       digest === this.lastDigest ||
       digest === awaiting.digestOf(packetIdentifier - 1) || digest === awaiting.digestOf(packetIdentifier + 1)
     return !this.needsDup
+  }
+
+  /**
+   * A restarted process counts from 1, or from a random number. So a client has kept its state if its first messages
+   * have the high identifiers of leftovers.
+   */
+  private goesOnCounting(packetIdentifier: number, now: number): boolean {
+    return packetIdentifier > repeatsWithinMessages && this.newMessages === 0 && now <= this.endsAt
   }
 
   onNewMessage(digest: number): void {
