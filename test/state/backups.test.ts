@@ -269,6 +269,19 @@ describe("scheduled backups", { timeout: 120_000 }, () => {
     await node.logged(/backup: written and verified/)
   })
 
+  it("is listed as soon as a full data directory has room again, which ends its alert", onlyIf(canMount), async () => {
+    const [disk, directory] = [diskOf(32), newFolder()]
+    const node = await start(disk.directory, ["one"])
+    const { currentSettings: settings, services: { log } } = node.broker
+    disk.keepFull()
+    await Effect.runPromise(node.broker.reload({ ...settings, backup: { ...settings.backup, directory } }))
+    await eventually("the failure", () => node.broker.backupStatus()?.failure?.reason.includes("ENOSPC") === true)
+    disk.free()
+    await eventually("its end", () => node.broker.backupStatus()?.failure === undefined)
+    expect(fs.readFileSync(path.join(disk.directory, "backups.json"), "utf8")).toContain(backupsIn(directory)[0])
+    expect(log.alerts.active.map(({ kind }) => kind.name)).not.toContain("upkeep_failed")
+  })
+
   it("needs SQLite", async () => {
     const { code, stderr } = await runInProcess([
       "check",

@@ -27,6 +27,7 @@ const maxRetryMillis = 3_600_000
 /** A backup that takes longer counts as failing, because its disk may hang. */
 const overdueMillis = 3_600_000
 const flushMillis = 5_000
+const saveAgainMillis = 5_000
 const writeAdvice = "the broker's user must own backup.directory, and with systemd it must be in ReadWritePaths"
 
 const nothingAcknowledged: NoAlert = {
@@ -56,6 +57,8 @@ export class BackupSchedule {
   private readonly store: Pick<DurableStore, "engine" | "journal">
   private readonly catalog: BackupCatalog
   private failure: BackupStatus["failure"]
+  /** Why the file of the catalog lacks a backup. */
+  private unsaved: BackupStatus["failure"]
   /** The failures in a row. */
   private failures = 0
   private retryAt: number | undefined
@@ -82,7 +85,7 @@ export class BackupSchedule {
     const { clock } = this.parts
     const failure = clock.now() - this.begunAt > overdueMillis
       ? { reason: "it has not ended within an hour", since: clock.toSystemTime(this.begunAt) }
-      : this.failure
+      : this.failure ?? this.unsaved
     return { lastAt: last && clock.toSystemTime(last.at), failure }
   }
 
@@ -93,9 +96,11 @@ export class BackupSchedule {
 
   /** Writes a backup if one is due. Returns the time until the next step, in ms. */
   step(settings: BackupSettings): Effect.Effect<number> {
+    const untilNext = () =>
+      Math.max(0, Math.min(this.waitMillis(settings), this.unsaved === undefined ? Infinity : saveAgainMillis))
     return Effect.suspend(() => {
-      const waitMillis = this.waitMillis(settings)
-      if (waitMillis > 0) return Effect.succeed(waitMillis)
+      if (this.unsaved !== undefined) this.save()
+      if (this.waitMillis(settings) > 0) return Effect.sync(untilNext)
       this.begunAt = this.parts.clock.now()
       return this.backUp(settings).pipe(
         Effect.ensuring(Effect.sync(() => this.begunAt = Infinity)),
@@ -107,7 +112,7 @@ export class BackupSchedule {
             this.failures = 0
           }
         }),
-        Effect.map(() => Math.max(0, this.waitMillis(settings)))
+        Effect.map(untilNext)
       )
     })
   }
@@ -233,11 +238,15 @@ export class BackupSchedule {
   private save(): void {
     try {
       this.catalog.save()
+      this.unsaved = undefined
     } catch (error) {
-      if (this.catalog.unfinished !== undefined) return
-      this.parts.log.warning("backup: not listed, so it is never deleted after a restart", {
-        reason: errorMessage(error)
-      }, upkeepFailed)
+      if (this.catalog.unfinished !== undefined || this.unsaved !== undefined) return
+      const { clock, log } = this.parts
+      const reason = `it is written, but the data directory cannot list it for its later deletion (${
+        errorMessage(error)
+      })`
+      this.unsaved = { reason, since: clock.toSystemTime(clock.now()) }
+      log.warning("backup: not listed, trying again", { reason }, backupFailing)
     }
   }
 }
