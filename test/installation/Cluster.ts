@@ -55,12 +55,11 @@ export class Cluster {
     return (await this.json<{ alerts: ReadonlyArray<AlertRow> }>(["alerts", "list"])).alerts
   }
 
-  /** Returns the first alert of this kind that has one of the subjects, or any subject. */
-  async untilAlert(kind: string, subjects?: ReadonlyArray<string>): Promise<AlertRow> {
+  async untilAlert(what: string, isWanted: (alert: AlertRow) => boolean): Promise<AlertRow> {
     let found: AlertRow | undefined
-    await this.diary.until(`the alert ${kind}`, async () => {
+    await this.diary.until(`an alert about ${what}`, async () => {
       const active = await this.alerts()
-      found = active.find((alert) => alert.kind === kind && subjects?.includes(alert.subject) !== false)
+      found = active.find(isWanted)
       return found !== undefined ? [] : [`active: ${active.map(({ kind, subject }) => `${kind} of ${subject}`)}`]
     }, { pauseMillis: 3_000 })
     return found!

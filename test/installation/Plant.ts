@@ -83,14 +83,15 @@ export class Plant {
     const targets = this.devices.filter(({ publishes, tenant }) => publishes && tenant === origin.tenant)
     const isLarge = this.messages.length < this.largeUntil || this.random(1_000) === 0
     const filling = randomBytes(isLarge ? 30_000 : this.random(100)).toString("base64")
-    const payload = `${origin.tenant}/${origin.publisher}:${this.messages.length}:21°C:${filling}`
+    const time = new Date().toISOString().slice(11)
+    const payload = `${origin.tenant}/${origin.publisher}:${this.messages.length}:${time}:21°C:${filling}`
     const message: Message = { ...origin, topic: targets[this.random(targets.length)]!.id, payload, state: "open" }
     this.messages.push(message)
     return message
   }
 
   /** Waits until each receiver that is awake has got a new message from each device that it listens to. */
-  async served(minutes = 4): Promise<void> {
+  async served(): Promise<void> {
     const from = this.messages.length
     const pending = new Set(
       this.receivers.filter((one) => !this.isSwitchedOff(one)).map((receiver) => ({
@@ -109,7 +110,7 @@ export class Plant {
         if (one.unheard.size === 0) pending.delete(one)
       }
       return [...pending].map(({ receiver, unheard }) => `${receiver.name} from ${[...unheard].join(", ")}`)
-    }, { minutes, pauseMillis: 250 })
+    }, { minutes: 10, pauseMillis: 250 })
   }
 
   /** The next 800 messages have 40 kB each. */

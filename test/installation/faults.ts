@@ -15,7 +15,9 @@ export const cutPower = async (site: Installation, machines: ReadonlyArray<Machi
   const { cluster, diary, random } = site
   diary.step(`the power fails at ${machines.map(({ name }) => name).join(", ")}`)
   await Machine.cutPower(machines, random)
-  if (machines.length < cluster.machines.length) await cluster.untilAlert("member_down")
+  if (machines.length < cluster.machines.length) {
+    await cluster.untilAlert("the dead node", ({ kind }) => kind === "member_down")
+  }
   await delay(pauseMillis)
   diary.step("the power is back")
   await recovered(site)
@@ -25,7 +27,11 @@ export const fillDisk = async (site: Installation, { disk, members, name }: Mach
   const { cluster, diary, mailbox } = site
   diary.step(`another program fills the disk of ${name}`)
   disk.keepFull()
-  mailbox.expect(await cluster.untilAlert("store_full", members))
+  // A store that can drop a long queue does not get full.
+  const kinds = ["store_full", "queue_evicted"]
+  mailbox.expect(
+    await cluster.untilAlert("the disk", ({ kind, node }) => kinds.includes(kind) && members.includes(node))
+  )
   await delay(pauseMillis)
   diary.step("the disk has room again")
   disk.free()
@@ -36,7 +42,7 @@ export const unplugDevice = async (site: Installation, name: string): Promise<vo
   const { cluster, diary, mailbox, plant } = site
   diary.step(`${name} is unplugged`)
   const plugIn = await plant.switchOff(name)
-  mailbox.expect(await cluster.untilAlert("device_missing", [name]))
+  mailbox.expect(await cluster.untilAlert(name, ({ kind, subject }) => kind === "device_missing" && subject === name))
   plugIn()
   await recovered(site)
 }

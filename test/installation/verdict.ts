@@ -17,7 +17,7 @@ export const countMessages = async ({ cluster, diary, mailbox, plant }: Installa
   diary.step("the messages are counted")
   const { messages, receivers } = plant
   const until = messages.length
-  await plant.served(10)
+  await plant.served()
   // Only MQTT.js has QoS 2, and says which of its messages were refused.
   const open = () => messages.slice(0, until).filter(({ qos, state }) => qos === 2 && state === "open")
   await diary.until("each publish has its response", () => open().map(({ payload }) => payload.slice(0, 80)))
