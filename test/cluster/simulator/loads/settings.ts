@@ -69,10 +69,14 @@ export const settings = (run: Run): Load => {
   }
 
   /** True if the node of `later` had got `earlier`. */
-  const follows = (later: Change, earlier: Change): boolean =>
-    (earlier.value !== undefined && later.former === earlier.value) ||
-    (later.node === earlier.node && later.at > earlier.acknowledgedAt) ||
-    history.rests.some((rest) => rest > earlier.acknowledgedAt && rest < later.at)
+  const follows = (later: Change, earlier: Change): boolean => {
+    // A node with a new disk has no settings until it has joined. Its changes count as concurrent, and the cluster wins.
+    const keeps = (since: number) =>
+      !history.lostDisks.some(({ at, node }) => node === later.node && at > since && at < later.at)
+    return (earlier.value !== undefined && later.former === earlier.value) ||
+      (later.node === earlier.node && later.at > earlier.acknowledgedAt && keeps(earlier.at)) ||
+      history.rests.some((rest) => rest > earlier.acknowledgedAt && rest < later.at && keeps(rest))
+  }
 
   const checkValues = (): void => {
     const stored = storedOn(run.running[0])
