@@ -137,10 +137,12 @@ export class Faults {
           machine.disk.slowness = 0
           done()
         })
-      case "clock error":
+      case "clock error": {
+        const former = machine.process.clockError
         machine.process.clockError = world.spread(100, 180_000) * world.pick([-1, 1])
-        history.clockChanges.push(world.now)
+        history.clockChanges.push({ node: name, at: world.now, millis: machine.process.clockError - former })
         return done()
+      }
       case "database restart":
         return void world.after(world.spread(50, 2_000), both(database.server.stop(), done))
       case "database outage":

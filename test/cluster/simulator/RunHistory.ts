@@ -40,7 +40,7 @@ export class RunHistory {
   /** The times at which faults began. */
   readonly faults: Array<number> = []
   /** The times at which a system clock was set. */
-  readonly clockChanges: Array<number> = []
+  readonly clockChanges: Array<{ readonly node: string; readonly at: number; readonly millis: number }> = []
   /** The times at which all faults were over and the cluster had come to rest. */
   readonly rests: Array<number> = []
   /** Machines that never return, with the time of their end. */
@@ -115,6 +115,12 @@ export class RunHistory {
       causes.includes(outage.cause) && outage.from <= until && outage.until > rest &&
       (outage.until >= from ||
         own.some((link) => link.cause === "link" && link.from <= outage.until && link.until >= from))
+    )
+  }
+
+  wentDown(node: string, from: number, until: number): boolean {
+    return this.outages.some((outage) =>
+      outage.cause === "down" && outage.one === node && outage.from >= from && outage.from <= until
     )
   }
 

@@ -389,7 +389,7 @@ const checkStatus = (run: Run, device: Client): ReadonlyArray<Finding> =>
 
 /** A connection that began after the next rest is later than all others, whatever the clocks say. */
 const clockExcuse = ({ history }: Run, { askedAt }: Visit): Limit | undefined =>
-  history.clockChanges.some((at) =>
+  history.clockChanges.some(({ at }) =>
       history.wereApart("*", "*", at, at + catchUpMillis) && !history.rests.some((rest) => rest > at && rest < askedAt)
     )
     ? "clock set"

@@ -165,7 +165,7 @@ const situations: ReadonlyArray<[Limit, string, () => void, ((situation: () => v
   }],
   ["clock set", "status", () => {
     outage(home, far, "cut", 1_000, 4_000)
-    history.clockChanges.push(start + 2_000)
+    history.clockChanges.push({ node: home, at: start + 2_000, millis: 60_000 })
   }, (situation) => () => {
     situation()
     forgeries.status(3_000)

@@ -11,6 +11,8 @@ import type { Load } from "./Load.ts"
 const latestMillis = 900_000
 /** The clocks of the broker count whole milliseconds. */
 const roundingMillis = 2
+/** A broker stores a step of its system clock within this time. */
+const noticeMillis = 5_000
 
 // A subscriber that sleeps would not notice an early message.
 let onPublication: (node: string, payload: string, id: string) => void = () => {}
@@ -52,6 +54,12 @@ export const delayed = (run: Run): Load => {
     }
   }
 
+  /** A forward step of the clock just before a crash counts as downtime (docs/reference/clock.md). */
+  const unnoticedSteps = (from: number, until: number): number =>
+    history.clockChanges
+      .filter(({ at, node }) => at > from && at < until && history.wentDown(node, at, at + noticeMillis))
+      .reduce((sum, { millis }) => sum + Math.max(0, millis), 0)
+
   const checkPublication = (sent: Sent): ReadonlyArray<Finding> => {
     const [first] = publicationsOf(sent)
     if (first === undefined) {
@@ -63,7 +71,7 @@ export const delayed = (run: Run): Load => {
     history.count("load", hasMoved ? "delayed messages that have moved" : "delayed messages that have stayed")
     const early = sent.at + Number(sent.topic.split("/")[1]) * 1_000 - first.at
     const text = `${first.node} has published the delayed ${sent.payload} ${early.toFixed()} ms early`
-    return early > roundingMillis ? [{ kind: "early", text }] : []
+    return early > roundingMillis + unnoticedSteps(sent.at - noticeMillis, first.at) ? [{ kind: "early", text }] : []
   }
 
   /** Messages with the same delay keep their order on each node. */
