@@ -4,6 +4,7 @@ import asyncio
 import os
 import ssl
 import sys
+import threading
 
 import aiomqtt
 import gmqtt
@@ -11,11 +12,14 @@ from paho.mqtt import client as paho
 
 HOST, SESSION_SECONDS = "127.0.0.1", 3600
 VARIANT, PORT, NAME, QOS = sys.argv[1], int(sys.argv[2]), sys.argv[3], int(sys.argv[4])
+# Long lines of two threads would mix.
+OUTPUT = threading.Lock()
 
 
 def say(line):
-    sys.stdout.write(f"{line}\n")
-    sys.stdout.flush()
+    with OUTPUT:
+        sys.stdout.write(f"{line}\n")
+        sys.stdout.flush()
 
 
 def received(payload):
