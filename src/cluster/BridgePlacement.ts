@@ -12,6 +12,8 @@ import type { ClusterContext } from "./sessions/ClusterContext.ts"
 
 /** After its start, a node waits this long for the others, in ms. */
 const startMillis = 2_000
+/** An unfinished handshake shows a node that is slow and not absent. It would run the same bridges. */
+const linkingMillis = 10_000
 /** Limit of nodes whose bridges are known. Membership has a limit too, but news of a node may come before the node. */
 const maxNodes = 10_000
 
@@ -37,6 +39,8 @@ export interface BridgePlacementOptions
   extends Pick<ClusterContext, "bus" | "clock" | "expectsPeers" | "members" | "now" | "requests"> {
   /** Returns the time at which this node got the stored session of the bridge, or 0 if it has none. */
   readonly heldSince: (bridge: string) => number
+  /** True while the handshake of a link is unfinished. */
+  readonly isLinking: () => boolean
 }
 
 export class BridgePlacement implements BusPart, MembersListener {
@@ -72,6 +76,8 @@ export class BridgePlacement implements BusPart, MembersListener {
 
   /** The settings have these bridges now. `done` is called once this node knows the others. */
   offer(bridges: ReadonlyArray<string>, done: () => void): void {
+    // On a slow machine, the first bridges come after the wait at the start.
+    if (this.names.length === 0 && bridges.length > 0 && this.awaitsHandshake) this.isSettled = false
     this.names = bridges
     this.waiting.push(done)
     if (!this.isWithdrawn) this.announce()
@@ -160,6 +166,7 @@ export class BridgePlacement implements BusPart, MembersListener {
     if (this.isSettled) return
     const { bus, expectsPeers, members, now } = this.options
     this.startedAt ??= now()
+    if (this.names.length > 0 && this.awaitsHandshake) return
     const isDue = now() - this.startedAt >= startMillis
     const isAlone = bus.peers.size === 0 && expectsPeers()
     // A link is up before its node is a member.
@@ -169,6 +176,11 @@ export class BridgePlacement implements BusPart, MembersListener {
     this.isSettled = true
     this.decide()
     this.notifyWaiting()
+  }
+
+  private get awaitsHandshake(): boolean {
+    const { isLinking, now } = this.options
+    return now() - (this.startedAt ?? now()) < linkingMillis && isLinking()
   }
 
   private notifyWaiting(): void {

@@ -13,6 +13,8 @@ class Bridging {
   readonly placements = new Map<string, BridgePlacement>()
   /** The sessions that each node keeps over a restart, by node and bridge. */
   readonly kept = new Map<string, number>()
+  /** The nodes with an unfinished handshake. */
+  readonly linking = new Set<string>()
 
   constructor(members: number, seed = 1) {
     this.swarm = new MemberSwarm({ members, seed })
@@ -32,6 +34,7 @@ class Bridging {
       clock: new HybridClock(() => network.now),
       now: () => network.now,
       expectsPeers: () => true,
+      isLinking: () => this.linking.has(name),
       heldSince: (bridge) => this.kept.get(`${name} ${bridge}`) ?? 0
     })
     member.membership.listen(placement)
@@ -174,6 +177,25 @@ describe("BridgePlacement", () => {
     swarm.members.get(a).node.peers.set(b, { name: b })
     placement.tick()
     assert.isUndefined(placement.nodeOf("bridge-0"))
+  })
+
+  it("a node that starts waits for a slow handshake, but not for ever", () => {
+    for (const offeredAfter of [0, 3_000]) {
+      const bridging = joined(3)
+      bridging.kill(a)
+      bridging.swarm.advance(15_000)
+      bridging.linking.add(a)
+      bridging.swarm.start(a)
+      bridging.equip(a, [])
+      bridging.swarm.split([a], [b, c])
+      const placement = bridging.placements.get(a)
+      bridging.swarm.advance(offeredAfter)
+      placement.offer(bridges, () => {})
+      bridging.swarm.advance(9_000 - offeredAfter)
+      assert.isUndefined(placement.nodeOf("bridge-0"))
+      bridging.swarm.advance(2_000)
+      assert.strictEqual(placement.nodeOf("bridge-0"), a)
+    }
   })
 
   it("a node that starts runs nothing before it has heard of the others, or waited for them", () => {

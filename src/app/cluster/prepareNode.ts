@@ -183,6 +183,7 @@ const makeParts = Effect.fnUntraced(function* (
     members: membership,
     clock: tokens,
     heldSince: (bridge) => core().sessions.get(bridgeClientId(bridge, 0))?.move.token ?? 0,
+    isLinking: () => links.handshakes > 0,
     now: () => scheduler.now,
     expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
   })
