@@ -76,6 +76,8 @@ const doJobs = async (
   await ui.page.locator("dialog").waitFor({ state: "detached" })
 
   await ui.open("Listeners")
+  // On a slow machine, the user is faster than the proposed host names.
+  await ui.page.route("**/dashboard/live", (route) => setTimeout(() => route.continue().catch(() => {}), 1_500))
   await ui.press("Add listener")
   await ui.enter({ Address: "127.0.0.1", Port: "0" })
   const listener = await form.getByLabel("Name", { exact: true }).inputValue()
@@ -87,6 +89,7 @@ const doJobs = async (
     await ui.press("Create a certificate")
     ca = await ui.download("Download emqttd-ca.crt")
   }
+  await ui.page.unroute("**/dashboard/live")
   await save()
 
   await ui.open("Bridges")

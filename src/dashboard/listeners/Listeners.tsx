@@ -142,11 +142,14 @@ const ListenerForm = ({ name }: FormProps) => {
 }
 
 const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
-  const { hosts: proposed = [], key_type: usualType = "ecdsa" } = useLive<Certificates>("certificates").value ?? {}
+  const { status, value } = useLive<Certificates>("certificates")
+  const { hosts: proposed = [], key_type: usualType = "ecdsa" } = value ?? {}
   const [keyType, setKeyType] = useState<string>()
   const [typed, setTyped] = useState<string>()
   const [{ error, isBusy, made }, setState] = useState<{ made?: CertificateMade; error?: string; isBusy?: true }>({})
   const hosts = typed ?? [...new Set([location.hostname.replace(/^\[|]$/g, ""), ...proposed])].join(", ")
+  // Without the broker's proposals, the certificate would lack its host names.
+  const mustWait = isBusy === true || status === undefined
   const create = async () => {
     setState({ isBusy: true })
     try {
@@ -186,7 +189,7 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
         {(ties) => (
           <div class="with-button">
             <input {...ties} {...plainText} value={hosts} onInput={(event) => setTyped(event.currentTarget.value)} />
-            <button type="button" aria-disabled={isBusy} onClick={() => isBusy || create()}>
+            <button type="button" aria-disabled={mustWait} onClick={() => mustWait || create()}>
               {texts.files.create}
             </button>
           </div>
