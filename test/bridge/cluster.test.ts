@@ -85,7 +85,8 @@ describe("a bridge in a cluster", { timeout: 120_000 }, () => {
 
   it("runs on one worker of --workers 2", async () => {
     cluster = await BridgedCluster.start(0)
-    const node = await WorkerNode.start("--config", cluster.settings)
+    // At a first start both workers can propose a client id. The bridge then reconnects once, with the older one.
+    const node = await WorkerNode.start("--config", cluster.settings, "--set", "bridges.far.client_id=near")
     try {
       // A worker that is silent for 2 s at the start counts as absent, so both may begin. Then one of them yields.
       await eventually("one worker that runs the bridge for both", () => {
@@ -102,7 +103,7 @@ describe("a bridge in a cluster", { timeout: 120_000 }, () => {
       for (const publisher of publishers) await publisher.connect(node.port)
       await cluster.publish(20)
       assert.deepStrictEqual(await cluster.findings(), nothing)
-      assert.notMatch(node.process.stderr.slice(settled), /bridge connected|a node runs it/)
+      assert.notMatch(node.process.stderr.slice(settled), /bridge connected|a node runs it/, node.process.stderr)
     } finally {
       node.close()
     }
