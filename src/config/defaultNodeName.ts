@@ -1,2 +1,2 @@
-// The name of a node that has none in its settings. Plain code, because a health check loads it.
+// The name of a node that has none in its settings. `ctl alerts history` leaves it out.
 export const defaultNodeName = "emqttd@127.0.0.1"
