@@ -30,6 +30,7 @@ export class StoreReads {
   private readonly open = new Set<Asked>()
   /** Pending requests that no fiber of the reader has taken yet. */
   private ready = new Set<Asked>()
+  private readonly backingOff = new Set<Asked>()
   private idle: Array<() => void> = []
 
   request(wanted: DeliveriesWanted): void {
@@ -41,6 +42,7 @@ export class StoreReads {
   /** After a crash of the reader, all pending requests start again. */
   begin(): void {
     this.idle = []
+    this.backingOff.clear()
     this.ready = new Set(this.open)
   }
 
@@ -69,7 +71,22 @@ export class StoreReads {
     return more
   }
 
-  offer(asked: Asked): void {
+  /** Offers a failed request again after this time, unless `retryNow` comes first. */
+  backOff(asked: Asked, millis: number): Effect.Effect<void> {
+    this.backingOff.add(asked)
+    return Effect.andThen(Effect.sleep(millis), Effect.sync(() => this.retry(asked)))
+  }
+
+  /** Call this when the store is back. The move of a session could time out during the rest of a back-off. */
+  retryNow(): void {
+    for (const asked of Array.from(this.backingOff)) this.retry(asked)
+  }
+
+  private retry(asked: Asked): void {
+    if (this.backingOff.delete(asked)) this.offer(asked)
+  }
+
+  private offer(asked: Asked): void {
     if (!this.open.has(asked)) return
     this.ready.add(asked)
     this.idle.shift()?.()
@@ -104,7 +121,7 @@ export const reading = Effect.fnUntraced(function* (reads: StoreReads, engine: E
     onFailure(failure, asked.wanted)
     asked.failures = mayPass(failure) ? Math.min(asked.failures + 1, failuresOfARow - 1) : asked.failures + 1
     const backoff = backoffMillis(retryMillis, maxBackoffMillis, asked.failures - 1)
-    return Effect.forkChild(Effect.andThen(Effect.sleep(backoff), Effect.sync(() => reads.offer(asked))))
+    return Effect.forkChild(reads.backOff(asked, backoff))
   }
   const readAlone = (asked: Asked) =>
     Effect.matchEffect(page(asked), {

@@ -47,7 +47,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     ...context,
     services,
     runsHere: (name) => clusteredNode.lifecycle.recoveries.has(name),
-    hasLease: (name) => lease?.seesRunning(name) === true,
+    mayHaveLease: (name) => lease?.mayRun(name) === true,
     others: () =>
       [...routes.others(), ...membership.table.members.keys()].filter((name) =>
         name !== membership.self && membership.table.get(name)?.status !== "left"

@@ -45,7 +45,8 @@ export const openStore = Effect.fn("openStore")(function* (
     if (remedy !== undefined) log.alerts.report(storeRescued, thisNode, `${message}: ${remedy}`)
   }
   const engine = isVolatile ? undefined : yield* given ?? openNodeEngine(settings, notice)
-  const journal = makeJournal(foundation, engine)
+  const reads = new StoreReads()
+  const journal = makeJournal(foundation, engine, reads)
   const budget = new SpaceBudget({ maxBytes, engine, journal, counters, log })
   if (engine !== undefined) budget.check(journal.committed)
   const alive = engine === undefined ? 0 : yield* aliveAt(settings.node.dataDir)
@@ -53,7 +54,7 @@ export const openStore = Effect.fn("openStore")(function* (
     engine,
     journal,
     budget,
-    reads: new StoreReads(),
+    reads,
     clock: yield* restoreClock(clock, journal, engine, alive),
     losses: yield* Losses.load(engine, journal, log)
   }
@@ -61,7 +62,8 @@ export const openStore = Effect.fn("openStore")(function* (
 
 const fieldsOf = ({ description: store }: Engine, { kind, message: reason }: StoreFailure) => ({ store, kind, reason })
 
-const makeJournal = ({ counters, log, scheduler, settings }: Foundation, engine: Engine | undefined): Journal => {
+const makeJournal = (foundation: Foundation, engine: Engine | undefined, reads: StoreReads): Journal => {
+  const { counters, log, scheduler, settings } = foundation
   if (engine === undefined) return new Journal({ scheduler, counters, enabled: false })
   const { gatherMillis, maxPendingBytes, refuseAfterMillis } = settings.store
   const { message, session } = engine.highest
@@ -73,7 +75,10 @@ const makeJournal = ({ counters, log, scheduler, settings }: Foundation, engine:
       storeTrouble
     )
   const onAlarm = (failure: StoreFailure | undefined) => {
-    if (failure === undefined) return log.warning("store: takes changes again", { store: engine.description }, goodNews)
+    if (failure === undefined) {
+      reads.retryNow()
+      return log.warning("store: takes changes again", { store: engine.description }, goodNews)
+    }
     log.error(
       "store: takes no changes, the broker retries every store.retry_interval",
       fieldsOf(engine, failure),

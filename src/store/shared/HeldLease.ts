@@ -60,9 +60,9 @@ export class HeldLease {
     return this.age >= leaseMillis
   }
 
-  /** True if the database shows that this member runs. A recovery broker does not count. */
-  seesRunning(name: string): boolean {
-    return !this.hasRunOut && this.watch.row(name)?.host === "" && !this.watch.isLost(name)
+  /** True if the database shows that this member runs, or cannot be asked. A recovery broker does not count. */
+  mayRun(name: string): boolean {
+    return this.hasRunOut || (this.watch.row(name)?.host === "" && !this.watch.isLost(name))
   }
 
   lose(): void {

@@ -41,6 +41,53 @@ export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     (stage: Stage) => breakMove(stage, next)
   ])),
 
+  "nodes without a lease do not publish the wills of the node that adopts them": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const device = stage.device()
+    await stage.visit(device, a)
+    const heal = network.cut(
+      [b, c].flatMap(({ name }) => [a.name, databaseHost].flatMap((other) => [[name, other], [other, name]]))
+    )
+    await world.advance(30_000)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+    heal()
+    await world.advance(15_000)
+    assert.ok(device.isConnected)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+  },
+
+  "a will that no store has is published when the database is back": async (stage) => {
+    const { a, database, world } = stage
+    const start = database.server.stop()
+    await world.advance(12_000)
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+    device.onAccepted = () => {}
+    await stage.visit(device, a, 5_000)
+    assert.ok(device.isConnected)
+    a.losePower()
+    await world.advance(90_000)
+    start()
+    await world.advance(60_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline"])
+  },
+
+  "a failed read ends its back-off when the database is back": async (stage) => {
+    const { a, database, world } = stage
+    const { journal, reads } = a.broker.services
+    const start = database.server.stop()
+    let isRead = false
+    world.after(0, () => {
+      journal.beat()
+      reads.request({ session: 1, after: 0, limit: 1, reply: () => (isRead = true) })
+    }, a.process)
+    await world.advance(3_300)
+    assert.ok(!isRead)
+    start()
+    await world.advance(300)
+    assert.ok(isRead)
+  },
+
   "a session that has moved returns its messages after a restart, once the database confirms it": async (stage) => {
     const { a, b, c, world } = stage
     const [slow, other, publisher] = ["sub0", "sub1", "pub0"].map((id) => stage.client(id))

@@ -25,7 +25,7 @@ export interface ClusterReconcilerOptions
   extends
     AbsencesOptions,
     PostingContext,
-    Pick<WillBackupOptions, "hasLease">,
+    Pick<WillBackupOptions, "mayHaveLease">,
     Pick<WillCopiesOptions, "runsHere">,
     Pick<AwaitedMembersOptions, "failingStores"> {
   readonly services: SessionServices

@@ -1,8 +1,8 @@
 // Keeps the wills that other nodes copy to this one (WillCopies.ts), and publishes them if their node is lost. The
 // copies are in memory only, and the limits of their nodes keep their number bounded. This node inherits the wills of a
 // dead node, so they also go to its own backup node.
-// Invariant: a node that sees less than half of the machines publishes no wills, because it may be the one that is cut
-// off.
+// Invariant: a node that sees less than half of the machines, or whose lease has run out, publishes no wills. It may be
+// the one that is cut off.
 import { Effect } from "effect"
 import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
@@ -20,8 +20,8 @@ export interface WillBackupOptions extends PostingContext {
   readonly absences: Pick<Absences, "absent">
   readonly copies: Pick<WillCopies, "inheritanceChanged" | "willChanged">
   readonly services: Pick<SessionServices, "log">
-  /** True if the member renews its lease in the shared database. Then it is only cut off, and still has its clients. */
-  readonly hasLease?: (name: string) => boolean
+  /** A member that renews its lease in the shared database is only cut off, and still has its clients. */
+  readonly mayHaveLease?: (name: string) => boolean
   /** The caller drops the will if the connection records say that its client has connected again. */
   readonly publish: (node: string, clientId: string, will: WillCopy) => void
 }
@@ -293,9 +293,9 @@ export class WillBackup implements BusPart, InheritedWills {
   }
 
   private isInDoubt({ peer, peer: { name } }: LostNode): boolean {
-    const { absences, bus, hasLease, machines, members } = this.options
+    const { absences, bus, machines, mayHaveLease, members } = this.options
     const status = members.status(name)
-    const mayRun = status === "alive" || status === "suspect" || hasLease?.(name) === true
+    const mayRun = status === "alive" || status === "suspect" || mayHaveLease?.(name) === true
     if (this.isLinked(peer) || (mayRun && !this.isBack(name))) return true
     const { absent, running } = machines.count([bus.self.name, ...bus.peers.keys()], absences.absent)
     return absent > running
