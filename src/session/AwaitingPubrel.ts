@@ -5,8 +5,11 @@
 import { type DigestBudget, pageSize } from "./DigestBudget.ts"
 import type { DurableState } from "./DurableState.ts"
 
-/** The digest of an exchange that an earlier release has begun, or for which there was no memory. */
+/** The digest of an exchange for which there was no memory. */
 export const unknownDigest = 0
+/** The digest of an exchange that an earlier release has begun. */
+export const legacyDigest = 2
+export const isPlaceholder = (digest: number): boolean => digest === unknownDigest || digest === legacyDigest
 
 /** An exchange as the store and other nodes have it. */
 interface StoredExchange {
@@ -21,7 +24,7 @@ interface StoredExchange {
  */
 const digestUnit = -(2 ** 100)
 const sinceOf = (digest: number): number => ((digest >>> 0) + 1) * digestUnit
-const digestIn = (since: number): number => since > digestUnit ? unknownDigest : (since / digestUnit - 1) | 0
+const digestIn = (since: number): number => since > digestUnit ? legacyDigest : (since / digestUnit - 1) | 0
 
 /** This many exchanges have their own arrival time. Further ones are kept in an `Overflow`. */
 const timedAtMost = 256

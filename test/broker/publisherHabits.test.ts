@@ -154,6 +154,17 @@ it("[MQTT-4.3.3-2] in a store without digests, a client that goes on counting re
   await expectOnly(watcher, [fresh(4_002), fresh(5_000)])
 })
 
+it("exchanges whose digests had no room do not swallow the messages of a restarted publisher", async () => {
+  await start()
+  while (broker.broker.services.digestBudget.take() !== undefined);
+  const killed = await broker.durable(4, "service")
+  await begin(killed, first, numbers(300), old)
+  killed.drop()
+  const watcher = await watch()
+  await begin(await broker.durable(4, "service"), first, [290, 291], fresh)
+  await expectOnly(watcher, [fresh(290), fresh(291)])
+})
+
 it("in a store without digests, DUP tells a repeat from a new message", async () => {
   await startWithoutDigests([1, 2])
   const watcher = await watch()

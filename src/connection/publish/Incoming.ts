@@ -22,7 +22,7 @@ import { refusedUntold } from "../../publish/alerts.ts"
 import type { HookResult, Hooks } from "../../publish/MessageHooks.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
 import { AckMode, originOf } from "../../publish/Source.ts"
-import { unknownDigest } from "../../session/AwaitingPubrel.ts"
+import { isPlaceholder } from "../../session/AwaitingPubrel.ts"
 import type { ClientConnection, SessionHandle } from "../../session/ClientConnection.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
 import { type Deferral, promptMillis } from "../../store/Deferrals.ts"
@@ -386,7 +386,7 @@ export class Incoming implements PublishHandler, RateOwner {
     if (this.resumption !== null && this.session.awaitingPubrel.isLeftover(packetIdentifier)) {
       return this.resumption.isRepeat(packetIdentifier, digest, dup, this.services.scheduler.now)
     }
-    return known === unknownDigest ? dup : known === digest
+    return isPlaceholder(known) ? dup : known === digest
   }
 
   private acknowledgeQos2(packetIdentifier: number, result: PublishResult): void {

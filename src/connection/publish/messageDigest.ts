@@ -8,7 +8,7 @@ import { Property } from "../../mqtt/Properties.ts"
 import { propertiesStart } from "../../mqtt/publishLayout.ts"
 import { skipPublishProperty } from "../../mqtt/publishProperties.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { unknownDigest } from "../../session/AwaitingPubrel.ts"
+import { isPlaceholder } from "../../session/AwaitingPubrel.ts"
 import { fnv1a } from "../../std/hash.ts"
 
 /** From this size on, the runtime's CRC-32 makes up for the cost of its call. */
@@ -30,7 +30,7 @@ export const messageDigest = (message: Message): number => {
     digest = withBytes(digest, buffer, at, next)
   }
   digest = withBytes(digest, buffer, payload, end)
-  return digest === unknownDigest ? 1 : digest
+  return isPlaceholder(digest) ? 1 : digest
 }
 
 const withBytes = (before: number, buffer: Buffer, from: number, to: number): number => {
