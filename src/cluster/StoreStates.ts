@@ -5,7 +5,7 @@ import type { Journal } from "../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
 import { BodyReader } from "./frameBody.ts"
 
-export type PeerStores = Pick<StoreStates, "down" | "full" | "knows">
+export type PeerStores = Pick<StoreStates, "down" | "full">
 
 type OwnStore = Pick<Journal, "failing" | "isOverQuota" | "isReserveLow">
 
@@ -18,7 +18,6 @@ export class StoreStates implements BusPart {
   readonly down = new Set<string>()
   /** The peers whose store refuses new messages. The value is true if its reserve is low too. */
   readonly full = new Map<string, boolean>()
-  private readonly heard = new Set<string>()
   /** The last state that each peer was told. */
   private readonly told = new Map<string, number>()
   private readonly bus: Bus
@@ -29,21 +28,15 @@ export class StoreStates implements BusPart {
     this.journal = journal
   }
 
-  /** True if the peer has told its state. Then it also knows the other frames for outages of a store. */
-  knows(peer: string): boolean {
-    return this.heard.has(peer)
-  }
-
   linkUp({ name }: Peer): void {
     this.tell(name)
   }
 
   linkDown({ name }: Peer): void {
-    for (const known of [this.down, this.full, this.heard, this.told]) known.delete(name)
+    for (const known of [this.down, this.full, this.told]) known.delete(name)
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
-    this.heard.add(name)
     const reader = new BodyReader(body)
     if (reader.uint8() === 0) this.down.delete(name)
     else this.down.add(name)

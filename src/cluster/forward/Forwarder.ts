@@ -89,7 +89,7 @@ export interface ForwarderOptions extends ForwardContext {
 }
 
 const ignore = (): void => {}
-const unknownStores: PeerStores = { down: new Set(), full: new Map(), knows: () => false }
+const unknownStores: PeerStores = { down: new Set(), full: new Map() }
 const noNames: NodeNames = { nameOf: () => "", numberOf: () => -1 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */

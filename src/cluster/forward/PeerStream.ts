@@ -494,8 +494,6 @@ export class PeerStream {
   private overtake(bus: Bus, writer: BodyWriter, now: number): void {
     const { journal, overtaking, peer } = this
     if (overtaking.isAsking) return
-    // The peer may have come back with an earlier release while an offer was open.
-    if (!this.owner.stores.knows(peer)) return this.onOvertaken(nowhere)
     if (!overtaking.hasOffer && journal.isStalled && now >= overtaking.choosesAt) overtaking.choose(this.unsent, now)
     if (overtaking.hasOffer) overtaking.isAsking = bus.send(peer, FrameKind.Overtake, overtaking.write(writer, now))
   }
