@@ -62,6 +62,8 @@ const departing = (...others: ReadonlyArray<string>) => {
     post: (task) => task(),
     ownership: () => ownership,
     absent: () => new Set(),
+    gaps: { leaves: () => {}, hasLeft: () => {}, stayed: () => {} },
+    backlogs: { comesFrom: () => false },
     isBlocked: () => false,
     onStep: () => {},
     sessions: {

@@ -15,6 +15,7 @@ import { Forward, RouteLevel } from "../../src/router/RemoteRoutes.ts"
 import type { Changes } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { assert } from "../support/quickAssert.ts"
+import { forwarderStubs } from "./forwarderStubs.ts"
 import { MemoryNetwork, type MemoryNode } from "./MemoryBus.ts"
 
 const randomOf = (seed: number) => (below: number): number => {
@@ -90,10 +91,10 @@ class Node {
     this.bus = network.node(name, epoch)
     this.delivered = this.rows("delivered").size
     this.forwarder = new Forwarder({
+      ...forwarderStubs(() => network.now),
       bus: this.bus,
       journal: this.journal,
       topics: this.topics,
-      now: () => network.now,
       limits: { ...limits, ...options.limits },
       counts: this.counts,
       deliver: (message, target) => {
@@ -466,10 +467,10 @@ describe("Forwarder", () => {
     })
     bus.add(
       new Forwarder({
+        ...forwarderStubs(() => network.now - 600_000),
         bus,
         journal,
         topics,
-        now: () => network.now - 600_000,
         limits,
         counts: noCounts(),
         deliver: (message, target) => {

@@ -14,6 +14,7 @@ import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { noQueues } from "../../src/router/Queues.ts"
 import { type Forward, RouteLevel } from "../../src/router/RemoteRoutes.ts"
 import { Journal } from "../../src/store/Journal.ts"
+import { forwarderStubs } from "./forwarderStubs.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 type Disk = Map<string, Map<string, Uint8Array>>
@@ -47,11 +48,11 @@ class Node implements LocalRouter {
     this.journal = new Journal({ scheduler, counters: this.counters, enabled: true })
     const bus = network.node(name, epoch)
     this.cluster = new ClusterRoutes({
+      ...forwarderStubs(() => network.now),
       sessions: { hasEnded: () => false, pinRecord: () => {}, mayLack: () => true },
       bus,
       journal: this.journal,
       topics: new TopicTable({ slots: 256 }),
-      now: () => network.now,
       limits: {
         outboxMessages: 200_000,
         outboxBytes: 100_000_000,

@@ -12,6 +12,7 @@ import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { RouteLevel } from "../../src/router/RemoteRoutes.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { assert } from "../support/quickAssert.ts"
+import { forwarderStubs } from "./forwarderStubs.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const outboxOf = (limits: Partial<OutboxLimits>) => {
@@ -19,10 +20,10 @@ const outboxOf = (limits: Partial<OutboxLimits>) => {
   const topics = new TopicTable({ slots: 256 })
   const reports: Array<string> = []
   const forwarder = new Forwarder({
+    ...forwarderStubs(() => 0),
     bus: new MemoryNetwork({ delayMillis: 1 }).node("a"),
     journal: new Journal({ scheduler: new Scheduler({ clock: () => 0 }), counters: counts, enabled: false }),
     topics,
-    now: () => 0,
     limits: {
       outboxMessages: 1_000,
       outboxBytes: 1_000_000,

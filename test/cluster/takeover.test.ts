@@ -261,7 +261,8 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
       await publisher.publish(`q/${i}`, `${i}`, { qos: 1 })
     }
     await publisher.disconnect()
-    const result = await new Promise((resolve) => nodes.takeover("a").handOver(() => ["b", "c"], resolve))
+    const clientIds = nodes.of("a").broker.sessions.clientIds()
+    const result = await new Promise((resolve) => nodes.takeover("a").handOver(() => ["b", "c"], resolve, clientIds))
     expect(result).toEqual({ moved: 150, stayed: 0 })
     expect(nodes.of("a").broker.sessions.size).toBe(0)
     const [b, c] = [nodes.of("b").broker.sessions.size, nodes.of("c").broker.sessions.size]

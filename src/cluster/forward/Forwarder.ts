@@ -12,7 +12,7 @@ import { invariant } from "../../std/invariant.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
-import { HybridClock } from "../HybridClock.ts"
+import type { HybridClock } from "../HybridClock.ts"
 import * as Layout from "../Layout.ts"
 import type { PeerStores } from "../StoreStates.ts"
 import { type Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
@@ -38,11 +38,25 @@ export interface ForwardContext {
   readonly now: () => number
 }
 
-export interface ForwarderOptions extends ForwardContext {
+/** The forwarder gets these from its node. */
+export interface ForwarderNeeds extends ForwardContext {
   readonly limits: StreamLimits
   readonly counts: ForwardCounts
   /** Stamps the messages that wait for an absent node. */
-  readonly clock?: HybridClock
+  readonly clock: HybridClock
+  /** True for the message of a removed tenant, as from the outbox of a node that was away. It is not delivered. */
+  readonly isRemoved: (message: Message) => boolean
+  /** A message could not be delivered to this node's sessions, and is dropped. */
+  readonly onDefect: (message: Message, defect: unknown) => void
+  readonly onDropped: OnDropped
+  readonly onLoss: OutboxOwner["onLoss"]
+  readonly onRoom: OutboxOwner["onRoom"]
+  /** Called before the messages for a peer that has left or is forgotten are dropped. */
+  readonly onDrop: (stream: PeerStream) => void
+}
+
+/** The other parts of the routes provide the rest (routes/makeRouteParts.ts). */
+export interface ForwarderOptions extends ForwarderNeeds {
   /**
    * Delivers a peer's message to the sessions of this node. If the message is passed on to a third node, returns the
    * Forward that the peer has to wait for.
@@ -53,44 +67,28 @@ export interface ForwarderOptions extends ForwardContext {
    * `deliver` does.
    */
   readonly giveBack: (message: Message, groups: ReadonlyArray<string>, from: string) => Forward | null
-  /** True for the message of a removed tenant, as from the outbox of a node that was away. It is not delivered. */
-  readonly isRemoved?: (message: Message) => boolean
-  /** True if `deliver` may change the store, or pass the message on. Default: true. */
-  readonly needsStore?: (message: Message, target: Target) => boolean
-  readonly stores?: PeerStores
+  /** True if `deliver` may change the store, or pass the message on. */
+  readonly needsStore: (message: Message, target: Target) => boolean
+  readonly stores: PeerStores
   /** See ReplacedStores.ts. */
-  readonly replaced?: () => {
+  readonly replaced: () => {
     readonly ownStore: StoreId | undefined
     heard(peer: Peer, position: Position, store: StoreId | undefined): void
     holds(peer: string): boolean
   }
   /** Asks for a call of `flush` in a turn of the cluster. */
   readonly wake: () => void
-  /** A message could not be delivered to this node's sessions, and is dropped. */
-  readonly onDefect: (message: Message, defect: unknown) => void
   /** Names the subscriptions of a peer that match the topic. A full outbox is shared fairly between these names. */
-  readonly subscriptionsOn?: (peer: string, topicName: TopicName) => string
-  readonly onDropped?: OnDropped
-  readonly onLoss?: OutboxOwner["onLoss"]
-  readonly onRoom?: OutboxOwner["onRoom"]
-  /** Called before the messages for a peer that has left or is forgotten are dropped. */
-  readonly onDrop?: (stream: PeerStream) => void
+  readonly subscriptionsOn: (peer: string, topicName: TopicName) => string
   /** The numbers of the nodes, which `keep` uses. */
-  readonly names?: NodeNames
-  /**
-   * True if messages with a position may go to a peer whose link is `upMillis` old. It is called until it returns true.
-   * Without this function, messages may go at once.
-   */
-  readonly mayOpen?: (peer: string, upMillis: number) => boolean
+  readonly names: NodeNames
+  /** True if messages with a position may go to a peer whose link is `upMillis` old. It is asked until it agrees. */
+  readonly mayOpen: (peer: string, upMillis: number) => boolean
   /** This node is still working out what it has to send. */
-  readonly isBusy?: () => boolean
+  readonly isBusy: () => boolean
   /** Called when no peer's messages are held back any more. */
-  readonly onOpen?: () => void
+  readonly onOpen: () => void
 }
-
-const ignore = (): void => {}
-const unknownStores: PeerStores = { down: new Set(), full: new Map() }
-const noNames: NodeNames = { nameOf: () => "", numberOf: () => -1 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */
 const maxPositions = 10_000
@@ -108,7 +106,6 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   ]
   /** The peers that send only what this node asks for (BacklogMerge.ts). */
   readonly pulled = new Set<string>()
-  private readonly clock: HybridClock
   private readonly options: ForwarderOptions
   private readonly bus: Bus
   private readonly journal: Journal
@@ -143,7 +140,6 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   constructor(options: ForwarderOptions) {
     this.options = options
     this.bus = options.bus
-    this.clock = options.clock ?? new HybridClock(options.now)
     this.journal = options.journal
   }
 
@@ -177,18 +173,11 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   stream(peer: string): PeerStream {
     let stream = this.streams.get(peer)
     if (stream === undefined) {
-      const { bus, counts, giveBack, limits, names = noNames, onDropped = ignore, onLoss = ignore, onRoom = ignore } =
-        this.options
-      const { stores = unknownStores } = this.options
+      const { bus, clock, counts, limits } = this.options
       const owner = {
-        giveBack,
-        stamp: () => this.clock.next(),
+        ...this.options,
+        stamp: () => clock.next(),
         onSecured: () => this.stampDue = true,
-        names,
-        stores,
-        onDropped,
-        onLoss,
-        onRoom,
         subscriptionsOf: this.subscriptionsOf.bind(this)
       }
       stream = new PeerStream(peer, bus.self.epoch, this.journal, limits, counts, owner)
@@ -199,7 +188,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   private subscriptionsOf(peer: string, entry: Entry): string {
     const { subscriptionsOn, topics } = this.options
-    if (isForGroups(entry.target) || subscriptionsOn === undefined) return entry.target.groups.join(", ")
+    if (isForGroups(entry.target)) return entry.target.groups.join(", ")
     if (entry.count === 1) return subscriptionsOn(peer, entry.message.topicName)
     const [name = "", ...others] = Array.from(messagesOf(entry, topics), (one) => subscriptionsOn(peer, one.topicName))
     return others.every((other) => other === name) ? name : severalSubscriptions
@@ -255,17 +244,17 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   /** True while some messages wait until this node knows more about the other nodes. */
   get isClosed(): boolean {
-    return this.closed.size > 0 || this.options.isBusy?.() === true
+    return this.closed.size > 0 || this.options.isBusy()
   }
 
   private open(now: number): void {
     const { mayOpen } = this.options
-    for (const [peer, since] of this.closed) if (mayOpen?.(peer, now - since) !== false) this.closed.delete(peer)
+    for (const [peer, since] of this.closed) if (mayOpen(peer, now - since)) this.closed.delete(peer)
     if (this.isClosed) return
     this.opening = false
     const { held } = this
     this.held = []
-    this.options.onOpen?.()
+    this.options.onOpen()
     for (const { peer, run } of held) this.stream(peer).whenSent(run)
     for (const name of this.dropsDue) this.drop(name)
     this.dropsDue.clear()
@@ -280,7 +269,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private drop(name: string): void {
     const stream = this.streams.get(name)
     if (stream === undefined) return
-    this.options.onDrop?.(stream)
+    this.options.onDrop(stream)
     stream.drop()
   }
 
@@ -303,11 +292,11 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   flush(): void {
     this.flushDue = false
     const now = this.options.now()
-    const replaced = this.options.replaced?.()
+    const replaced = this.options.replaced()
     let waits = false
     if (this.opening || this.held.length > 0 || this.dropsDue.size > 0) this.open(now)
     for (const stream of this.streams.values()) {
-      const isClosed = this.closed.has(stream.peer) || replaced?.holds(stream.peer) === true
+      const isClosed = this.closed.has(stream.peer) || replaced.holds(stream.peer)
       if (stream.pump(this.bus, this.writer, now, isClosed)) waits = true
     }
     for (const reception of this.receptions.values()) {
@@ -326,7 +315,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   /** The frame leaves before the commit. So the publisher's next node gives later stamps, whatever its clock shows. */
   private shareClock(): void {
     this.stampDue = false
-    const body = Layout.uint64.write(this.clock.next())
+    const body = Layout.uint64.write(this.options.clock.next())
     for (const name of this.bus.peers.keys()) this.bus.send(name, FrameKind.Stamp, body)
   }
 
@@ -346,7 +335,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       const parsed = parseOutboxKey(key)
       const entry = parsed === undefined
         ? undefined
-        : outboxEntry(parsed.position, value, this.options.topics, this.options.now(), this.options.names ?? noNames)
+        : outboxEntry(parsed.position, value, this.options.topics, this.options.now(), this.options.names)
       if (parsed === undefined || entry === undefined) damaged++
       else this.stream(parsed.peer).restore(entry)
     }
@@ -366,10 +355,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     this.positionsDue.add(name)
     const stream = this.streams.get(name)
     if (stream !== undefined) stream.isDown = false
-    if (this.options.mayOpen !== undefined) {
-      this.closed.set(name, this.options.now())
-      this.opening = true
-    }
+    this.closed.set(name, this.options.now())
+    this.opening = true
     this.dropsDue.delete(name)
     this.tell(name)
   }
@@ -389,7 +376,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     const { name } = peer
     if (kind === FrameKind.Messages) return this.onMessages(name, body)
     if (kind === FrameKind.Overtake) return this.onOffer(name, body)
-    if (kind === FrameKind.Stamp) return void this.clock.observe(Layout.uint64.read(body))
+    if (kind === FrameKind.Stamp) return void this.options.clock.observe(Layout.uint64.read(body))
     const stream = this.stream(name)
     if (kind === FrameKind.MessagesAck) stream.onAck(readPosition(body))
     else if (kind === FrameKind.MessagesProgress) stream.onProgress(Progress.read(body), this.options.now())
@@ -397,7 +384,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     else if (kind === FrameKind.LastPosition) stream.onLastPosition(readPosition(body))
     else {
       const { position, store: [store] } = FirstPosition.read(body)
-      this.options.replaced?.().heard(peer, position, store)
+      this.options.replaced().heard(peer, position, store)
       stream.onPosition(position)
     }
     this.wake()
@@ -480,7 +467,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   /** Takes runs ahead of their turn, up to the first one that needs the store (Overtaking.ts). */
   private onOffer(name: string, body: Buffer): void {
-    const { needsStore = () => true, now, topics } = this.options
+    const { needsStore, now, topics } = this.options
     const reception = this.reception(name)
     const runs = readOffer(body, topics, now()).filter(({ ticket }) => isAfter(ticket, reception.lastTicket))
     this.hasId = false
@@ -501,7 +488,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   private deliver(message: Message, target: Target): Forward | null {
     this.options.counts.forward_received_total++
-    if (this.options.isRemoved?.(message) === true) return null
+    if (this.options.isRemoved(message)) return null
     try {
       return this.options.deliver(message, target)
     } catch (defect) {
@@ -550,7 +537,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private tell(name: string): void {
     if (!this.positionsDue.has(name)) return
     const { position } = this.reception(name)
-    const own = this.options.replaced?.().ownStore
+    const own = this.options.replaced().ownStore
     const body = FirstPosition.write({ position, store: own === undefined ? [] : [own] })
     if (!this.bus.send(name, FrameKind.ForwardPosition, body)) return
     this.positionsDue.delete(name)

@@ -8,7 +8,7 @@ import type { Forward, MessageId, RouteLevel } from "../../router/RemoteRoutes.t
 import type { Router } from "../../router/Router.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import { Backlogs } from "../forward/Backlogs.ts"
-import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
+import { type ForwardCounts, Forwarder, type ForwarderNeeds, type ForwarderOptions } from "../forward/Forwarder.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import { Redelivery } from "../forward/Redelivery.ts"
 import { ReplacedStores, type ReplacedStoresOptions } from "../forward/ReplacedStores.ts"
@@ -44,19 +44,7 @@ export interface ClusterRoutesOptions
   extends
     Pick<KnownMembersOptions, "members" | "forgetAfterMillis" | "workers">,
     Pick<ReplacedStoresOptions, "onReplaced">,
-    Omit<
-      ForwarderOptions,
-      | "deliver"
-      | "giveBack"
-      | "wake"
-      | "names"
-      | "mayOpen"
-      | "isBusy"
-      | "subscriptionsOn"
-      | "needsStore"
-      | "stores"
-      | "replaced"
-    > {
+    ForwarderNeeds {
   readonly counts: ForwardCounts & { cluster_gaps_dropped_total: number; forward_filled_total: number }
   readonly sessions: SessionKnowledge
   readonly strategy: SharedStrategy
@@ -68,8 +56,7 @@ export interface ClusterRoutesOptions
   readonly post: (task: () => void) => void
 }
 
-export interface Routing
-  extends OwnFilters, Nodes, Required<Pick<ForwarderOptions, "deliver" | "giveBack" | "needsStore">> {
+export interface Routing extends OwnFilters, Nodes, Pick<ForwarderOptions, "deliver" | "giveBack" | "needsStore"> {
   readonly router: LocalRouter
   readonly shared: SharedPick
   changed(key: string): void

@@ -188,7 +188,7 @@ export class Arrivals {
 
   /** True if the client has ended the session that had this token. */
   private hasEnded(clientId: string, token: number): boolean {
-    return token < (this.options.reconciler?.records.get(clientId).endedBefore ?? 0)
+    return token < this.options.reconciler.records.get(clientId).endedBefore
   }
 
   private expect(name: MoveName): Arrival {
@@ -232,9 +232,9 @@ export class Arrivals {
   /** The time limit begins anew while older messages are on their way, through the former node or straight here. */
   private waitForBacklogs(move: Arrival, now: number): void {
     const { backlogs } = this.options
-    if (move.phase === "catching up" && backlogs?.goesTo(move.peer) === true) this.moves.progressed(move)
+    if (move.phase === "catching up" && backlogs.goesTo(move.peer)) this.moves.progressed(move)
     if (move.phase !== "confirming") return
-    for (const name of move.awaited) if (backlogs?.comesFrom(name) === true) move.deadline = now + barrierMillis
+    for (const name of move.awaited) if (backlogs.comesFrom(name)) move.deadline = now + barrierMillis
   }
 
   private stopAwaiting(member: string, move: Arrival): void {
@@ -283,8 +283,8 @@ export class Arrivals {
     ownership().stored?.(clientId)
     const routes = flushRoutes()
     const session = sessions.get(clientId)
-    if (merges) listAgain?.(session?.subscriptions?.topicFilters() ?? [])
-    gaps?.cameIn(clientId, merges, session?.move.subscribedAt ?? null)
+    if (merges) listAgain(session?.subscriptions?.topicFilters() ?? [])
+    gaps.cameIn(clientId, merges, session?.move.subscribedAt ?? null)
     for (const peer of bus.peers.keys()) {
       move.awaited.add(peer)
       signal(FrameKind.Barrier, { clientId, peer, token }, from)
@@ -294,7 +294,7 @@ export class Arrivals {
 
   /** The former holder has to take its session back. */
   private refuse(move: MoveName): void {
-    this.options.reconciler?.records.remind(move.peer, move.clientId)
+    this.options.reconciler.records.remind(move.peer, move.clientId)
     this.options.signal(FrameKind.LateRefused, move)
   }
 

@@ -240,7 +240,7 @@ export class Departures {
 
   /** A barrier follows the messages that its member has kept for this node. Newer messages must wait for them. */
   private awaitsBacklog({ awaited }: Departure): boolean {
-    for (const name of awaited) if (this.options.backlogs?.comesFrom(name) === true) return true
+    for (const name of awaited) if (this.options.backlogs.comesFrom(name)) return true
     return false
   }
 
@@ -316,30 +316,30 @@ export class Departures {
         const { clientId, readout, passed, peer, awaited } = move
         move.relaysUntil = now() + relayMillis
         readout?.accepts((origin) => awaited.has(origin))
-        gaps?.leaves(clientId, new Set([...passed, ...[...awaited].filter((name) => bus.peers.has(name))]), peer)
+        gaps.leaves(clientId, new Set([...passed, ...[...awaited].filter((name) => bus.peers.has(name))]), peer)
       },
       sendLate: ({ sender }) => sender?.sendLate(),
       linger: (move) => {
-        gaps?.hasLeft(move.clientId, move.peer)
+        gaps.hasLeft(move.clientId, move.peer)
         move.readout?.lingers()
         this.checkBarriers(move)
       },
       sendLast: ({ clientId, readout, passed, peer, sender, awaited }) => {
         invariant(awaited.size === 0, "a copy takes messages while it waits for a member")
         readout?.seal()
-        gaps?.leaves(clientId, passed, peer)
+        gaps.leaves(clientId, passed, peer)
         sender?.sendLate()
       },
       endCopy: ({ clientId, peer, readout, sender }) => {
         invariant(readout !== null && sender?.isDone === true, "a session ends here only after all of it was sent")
-        gaps?.hasLeft(clientId, peer)
+        gaps.hasLeft(clientId, peer)
         // Once its end is on disk, the session with this number is never sent again.
         const ended = () => signal(FrameKind.SessionEnded, { clientId, peer, token: readout.session })
         readout.finish((batch) => whenCommitted(journal, batch, () => post(ended)))
       },
       takeBack: (move) => {
         move.sender?.stop()
-        gaps?.stayed(move.clientId)
+        gaps.stayed(move.clientId)
         move.readout?.abort(() => post(() => this.moves.fire(move, "returned")))
       },
       report: (move) => ownership().orderDone?.(move),

@@ -15,13 +15,13 @@ export interface MoveNeeds extends ClusterContext {
   /** Sends all changed subscriptions of this node to the peers. Returns the version of the routes that they have then. */
   readonly flushRoutes: () => SetVersion
   /** Tells the peers which sessions have these topic filters now. */
-  readonly listAgain?: (topicFilters: ReadonlyArray<string>) => void
+  readonly listAgain: (topicFilters: ReadonlyArray<string>) => void
   /** Calls `run` in a turn of the cluster, when all current messages for this peer have been sent. */
   readonly afterMessages: (peer: string, run: () => void) => void
   /** Gets a call for each session that arrives or leaves. */
-  readonly gaps?: SessionGaps
-  readonly backlogs?: Backlogs
-  readonly reconciler?: ClusterReconciler
+  readonly gaps: SessionGaps
+  readonly backlogs: Backlogs
+  readonly reconciler: ClusterReconciler
 }
 
 export interface MovesOptions extends MoveNeeds, PostingContext {

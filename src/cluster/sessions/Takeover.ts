@@ -36,7 +36,7 @@ export interface TakeoverOptions extends MoveNeeds {
   readonly parts: Pick<Parts, "add" | "remove">
   readonly knowsRoutes: (peer: string, routes: SetVersion) => boolean
   /** True if this node takes no sessions without their clients. */
-  readonly isFull?: () => boolean
+  readonly isFull: () => boolean
 }
 
 export class Takeover implements BusPart {
@@ -90,7 +90,7 @@ export class Takeover implements BusPart {
     })
     this.departures = new Departures({
       ...shared,
-      absent: () => this.hasHandedOver ? nobody : options.reconciler?.absences.absent ?? nobody,
+      absent: () => this.hasHandedOver ? nobody : options.reconciler.absences.absent,
       isBlocked: (clientId) => this.ownership.blocks(clientId) || this.mustResync(clientId)
     })
     this.remote = this.ownership = makeOwnership(this)
@@ -130,13 +130,13 @@ export class Takeover implements BusPart {
   /** True if this node has a session of the client, and still waits for its peers' records of that client. */
   mustResync(clientId: string): boolean {
     const { reconciler, sessions } = this.options
-    return reconciler?.resync.isOpen === true && sessions.get(clientId)?.isOfClient === true
+    return reconciler.resync.isOpen && sessions.get(clientId)?.isOfClient === true
   }
 
   /** Runs a claim as soon as this node knows what the client has done while the node was away. */
   whenResynced(clientId: string, claim: () => void): void {
-    const resync = this.options.reconciler?.resync
-    this.post(() => this.mustResync(clientId) || resync?.followsPause ? resync?.afterwards(claim) : claim())
+    const { resync } = this.options.reconciler
+    this.post(() => this.mustResync(clientId) || resync.followsPause ? resync.afterwards(claim) : claim())
   }
 
   /**
@@ -169,7 +169,7 @@ export class Takeover implements BusPart {
 
   private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
     this.onTransition?.(clientId, from, event)
-    if (event === "failed" || phase === "relaying") this.options.reconciler?.absences.unsettle()
+    if (event === "failed" || phase === "relaying") this.options.reconciler.absences.unsettle()
     if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
     if (event === "detached") evictOldest(this.movedOn.add(clientId), movedRemembered)
     if (phase !== "done" && phase !== "lingering") return
@@ -185,7 +185,7 @@ export class Takeover implements BusPart {
     const { reconciler, sessions } = this.options
     const session = sessions.get(clientId)
     if (session?.isOfClient !== true || session.move.isOutdated) return
-    reconciler?.connected(clientId, session.move.token, false)
+    reconciler.connected(clientId, session.move.token, false)
   }
 
   /** True while a part of the session is on its way, or an order for it waits. */
@@ -200,10 +200,6 @@ export class Takeover implements BusPart {
 
   get moving(): number {
     return this.arrivals.size + this.departures.size
-  }
-
-  get arrived(): number {
-    return this.arrivals.arrived
   }
 
   /** The session is over on all nodes. */
@@ -314,7 +310,7 @@ export class Takeover implements BusPart {
     this.departures.tick(now)
     this.arrivals.tick(now)
     // A node that left before its backlog has arrived would lose it.
-    if (this.options.backlogs?.isArriving !== true) this.leaving?.tick(now)
+    if (!this.options.backlogs.isArriving) this.leaving?.tick(now)
   }
 
   // --- a node leaves -----------------------------------------------------------------------------------------------
@@ -323,11 +319,11 @@ export class Takeover implements BusPart {
    * This node leaves the cluster, and all its sessions move to members that stay. `done` is called in a turn of the
    * cluster.
    */
-  handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"], clientIds?: Iterable<string>): void {
+  handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"], clientIds: Iterable<string>): void {
     const { sessions } = this.options
     this.leaving = new HandOver({
       ...this.options,
-      clientIds: clientIds ?? sessions.clientIds(),
+      clientIds,
       takers,
       isHere: (clientId) => sessions.get(clientId) !== undefined || this.departures.has(clientId),
       done: (result) => {
@@ -341,7 +337,7 @@ export class Takeover implements BusPart {
   private onOffer(from: string, clientId: string): void {
     const { bus, isFull, sessions } = this.options
     const isNew = sessions.get(clientId) === undefined && !sessions.claiming.has(clientId)
-    if (isNew && isFull?.() === true) bus.send(from, FrameKind.OfferRefused, Names.write([clientId]))
+    if (isNew && isFull()) bus.send(from, FrameKind.OfferRefused, Names.write([clientId]))
     else this.ownership.claimOffered(clientId, from)
   }
 }

@@ -27,12 +27,12 @@ export const announceStop = (takeover: Takeover, sessions: Sessions): void =>
 export const confirmStop = Effect.fnUntraced(function* (takeover: Takeover, sessions: Sessions) {
   let listedArrivals = -1
   const announce = () => {
-    if (listedArrivals !== takeover.arrived) announceStop(takeover, sessions)
-    listedArrivals = takeover.arrived
+    if (listedArrivals !== takeover.arrivals.arrived) announceStop(takeover, sessions)
+    listedArrivals = takeover.arrivals.arrived
   }
   const isConfirmed = () => {
     const lists = stopListsOf(takeover)
-    return lists === undefined || (listedArrivals === takeover.arrived && lists.isStopNoted)
+    return lists === undefined || (listedArrivals === takeover.arrivals.arrived && lists.isStopNoted)
   }
   yield* untilNone(() => {
     if (isConfirmed()) return 0

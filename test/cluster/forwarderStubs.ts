@@ -1,0 +1,20 @@
+// The options of a forwarder that runs without the other parts of its node.
+import { HybridClock } from "../../src/cluster/HybridClock.ts"
+
+export const forwarderStubs = (now: () => number) => ({
+  now,
+  clock: new HybridClock(now),
+  names: { nameOf: () => "", numberOf: () => -1 },
+  stores: { down: new Set(), full: new Map() },
+  replaced: () => ({ ownStore: undefined, heard: () => {}, holds: () => false }),
+  subscriptionsOn: () => "",
+  isRemoved: () => false,
+  needsStore: () => true,
+  mayOpen: () => true,
+  isBusy: () => false,
+  onOpen: () => {},
+  onDrop: () => {},
+  onDropped: () => {},
+  onLoss: () => {},
+  onRoom: () => {}
+})
