@@ -112,7 +112,7 @@ export class SendQueue {
 
   /** Returns false if the queue is full. */
   push(kind: number, body: Uint8Array): boolean {
-    if (kind < FrameKind.RoutesDelta) {
+    if (!needsCredit(kind)) {
       if (this.urgent.bytes > urgentBytes) return false
       this.urgent.push(kind, body)
       return true

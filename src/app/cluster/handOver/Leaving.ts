@@ -1,6 +1,7 @@
 // Takes a node out of its cluster. `ctl cluster leave`, a recovery broker and a former worker all go this way.
 // Invariant: without `force`, a node leaves only in a turn in which it holds nothing. Otherwise it stays a member.
 import { Effect, Record } from "effect"
+import { inClusterTurn } from "../../../cluster/sessions/inClusterTurn.ts"
 import {
   type HeldState,
   type LeaveOptions,
@@ -110,7 +111,8 @@ export class Leaving {
         yield* this.moveUsage(() => this.receivers(options))
         // The moves can lose messages too.
         yield* this.moveAlerts(() => this.receivers(options))
-        if (yield* this.inTurn(() => this.conclude(options, (kind) => round === maxRounds || stuck.has(kind)))) break
+        const isStuck = (kind: StateKind) => round === maxRounds || stuck.has(kind)
+        if (yield* inClusterTurn(this.node.takeover, () => this.conclude(options, isStuck))) break
       }
     }
     for (const held of this.leftovers) {
@@ -161,10 +163,6 @@ export class Leaving {
     const emptied = Effect.forEach(open, (listener) => listener.emptied)
     return Effect.timeoutOption(emptied, this.services.settings.node.shutdownTimeoutMillis)
   })
-
-  private inTurn<A>(act: () => A): Effect.Effect<A> {
-    return Effect.callback((resume) => this.node.takeover.post(() => resume(Effect.succeed(act()))))
-  }
 
   private candidates({ notTo }: LeaveOptions): ReadonlyArray<string> {
     const { present, self } = this.node.membership

@@ -10,6 +10,7 @@ import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { BoundedMap } from "../../../std/BoundedMap.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
+import { giveToFirst } from "./giveToFirst.ts"
 
 /** The response comes when the alerts are on disk. A repeated request has the same `move`. */
 const alertRecords = requestKind<{ readonly move: string; readonly records: ReadonlyArray<AlertRecord> }, boolean>(
@@ -46,32 +47,22 @@ export const alertHandOver = ({ requests }: RestoredNode, services: Services) =>
 
   let move = randomUUID()
 
-  /** Returns the reason if no member has taken them. */
-  const moveSome = Effect.fnUntraced(function* (some: ReadonlyArray<Alert>, receivers: ReadonlyArray<string>) {
-    const records = some.map(asMoved)
-    let reason = "no other member stays"
-    for (const peer of receivers) {
-      const result = yield* Effect.promise(() => requests.ask(alertRecords, peer, { move, records }))
-      if ("response" in result) {
-        move = randomUUID()
-        for (const [at, alert] of some.entries()) alerts.remove(alert, records[at]?.count)
-        return undefined
-      }
-      reason = `${peer}: ${result.reason}`
+  const warn = (reason: string) => {
+    for (const { count, detail, kind, subject } of alerts.active.filter(isLoss)) {
+      const fields = { kind: kind.name, subject, count, detail, reason }
+      log.always("warning", "cluster: an alert about lost messages is not handed over", fields)
     }
-    return reason
-  })
+    log.warning("cluster: alerts not handed over", { reason }, raisedBeside)
+  }
 
   return Effect.fnUntraced(function* (receivers: () => ReadonlyArray<string>) {
     const all = [...alerts.active.filter(isLoss), ...alerts.ended, ...alerts.active.filter((one) => !isLoss(one))]
     for (let at = 0; at < all.length; at += recordsAtOnce) {
-      const reason = yield* moveSome(all.slice(at, at + recordsAtOnce), receivers())
-      if (reason === undefined) continue
-      for (const { count, detail, kind, subject } of alerts.active.filter(isLoss)) {
-        const fields = { kind: kind.name, subject, count, detail, reason }
-        log.always("warning", "cluster: an alert about lost messages is not handed over", fields)
-      }
-      return log.warning("cluster: alerts not handed over", { reason }, raisedBeside)
+      const some = all.slice(at, at + recordsAtOnce)
+      const records = some.map(asMoved)
+      yield* giveToFirst(receivers(), (peer) => requests.ask(alertRecords, peer, { move, records }))
+      move = randomUUID()
+      for (const [index, alert] of some.entries()) alerts.remove(alert, records[index]?.count)
     }
-  })
+  }, Effect.catch(({ message }) => Effect.sync(() => warn(message))))
 }

@@ -7,6 +7,7 @@ import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import { auditLogOf, type KeyedEntries } from "../../../manage/support/AuditLog.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
+import { giveToFirst } from "./giveToFirst.ts"
 
 /** The response comes when the entries are on disk. */
 const auditEntries = requestKind<KeyedEntries, boolean>("audit entries")
@@ -34,13 +35,8 @@ export const auditHandOver = ({ requests }: RestoredNode, started: () => Managed
         const audit = auditLogOf(broker)
         const entries = yield* audit.list()
         if (entries.length === 0) return
-        let reason = "no other member stays"
-        for (const peer of receivers) {
-          const result = yield* Effect.promise(() => requests.ask(auditEntries, peer, entries))
-          if ("response" in result) return audit.remove(entries.map(([key]) => key))
-          reason = `${peer}: ${result.reason}`
-        }
-        warn(reason)
+        yield* giveToFirst(receivers, (peer) => requests.ask(auditEntries, peer, entries))
+        audit.remove(entries.map(([key]) => key))
       }).pipe(Effect.catch(({ message }) => Effect.sync(() => warn(message))))
     })
 }

@@ -9,6 +9,7 @@ import { dayOf, type UsageRecord } from "../../../manage/usage/UsageRecord.ts"
 import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "../../../manage/usage/usageRequests.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
+import { giveToFirst } from "./giveToFirst.ts"
 
 type Failing<A> = Effect.Effect<A, { readonly message: string }>
 
@@ -26,16 +27,6 @@ export const usageHandOver = ({ requests }: RestoredNode, started: () => Managed
   requests.serve(usageRecords, served(ownRecords))
   requests.serve(movedUsage, served(takeOver))
 
-  const send = Effect.fnUntraced(function* (records: ReadonlyArray<UsageRecord>, receivers: ReadonlyArray<string>) {
-    let message = "no other member stays"
-    for (const peer of receivers) {
-      const result = yield* Effect.promise(() => requests.ask(movedUsage, peer, records))
-      if ("response" in result) return
-      message = `${peer}: ${result.reason}`
-    }
-    return yield* Effect.fail({ message })
-  })
-
   return Effect.fnUntraced(function* (receivers: () => ReadonlyArray<string>) {
     const broker = started()
     if (broker === undefined) return
@@ -48,7 +39,8 @@ export const usageHandOver = ({ requests }: RestoredNode, started: () => Managed
         const records = yield* usage.read(day)
         // The members that have taken over this node's messages count their stored bytes from now on.
         const emptied = (one: UsageRecord) => ({ ...one, at: one.at + 1, held_bytes: 0, retained_bytes: 0 })
-        yield* send(day === today ? records.map(emptied) : records, receivers())
+        const moved = day === today ? records.map(emptied) : records
+        yield* giveToFirst(receivers(), (peer) => requests.ask(movedUsage, peer, moved))
         usage.remove(records)
       }
     }).pipe(

@@ -12,6 +12,7 @@ import { type OwnerTable, Stage } from "../../../store/shared/OwnerTable.ts"
 import { clusterTrouble } from "../../alerts.ts"
 import { FrameKind, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
+import { inClusterTurn } from "../inClusterTurn.ts"
 import { Names, type OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
@@ -370,11 +371,3 @@ const checkOwnRows = Effect.fnUntraced(function* ({ database, sessions, table, t
 /** The lease reports a database that does not respond. */
 const untilSuccess = <A>(call: Effect.Effect<A, StoreFailure>): Effect.Effect<A> =>
   Effect.orDie(Effect.retry(call, Schedule.spaced(lookMillis)))
-
-const inClusterTurn = (takeover: Takeover, run: () => void): Effect.Effect<void> =>
-  Effect.callback<void>((resume) =>
-    takeover.post(() => {
-      run()
-      resume(Effect.void)
-    })
-  )

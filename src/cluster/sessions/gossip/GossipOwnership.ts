@@ -7,6 +7,7 @@
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest, Start } from "../../../session/move/RemoteSessions.ts"
 import type { Session } from "../../../session/Session.ts"
+import { forNext } from "../../../std/collections.ts"
 import { FrameKind, type MemberChange, type Peer } from "../../Bus.ts"
 import type { SessionGaps } from "../../forward/SessionGaps.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
@@ -366,11 +367,7 @@ export class GossipOwnership implements Ownership {
       if (this.options.sessions.get(clientId) === undefined) continue
       for (const node of this.absentHolders(clientId)) this.index.enter(clientId, { node, token: unlisted })
     }
-    let left = checksPerTick
-    for (const clientId of this.due) {
-      if (left-- === 0) break
-      this.donate(clientId)
-    }
+    forNext(this.due.values(), checksPerTick, (clientId) => this.donate(clientId))
   }
 
   /** Another ownership takes over. */
