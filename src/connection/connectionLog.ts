@@ -112,6 +112,7 @@ const connected = (
   log.history.record(connection.sessionId, {
     event: "connected",
     peer: connection.remoteAddress,
+    address: connection.subject.address,
     listener: connection.subject.listener,
     protocol: connection.version,
     sessionPresent
@@ -230,7 +231,7 @@ const disconnected = (connection: Logged, { because, reason, reasonCode }: Endin
   const { remoteAddress: peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++
   connection.services.clientHooks.observer?.disconnected(connection, because, reason)
-  const info = { event: "disconnected", peer, reason, reasonCode, advice } as const
+  const info = { event: "disconnected", peer, address: connection.subject.address, reason, reasonCode, advice } as const
   const isConflict = because === "conflict" && connection.services.scheduler.now - connection.connectedAt < youngMillis
   log.history.record(sessionId, isConflict ? { ...info, isConflict } : info)
   if (reason !== undefined && because !== stopping) {

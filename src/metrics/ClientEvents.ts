@@ -28,6 +28,8 @@ export interface EventInfo {
   readonly event: EventName
   /** "address:port" of the client. */
   readonly peer?: string
+  /** The same without the port, if an accepted client connects or disconnects. */
+  readonly address?: string | undefined
   /** The user name that a refused client has given. */
   readonly userName?: string | undefined
   /** The reason as in the log. */

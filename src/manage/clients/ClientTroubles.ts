@@ -23,7 +23,7 @@ export class ClientTroubles {
   /** `address` is "" if it is only in `info.peer`. */
   onEvent(clientId: string, address: string, info: EventInfo, now: number): void {
     const { advice, event, peer = "" } = info
-    if (event === "connected") this.lockouts.onConnected(clientId, peer, now)
+    if (event === "connected") this.lockouts.onConnected(clientId, info.address ?? withoutPort(peer), now)
     else if (event === "refused" || info.isEarly === true) {
       // A port check closes its socket before it has sent a CONNECT.
       if (info.mayBeProbe === true || (info.isEarly === true && clientId === "")) return
@@ -31,7 +31,7 @@ export class ClientTroubles {
       this.lockouts.onRefused(clientId, from, info, now)
       ;(event === "refused" ? this.refused : this.lost).add(clientId, from, info, now)
     } else if (event === "disconnected") {
-      this.lockouts.onDisconnected(peer)
+      this.lockouts.onDisconnected(info.address ?? withoutPort(peer))
       if (info.reason !== undefined || advice !== undefined) this.lost.add(clientId, "", info, now)
     } else if (advice !== undefined) this.lost.add(clientId, "", info, now)
     else if (event === "publish_denied" || event === "subscription_denied") this.denials.add(clientId, info, now)

@@ -69,16 +69,15 @@ export class Lockouts {
     this.sessions = sessions
   }
 
-  onConnected(clientId: string, peer: string, now: number): void {
-    const address = withoutPort(peer)
+  onConnected(clientId: string, address: string, now: number): void {
     const network = getOrInsert(this.networks, networkKey(address), newNetwork)
     network.connected++
     network.lastLoginAt = now
     if (this.refused.size > 0) this.refused.delete(`${address} id ${clientId}`)
   }
 
-  onDisconnected(peer: string): void {
-    const network = this.networkOf(withoutPort(peer))
+  onDisconnected(address: string): void {
+    const network = this.networkOf(address)
     // The table may have dropped the network since this client connected.
     if (network !== undefined && network.connected > 0) network.connected--
   }
