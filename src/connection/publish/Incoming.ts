@@ -396,17 +396,19 @@ export class Incoming implements PublishHandler, RateOwner {
     if (result.reasonCode < 0x80) {
       awaitingPubrel.add(packetIdentifier, this.digest, this.services.scheduler.now)
       batch = Math.max(batch, awaitingPubrel.changedIn)
-    } else if (this.version === 5) this.noteRefusal(packetIdentifier)
+    } else if (this.version === 5) this.noteRefusal(packetIdentifier, result)
     this.resumption?.onNewMessage(this.digest)
     if (batch > this.duplicateBatch) this.duplicateBatch = batch
     this.acknowledge(PacketType.Pubrec, packetIdentifier, batch === result.batch ? result : { ...result, batch }, null)
   }
 
-  private noteRefusal(packetIdentifier: number): void {
+  private noteRefusal(packetIdentifier: number, result: PublishResult): void {
     const { owner, services: { log, settings }, session: { awaitingPubrel } } = this
     this.repeatsRefused ||= this.dup || (this.refusals === 0 && awaitingPubrel.isRefused(packetIdentifier))
     awaitingPubrel.refuse(packetIdentifier)
     if (++this.refusals !== announcedReceiveMaximum(settings.connection)) return
+    // A closed store refuses the messages of every client, and has its own alert.
+    if (result === unstorable) return
     const reason = `as many QoS 2 messages refused as Receive Maximum allows at a time (${this.refusals})`
     log.history.record(owner.sessionId, { event: "publish_denied", reason, advice: leakedWindowAdvice })
   }
