@@ -83,9 +83,17 @@ export class LazyExtension<A extends Extension = Extension> {
 
   /** Loads the extension if the settings need it. `apply` does this too. */
   prepare(settings: Settings): Effect.Effect<void, StoreFailure> {
+    return Effect.suspend(() => this.definition.isNeeded(settings) ? Effect.asVoid(this.loadOnce()) : Effect.void)
+  }
+
+  /** Loads the extension even if the settings do not need it, as for state that another node hands over. */
+  get load(): Effect.Effect<A, StoreFailure> {
+    return this.turn.withPermit(this.loadOnce())
+  }
+
+  private loadOnce(): Effect.Effect<A, StoreFailure> {
     return Effect.gen({ self: this }, function* () {
-      if (this.current !== undefined || !this.definition.isNeeded(settings)) return
-      this.current = yield* Scope.provide(this.definition.prepare, this.scope)
+      return this.current ??= yield* Scope.provide(this.definition.prepare, this.scope)
     })
   }
 

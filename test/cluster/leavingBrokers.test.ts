@@ -1,6 +1,7 @@
 // A leave that cannot move everything. test/state/ has the leave that can.
 import { Effect } from "effect"
 import { afterEach, expect, it, vi } from "vitest"
+import { kafkaSourceDefaults } from "../../src/config/sections/kafkaSources.ts"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { OwnPublisher } from "../../src/library/OwnPublisher.ts"
@@ -9,6 +10,7 @@ import { ctlPrincipal } from "../../src/manage/Principal.ts"
 import { logChange } from "../../src/manage/server/Handlers.ts"
 import { lazyApi } from "../../src/manage/server/lazyApi.ts"
 import { auditKind } from "../../src/manage/support/AuditLog.ts"
+import { deadLetterKind } from "../../src/messageRules/DeadLetters.ts"
 import { stateKind } from "../../src/plugin/PluginStates.ts"
 import { awaitBatch } from "../../src/store/whenCommitted.ts"
 import { withService } from "../messageRules/withService.ts"
@@ -148,3 +150,15 @@ it("dead letters of a message rule move", () =>
     expect(await leave(a)).toEqual([])
     expect([lettersOf(a), lettersOf(b)]).toEqual([[], letters])
   }))
+
+it("dead letters of a removed Kafka source move to a member without sources and message rules", async () => {
+  const table = { name: "orders", enabled: false, brokers: ["127.0.0.1:9092"], topic: "orders", publishTopic: "orders" }
+  const [a, b] = await start({ a: { kafka_sources: [{ ...kafkaSourceDefaults, ...table }] }, b: {} })
+  const { currentSettings, kafkaSources } = a.broker
+  const letter = { id: "1", at: 1, reason: "too large", clusterId: "c", topic: "orders", partition: 0, offset: 7 }
+  kafkaSources.current.get("orders").letters.add(letter)
+  await Effect.runPromise(kafkaSources.apply({ ...currentSettings, kafka_sources: [] }))
+  expect(await leave(a)).toEqual([])
+  const stored = await Effect.runPromise(b.broker.engine.readRecords(deadLetterKind, "", 2))
+  expect(stored.map(({ key }) => key)).toEqual(["kafka:orders/1"])
+})

@@ -181,12 +181,14 @@ const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Arra
  */
 const deadLetterHandOver = (node: PreparedNode, journal: Journal, started: StartedBroker): HandOver => {
   const letters = () => started()?.messageRules.current?.deadLetters
-  node.requests.serve(
-    deadLetter,
-    ({ key, value }) =>
-      node.lifecycle.state === "member" && letters()?.receive(key, value) === true &&
-      Effect.runPromise(Effect.isSuccess(awaitBatch(journal, journal.barrier())))
-  )
+  const receive = Effect.fnUntraced(function* (key: string, value: Uint8Array) {
+    // Dead letters outlast their message rule or Kafka source, so this node may have neither.
+    const broker = started()
+    if (broker !== undefined) yield* Effect.ignore(broker.messageRules.load)
+    return node.lifecycle.state === "member" && letters()?.receive(key, value) === true &&
+      (yield* Effect.isSuccess(awaitBatch(journal, journal.barrier())))
+  })
+  node.requests.serve(deadLetter, ({ key, value }) => Effect.runPromise(receive(key, value)))
   const held = () => letters()?.size ?? 0
   return {
     held,
