@@ -103,16 +103,25 @@ const refusals: ReadonlyMap<string, string> = new Map([
 const caAdvice = (code: string): string =>
   /SELF_SIGNED|^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)/.test(code) ? ". For a private CA, set ca" : ""
 
+/** The response to the TLS handshake is no TLS record. */
+const noTlsCodes: ReadonlySet<string> = new Set(["ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_PACKET_LENGTH_TOO_LONG"])
+
+const noTlsReason = (isImplicit: boolean): string =>
+  isImplicit
+    ? `the server does not speak TLS on this port. Use "smtp://" for a port with STARTTLS`
+    : "the server accepts STARTTLS, but then does not speak TLS. Check its TLS settings, and any proxy in between"
+
 const failureOf = (channel: ReadChannel, error: Error): ChannelFailed => {
   const { password, username } = channel
-  const { host, port } = serverOf(channel)
+  const { host, port, secure } = serverOf(channel)
   const encoded = [password, `\0${username}\0${password}`].map((text) => Buffer.from(text).toString("base64"))
   const secrets = password === "" ? [] : [password, ...encoded].map((secret) => ["", secret] as const)
   const shown = (text: string) => shortened(printable(withoutSecrets(text, "", "", secrets)), longestResponse)
   if (!("responseCode" in error && typeof error.responseCode === "number")) {
     // nodemailer replaces the code of an error.
     const cause = "originalCode" in error ? String(error.originalCode) : errorCode(error)
-    const message = `cannot reach ${hostPort(host, port)}: ${shown(messageWithCauses(error))}${caAdvice(cause)}`
+    const reason = noTlsCodes.has(cause) ? noTlsReason(secure) : shown(messageWithCauses(error)) + caAdvice(cause)
+    const message = `cannot reach ${hostPort(host, port)}: ${reason}`
     return new ChannelFailed({ message, isPermanent: cause === dialRefusedCode })
   }
   const refused = refusals.get("command" in error ? String(error.command).replace(/ .*/, "") : "") ?? "the connection"

@@ -1,5 +1,7 @@
 // Mail to a real SMTP server on loopback.
 import { assert, describe, it } from "@effect/vitest"
+import { type AddressInfo, createServer } from "node:net"
+import { onTestFinished } from "vitest"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
@@ -89,4 +91,21 @@ describe.skipIf(missingSmtp ?? opensslMissing)("e-mail", () => {
     assert.match(failure?.message ?? "", /^cannot reach 127\.0\.0\.1:\d+: .*ECONNREFUSED/)
     assert.isFalse(failure?.isPermanent)
   })
+})
+
+it.each([
+  ["smtp", "the server accepts STARTTLS, but then does not speak TLS."],
+  ["smtps", "the server does not speak TLS on this port."]
+])("names the cause if a server for %s:// speaks no TLS", async (scheme, cause) => {
+  const server = createServer((socket) => {
+    const responses = ["250-mail\r\n250 STARTTLS", "220 go ahead"]
+    socket.on("error", () => {}).on("data", () => socket.write(`${responses.shift() ?? "500 unknown command"}\r\n`))
+    socket.write("220 mail ESMTP\r\n")
+  })
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
+  onTestFinished(() => void server.close())
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+  const failure = await send(to(`${scheme}://${address}`), alert)
+  assert.include(failure?.message, `cannot reach ${address}: ${cause}`)
+  assert.isFalse(failure?.isPermanent)
 })
