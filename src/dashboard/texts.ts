@@ -27,7 +27,14 @@ export const texts = {
     tenants: "Tenants",
     usage: "Usage"
   },
-  tenant: { label: "Tenant", tag: "tenant", none: "none", all: "Any tenant", manage: "Add and manage tenants" },
+  tenant: {
+    label: "Tenant",
+    tag: "tenant",
+    none: "none",
+    all: "Any tenant",
+    manage: "Add and manage tenants",
+    reach: "A client without a tenant can use the topics of all tenants, unless access rules forbid that."
+  },
   purge: {
     nothing: "It has no data.",
     name: "Type the name to confirm",

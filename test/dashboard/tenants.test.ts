@@ -55,6 +55,26 @@ describe("tenants in the dashboard", patient, () => {
     }
   })
 
+  it("warns that a client without a tenant reaches all tenants", async () => {
+    const own = await openPage(browser, broker.url, await broker.loginLink())
+    const dialog = own.page.getByRole("dialog")
+    const warning = "can use the topics of all tenants"
+    await own.open("Access")
+    await own.press("Add user")
+    await dialog.getByLabel("Tenant").waitFor()
+    assert.include(await dialog.innerText(), warning)
+    await dialog.getByLabel("Tenant").fill("acme")
+    await dialog.getByText(warning).waitFor({ state: "detached" })
+    await own.confirm("Cancel")
+    await own.open("Devices")
+    for (const button of ["Add a device", "Import CSV"]) {
+      await own.press(button)
+      await own.sees(warning, dialog)
+      await own.confirm("Cancel")
+    }
+    await own.close()
+  })
+
   it("sets quotas, and shows their use and the usage", async () => {
     await ui.press("Set quotas")
     await ui.confirm("Set quotas", { Connections: "5", "Queued data": "2" })

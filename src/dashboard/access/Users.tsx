@@ -12,7 +12,7 @@ import { Check, Field, type Fields, Search, Switch } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
 import { askToPurge } from "../widgets/Purge.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
-import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
+import { ClientTenantField, tenantColumn, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name } from "../widgets/Text.tsx"
 import { InactiveNote, offerActivation, withAccessRules } from "./Activation.tsx"
 
@@ -74,7 +74,7 @@ const setPassword = async (name: string, field: Fields): Promise<unknown> => {
 export const AddUser = ({ tenant }: { readonly tenant?: string | undefined }) => (
   <Action words={t.add} manual={manual} run={add}>
     <Field label={c.name} name="name" required wide />
-    <TenantField tenant={tenant} />
+    <ClientTenantField tenant={tenant} />
     <Password />
     {isOpen("rules", "POST") && <Check label={t.ownTopics} name="own_topics" />}
     <Check label={t.allowAll} name="superuser" />

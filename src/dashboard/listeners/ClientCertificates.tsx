@@ -15,7 +15,7 @@ import { Field, type Fields } from "../widgets/Form.tsx"
 import { Alert, Badge } from "../widgets/notices.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
-import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
+import { ClientTenantField, tenantColumn, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Time } from "../widgets/Text.tsx"
 import { issueClient } from "./issueClient.ts"
 
@@ -64,7 +64,7 @@ export const ClientCertificates = () => {
   const issuing = (
     <Action words={t.issue} manual="docs/guides/mutual-tls.md#issue-a-client-certificate" run={issue}>
       <Field label={c.name} name="name" required wide />
-      <TenantField tenant={tenant} />
+      <ClientTenantField tenant={tenant} />
       <Field label={texts.files.keyType} name="key_type" options={texts.files.keyTypes} />
       <Field label={c.expires} name="days" options={t.days} defaultValue="1825" />
     </Action>

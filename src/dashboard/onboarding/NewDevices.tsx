@@ -14,6 +14,7 @@ import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { NoTenantWarning } from "../widgets/Tenant.tsx"
 import { Paragraph } from "../widgets/Text.tsx"
 import type { ClientCertificateIssued } from "../../manage/certificates/api.ts"
 import type { ImportPlan, PlannedRow, PlanRequest } from "../../manage/onboarding/api.ts"
@@ -184,6 +185,7 @@ const askForFile = (): void => {
         </label>
         <Field label={t.existing} name="existing" options={t.choices} wide />
         <Check label={t.certificates} name="certificates" />
+        <NoTenantWarning />
       </>
     )
   })
@@ -229,5 +231,6 @@ export const AddDevice = () => (
     <Field label={t.clientId} name="client_id" placeholder={t.any} wide />
     <Field label={t.tags} name="tags" wide />
     <Field label={t.topics} name="topics" placeholder={t.allTopics} wide />
+    <NoTenantWarning />
   </Action>
 )

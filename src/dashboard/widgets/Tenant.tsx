@@ -39,10 +39,11 @@ interface InputProps {
   readonly initial: string | undefined
   readonly placeholder: string
   readonly choose?: (name: string) => void
+  readonly onText?: (text: string) => void
 }
 
 /** There may be thousands of tenants, so the broker suggests some for what is typed. */
-const TenantInput = ({ choose, initial = "", ...rest }: InputProps) => {
+const TenantInput = ({ choose, initial = "", onText, ...rest }: InputProps) => {
   const list = useId()
   const [text, setText] = useState(initial)
   const [names, setNames] = useState<ReadonlyArray<string>>([])
@@ -72,7 +73,10 @@ const TenantInput = ({ choose, initial = "", ...rest }: InputProps) => {
         list={list}
         value={text}
         onFocus={() => setUsed(true)}
-        onInput={(event) => setText(event.currentTarget.value)}
+        onInput={({ currentTarget: { value } }) => {
+          setText(value)
+          onText?.(value)
+        }}
         onChange={(event) => choose?.(event.currentTarget.value)}
       />
       <datalist id={list}>{names.map((name) => <option key={name} value={name} />)}</datalist>
@@ -81,13 +85,26 @@ const TenantInput = ({ choose, initial = "", ...rest }: InputProps) => {
 }
 
 /** The field "tenant" of a form. */
-export const TenantField = ({ placeholder = t.none, tenant }: OfTenant & { readonly placeholder?: string }) => {
+export const TenantField = ({ tenant, ...rest }: OfTenant & Partial<Pick<InputProps, "onText" | "placeholder">>) => {
   const id = useId()
   return !useInUse("tenants") ? null : (
     <div class="field">
       <label for={id}>{t.label}</label>
-      <TenantInput id={id} initial={tenant} placeholder={placeholder} />
+      <TenantInput id={id} initial={tenant} placeholder={t.none} {...rest} />
     </div>
+  )
+}
+
+export const NoTenantWarning = () => useInUse("tenants") ? <p class="note warn">{t.reach}</p> : null
+
+/** The field "tenant" for the credentials of a client. It warns while it is empty. */
+export const ClientTenantField = ({ tenant }: OfTenant) => {
+  const [text, setText] = useState(tenant)
+  return (
+    <>
+      <TenantField tenant={tenant} onText={setText} />
+      {!text && <NoTenantWarning />}
+    </>
   )
 }
 
