@@ -93,6 +93,17 @@ describe("the stored user of a tenant", () => {
     assert.match(refused.body.message, /belongs to a tenant/)
   })
 
+  it("is not imported as a user of the operator", async () => {
+    const node = await startWith(withUsers, [])
+    await done(node, "POST", "/users/", { name: "acme/old", password: "secret" })
+    await done(node, "POST", "/tenants/", { name: "acme" })
+    const devices = [{ name: "acme/new", password: "secret" }]
+    const refused = await adminCall(node, "POST", "/api/v1/devices/import", { devices })
+    assert.isUndefined(node.broker.builtIn.users.find("acme/new"))
+    assert.match(refused.body.message, /belongs to a tenant/)
+    await done(node, "POST", "/devices/import", { devices: [{ name: "acme/old", note: "stays" }], update: true })
+  })
+
   it("does not pass to a later tenant of the same name", async () => {
     const node = await startThree()
     const user = node.broker.builtIn.users.find("acme/dev")

@@ -77,6 +77,9 @@ const deviceError = (node: ManagedNode, device: NewDevice, mayUpdate: boolean): 
   const { client_id, name, password } = device
   const exists = node.builtIn.users.find(name) !== undefined
   if (exists && !mayUpdate) return userExists
+  if (!exists && node.builtIn.tenants.claimedBy(name) !== undefined) {
+    return "this name belongs to a tenant, and the import knows no tenants. Add the user to its tenant instead"
+  }
   const label = labelOf(node, device)
   return (exists && password === undefined ? nameError(name) : userError(name, password ?? "")) ??
     (client_id === undefined ? undefined : bindingError(node, name, client_id)) ??
