@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, askForPage, inHelp, print } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, print, requireTenant } from "../ctl/subcommand.ts"
 import type { Ban } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */
@@ -19,10 +19,6 @@ const tenant = textFlag("tenant", "TENANT", "The client id or the user name is t
 
 const valueText = ({ tenant, value }: Pick<Ban, "tenant" | "value">): string =>
   plain(tenant === undefined ? value : `${value} (tenant ${tenant})`)
-
-/** A node of an earlier release would ignore the tenant, and take the value for the operator's. */
-const requireTenant = (name: string | undefined) =>
-  name === undefined ? Effect.void : Effect.asVoid(ask((api) => api.tenants.show({ params: { name } })))
 
 const untilText = ({ until }: Ban): string => until === null ? "for ever" : `until ${new Date(until).toISOString()}`
 

@@ -15,7 +15,7 @@ import {
 import { printNotice } from "../../terminal/printNotice.ts"
 import { plain, timeText } from "../../terminal/render.ts"
 import { warnWithoutTenant } from "../activation/ctl.ts"
-import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print, requireTenant, wrongUsage } from "../ctl/subcommand.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"
 import { caCommand } from "./ctlCa.ts"
 
@@ -83,8 +83,7 @@ const client = Command.make("client", {
     const { saveClientFiles } = yield* Effect.promise(() => import("./ctlClientFiles.ts"))
     // A node that is down has issued nothing, so its error needs no warning about a lost key.
     yield* ask((api) => api.certificates.listClients({ query: { limit: 0 } }))
-    // A node of an earlier release would ignore the tenant.
-    if (tenant !== undefined) yield* ask((api) => api.tenants.show({ params: { name: tenant } }))
+    yield* requireTenant(tenant)
     const issued = yield* saveClientFiles({ name, days, key_type: keyType, tenant })
     yield* print(issued, () =>
       [

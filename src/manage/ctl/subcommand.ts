@@ -39,6 +39,10 @@ export const printsJson = JsonErrors
 /** Returns one response for the whole node, with or without workers. An error ends the command with its exit code. */
 export const ask = <A, E>(call: ApiCall<A, E>) => Effect.flatMap(nodeClient, (node) => node.ask(call))
 
+/** A node of an earlier release would ignore the tenant, and make the change for the operator. */
+export const requireTenant = (name: string | undefined) =>
+  name === undefined ? Effect.void : Effect.asVoid(ask((api) => api.tenants.show({ params: { name } })))
+
 /** Prints the response itself with --json, and else its lines. */
 export const print = Effect.fnUntraced(function* <A>(response: A, linesOf: (response: A) => ReadonlyArray<string>) {
   const text = (yield* printsJson) ? JSON.stringify(response, null, 2) : linesOf(response).join("\n")

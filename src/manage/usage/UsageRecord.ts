@@ -2,7 +2,7 @@
 // Invariant: only one process ever changes a record, and its values are absolute. So a copy never counts twice.
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { noTraffic, type Traffic } from "../../ledger/TenantTraffic.ts"
-import { getOrInsert, sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../std/collections.ts"
 
 /** A date in UTC, as in "2026-03-31". */
 export type Day = string
@@ -28,7 +28,7 @@ export const dayOfKey = (key: string): Day => key.slice(0, 10)
 
 const tenantOfKey = (key: string) => key.slice(11, key.lastIndexOf(" ")) as TenantKey
 
-export const trafficSums = ["messages_in", "messages_out", "bytes_in", "bytes_out", "connects"] as const
+const trafficSums = ["messages_in", "messages_out", "bytes_in", "bytes_out", "connects"] as const
 
 export const addTraffic = (to: Traffic, more: Traffic): void => {
   for (const name of trafficSums) to[name] += more[name]
@@ -69,10 +69,7 @@ export interface DailyUsage extends Traffic {
 
 /** Adds up the records of one day from all nodes. */
 export const sumsByTenant = (records: ReadonlyArray<UsageRecord>): ReadonlyMap<TenantKey, DailyUsage> => {
-  const byTenant = new Map<TenantKey, Array<UsageRecord>>()
-  for (const record of latestOfEach(records, "key")) {
-    getOrInsert(byTenant, tenantOfKey(record.key), () => []).push(record)
-  }
+  const byTenant = Map.groupBy(latestOfEach(records, "key"), ({ key }) => tenantOfKey(key))
   return new Map(Array.from(byTenant, ([tenant, own]) => {
     const traffic = noTraffic()
     for (const record of own) addTraffic(traffic, record)

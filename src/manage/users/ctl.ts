@@ -12,7 +12,7 @@ import { printNotice } from "../../terminal/printNotice.ts"
 import { readNames } from "../../terminal/readNames.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
-import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, requireTenant, wrongUsage } from "../ctl/subcommand.ts"
 import { confirmRemoval, countRows, removalFlags } from "../removal/ctlConfirm.ts"
 import type { UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
@@ -89,8 +89,7 @@ const add = Command.make("add", {
   enable: enableFlag
 }, ({ enable, generate, name, ownTopics, superuser, tenant }) =>
   Effect.gen(function* () {
-    // A node of an earlier release would ignore the tenant, and add a user of the operator.
-    if (tenant !== undefined) yield* ask((api) => api.tenants.show({ params: { name: tenant } }))
+    yield* requireTenant(tenant)
     if (generate) {
       if (ownTopics && name === "-") {
         return yield* wrongUsage(`--own-topics takes one name. For many users, add one access rule that allows "%u/#".`)
