@@ -144,18 +144,13 @@ describe("stored settings in a cluster", () => {
   })
 
   it("refuse a key that the release of a member does not know, and report one that is stored", async () => {
-    await patch(a, { set: { "connection.refuse_control_characters": true } })
+    await patch(a, { set: { "devices.max_devices": 5_000 } })
     const told = new Map([["admin.stored_settings", "on"]])
     c.broker.clusteredNode?.cluster.post(() => c.broker.clusteredNode?.introductions.change({ settings: told }))
     await until("the release", () => a.broker.clusteredNode?.introductions.details.get("c@t")?.settings.size === 1)
-    assert.match((await concerns(a)).join(), /^release of c@t: .* connection.refuse_control_characters/)
-    assert.match((await patch(a, { set: { "quotas.sessions": 5 } })).body.message, /release of c@t does not know/)
-    assert.match((await patch(a, { set: { "acme.key_type": "rsa" } })).body.message, /release of c@t does not know/)
+    assert.match((await concerns(a)).join(), /^release of c@t: .* devices.max_devices/)
     assert.match((await setRate(a, 1)).body.warnings.join(), /^c@t: .* no further stored settings/)
 
-    const ofNext = new Map([...told, ["quotas.connections", "0"]])
-    c.broker.clusteredNode?.cluster.post(() => c.broker.clusteredNode?.introductions.change({ settings: ofNext }))
-    await until("0.3.0", () => a.broker.clusteredNode?.introductions.details.get("c@t")?.settings.size === 2)
     for (
       const set of [
         { "channels.bus.type": "mqtt", "channels.bus.topic": "alerts" },

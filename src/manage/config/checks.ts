@@ -1,5 +1,4 @@
 // Finds the settings that are not in force on this node, or differ between the members.
-import { isTree } from "../../config/SettingsSource.ts"
 import type { StoredValues } from "../../config/stored/Revision.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
@@ -81,26 +80,15 @@ export const checks: ReadonlyArray<AlertCheck> = [
   { kinds: [settingsWarning], find: ofWarnings }
 ]
 
-type StoredEntry = readonly [key: string, value: unknown]
-
-/** The settings that each release has added since there are stored settings. Its members have the `uniformKey`. */
-const additions: ReadonlyArray<{ readonly uniformKey: string; readonly has: (entry: StoredEntry) => boolean }> = [{
-  uniformKey: "quotas.connections",
-  has: ([key, value]) =>
-    /^quotas\.|\.refuse_control_characters$/.test(key) ||
-    /^acme\.|^http(?:_listeners\..+)?\.acme$|^listeners\..+\.max_record_size$/.test(key) ||
-    (key === "authorization.sources" && [value].flat().some((one) => isTree(one) && "rules" in one)) ||
-    (key === "auto_subscribe.topics" && [value].flat().some((one) => isTree(one) && ("users" in one || "zones" in one)))
-}, {
-  uniformKey: "channels.*",
-  has: ([key]) =>
-    [
-      /^(?:alerts|backup|channels|devices|home_assistant|jwt_issuers|kafka_sources|sso|tenants|usage|watches)\./,
-      /^(?:acme\.profile|plugins\.connects_at_a_time|shared\.groups)$|^quotas\.exempt_|^tenant_quotas\./,
-      /^auth_\w+\.(?:\w*tenant\w*|id_tokens|require_acl)$|^http(?:_listeners\..+)?\.login_\w+$/,
-      /^(?:bridges|listeners|message_rules|sinks|streams)\..+\.(?:brokers|notify|\w+_response_topic|\w+_tenant)$/
-    ].some((keys) => keys.test(key))
-}]
+/** The settings that this release has added. */
+const newKeys = [
+  /^(?:alerts|backup|channels|devices|home_assistant|jwt_issuers|kafka_sources|sso|tenants|usage|watches)\./,
+  /^(?:acme\.profile|plugins\.connects_at_a_time|shared\.groups)$|^quotas\.exempt_|^tenant_quotas\./,
+  /^auth_\w+\.(?:\w*tenant\w*|id_tokens|require_acl)$|^http(?:_listeners\..+)?\.login_\w+$/,
+  /^(?:bridges|listeners|message_rules|sinks|streams)\..+\.(?:brokers|notify|\w+_response_topic|\w+_tenant)$/
+]
+/** A uniform setting that the previous release lacks. */
+const newUniformKey = "channels.*"
 
 /**
  * Finds the stored keys that members of an earlier release do not know. Such a member applies no revision that has one.
@@ -111,9 +99,8 @@ export const unknownKeys = (
   values: StoredValues
 ): ReadonlyArray<{ readonly member: string; readonly keys: ReadonlyArray<string>; readonly message: string }> =>
   [...clusteredNode?.introductions.details ?? []].flatMap(([member, { settings }]) => {
-    const lacked = additions.filter(({ uniformKey }) => !settings.has(uniformKey))
-    if (lacked.length === 0 || settings.get("admin.stored_settings") !== "on") return []
-    const keys = [...values].filter((entry) => lacked.some(({ has }) => has(entry))).map(([key]) => key)
+    if (settings.has(newUniformKey) || settings.get("admin.stored_settings") !== "on") return []
+    const keys = [...values.keys()].filter((key) => newKeys.some((pattern) => pattern.test(key)))
     const message =
       `Its release does not know ${keys.join(", ")}, so it applies no further stored settings and may let ` +
       "other clients in. Upgrade it, or unset these keys."

@@ -105,11 +105,11 @@ export const causes: ReadonlyArray<Cause> = [{
   kind: settingsDiffer,
   cause: async (scene) => {
     const { a, b } = await startPair(scene)
-    await patch(a, { set: { "connection.refuse_control_characters": true } })
-    // The introduction of a member of release 0.2.
+    await patch(a, { set: { "devices.max_devices": 5_000 } })
+    // The introduction of a member of the previous release.
     const settings = new Map([["admin.stored_settings", "on"]])
     b.broker.clusteredNode?.cluster.post(() => b.broker.clusteredNode?.introductions.change({ settings }))
-    const end = () => adminCall(a, "PATCH", "/api/v1/config", { unset: ["connection.refuse_control_characters"] })
-    return { subject: "release of b@t", message: /^Its release does not know connection\.refuse_control/, end }
+    const end = () => adminCall(a, "PATCH", "/api/v1/config", { unset: ["devices.max_devices"] })
+    return { subject: "release of b@t", message: /^Its release does not know devices\.max_devices/, end }
   }
 }]
