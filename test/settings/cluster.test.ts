@@ -149,8 +149,6 @@ describe("stored settings in a cluster", () => {
     c.broker.clusteredNode?.cluster.post(() => c.broker.clusteredNode?.introductions.change({ settings: told }))
     await until("the release", () => a.broker.clusteredNode?.introductions.details.get("c@t")?.settings.size === 1)
     assert.match((await concerns(a)).join(), /^release of c@t: .* devices.max_devices/)
-    assert.match((await setRate(a, 1)).body.warnings.join(), /^c@t: .* no further stored settings/)
-
     for (
       const set of [
         { "channels.bus.type": "mqtt", "channels.bus.topic": "alerts" },
@@ -160,7 +158,9 @@ describe("stored settings in a cluster", () => {
         { "auth_jwt.require_acl": true }
       ]
     ) assert.match((await patch(a, { set })).body.message ?? "", /release of c@t does not know/, JSON.stringify(set))
-    assert.strictEqual((await patch(a, { set: { "quotas.sessions": 5 } })).status, 200)
+    const known = await patch(a, { set: { "quotas.sessions": 5 } })
+    assert.strictEqual(known.status, 200)
+    assert.match(known.body.warnings.join(), /^c@t: .* no further stored settings/)
   })
 
   it("stay as they were on a node that cannot apply a revision, until the cause is gone", async () => {
