@@ -457,3 +457,27 @@ describe("a session that moves out of a node's sight", () => {
     assert.strictEqual(p.counters.forward_filled_total, 4_500)
   })
 })
+
+it.each([false, true])("a gap moves on with its session; restart: %s", (restart) => {
+  const all = new Three()
+  const { a, c, network, p } = all
+  a.subscribe("s", "t/#")
+  all.b.subscribe("v", "t/#")
+  all.run()
+  network.split(["p"], ["a", "b", "c"])
+  for (const number of numbers(1, 4)) p.publish(1, number)
+  all.run(6_000)
+  all.move("s", a, all.b)
+  all.run(200)
+  if (restart) {
+    network.kill("b")
+    all.b = new Node(network, "b", 2, all.b.disk)
+    for (const id of ["s", "v"]) all.b.subscribe(id, "t/#")
+    for (const name of ["a", "c"]) network.connect("b", name)
+    all.run()
+  }
+  all.move("s", all.b, c)
+  for (const name of ["a", "b", "c"]) network.connect("p", name)
+  all.run(8_000)
+  assert.deepStrictEqual(c.sessions.get("s")?.got, numbers(1, 4))
+})

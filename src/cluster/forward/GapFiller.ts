@@ -229,7 +229,8 @@ export class GapFiller implements BusPart, MembersListener {
       sendEarly(bus, node, overtakenCopies(stream.unsent).filter((copy) => sendable.has(copy)), now())
     }
     const filled = this.filledBy(node)
-    for (const { id } of gaps) {
+    // This node never reports a gap to itself twice.
+    for (const { id } of node === bus.self.name ? [] : gaps) {
       filled.set(id, true)
       if (copies.length > 0) journal.putRecord(filledKind, `${node}\n${id}`, new Uint8Array(1))
     }

@@ -40,7 +40,8 @@ const SeenBefore = Layout.struct({ clientId: Layout.text, origins: Layout.map(St
 export const gapKey = (stays: ReadonlyArray<Stay>): string =>
   `$gap/${createHash("sha256").update(JSON.stringify(stays)).digest("base64url").slice(0, 20)}`
 
-export const forever: Position = { epoch: Number.MAX_SAFE_INTEGER, sequence: 0 }
+const forever: Position = { epoch: Number.MAX_SAFE_INTEGER, sequence: 0 }
+const isPresent = ({ until }: Stay): boolean => until.epoch === forever.epoch
 
 /** A gap has at most this many stays. The oldest ones are dropped. */
 const maxStays = 16
@@ -175,7 +176,7 @@ export class SessionGaps implements BusPart, MembersListener {
       const gap = gaps.get(clientId)
       if (gap === undefined) continue
       const until = reached(origin)
-      origins.set(origin, gap.stays.map((stay) => stay.until === forever ? { ...stay, until } : stay))
+      origins.set(origin, gap.stays.map((stay) => isPresent(stay) ? { ...stay, until } : stay))
     }
     if (origins.size > 0) this.leaving.set(clientId, origins)
     else this.leaving.delete(clientId)
@@ -234,9 +235,9 @@ export class SessionGaps implements BusPart, MembersListener {
       // have arrived count as seen by the session.
       const unheard = bus.peers.has(origin) ? nowhere : reached(origin)
       const after = entered === undefined ? unheard : entered.reached?.get(origin) ?? nowhere
-      const here = known?.stays.filter(({ until }) => until === forever) ??
+      const here = known?.stays.filter(isPresent) ??
         [{ node: bus.self.name, after, until: forever }]
-      const formerly = [...known?.stays.filter(({ until }) => until !== forever) ?? [], ...before]
+      const formerly = [...known?.stays.filter((stay) => !isPresent(stay)) ?? [], ...before]
       const id = `${bus.self.epoch}-${++this.serial}-${from}`
       const gap = { id, origin, clientId, stays: [...formerly.slice(-maxStays), ...here] }
       if (known !== undefined) this.forget(known)
