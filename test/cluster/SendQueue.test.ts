@@ -96,7 +96,15 @@ describe("SendQueue", () => {
     for (const kind of [FrameKind.Messages, FrameKind.SessionPart, FrameKind.RetainedDelta, FrameKind.Announce]) {
       assert.isFalse(queue.push(kind, bytes("some bytes")), `${kind}`)
     }
-    for (const kind of [FrameKind.Claim, FrameKind.SessionTaken, FrameKind.Barrier, FrameKind.Closing]) {
+    for (
+      const kind of [
+        FrameKind.Claim,
+        FrameKind.OwnerOrder,
+        FrameKind.SessionTaken,
+        FrameKind.Barrier,
+        FrameKind.Closing
+      ]
+    ) {
       assert.isTrue(queue.push(kind, bytes("some bytes")), `${kind}`)
     }
     assert.isFalse(queue.push(FrameKind.Yield, Buffer.alloc(30_000)), "it has a bound too")
