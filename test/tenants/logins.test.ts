@@ -102,6 +102,9 @@ describe("the stored user of a tenant", () => {
     assert.isUndefined(node.broker.builtIn.users.find("acme/new"))
     assert.match(refused.body.message, /belongs to a tenant/)
     await done(node, "POST", "/devices/import", { devices: [{ name: "acme/old", note: "stays" }], update: true })
+    await done(node, "POST", "/users/", { name: "new", password: "secret", tenant: "acme" })
+    const update = await adminCall(node, "POST", "/api/v1/devices/import", { devices, update: true })
+    assert.match(update.body.message, /belongs to a tenant/)
   })
 
   it("does not pass to a later tenant of the same name", async () => {

@@ -75,10 +75,11 @@ const labelOf = (node: ManagedNode, device: NewDevice): DeviceLabel | undefined 
 
 const deviceError = (node: ManagedNode, device: NewDevice, mayUpdate: boolean): string | undefined => {
   const { client_id, name, password } = device
-  const exists = node.builtIn.users.find(name) !== undefined
+  const user = node.builtIn.users.find(name)
+  const exists = user !== undefined
   if (exists && !mayUpdate) return userExists
-  if (!exists && node.builtIn.tenants.claimedBy(name) !== undefined) {
-    return "this name belongs to a tenant, and the import knows no tenants. Add the user to its tenant instead"
+  if ((exists ? user.tenant : node.builtIn.tenants.claimedBy(name)) !== undefined) {
+    return "this name belongs to a tenant, and the import knows no tenants. Manage the user in its tenant instead"
   }
   const label = labelOf(node, device)
   return (exists && password === undefined ? nameError(name) : userError(name, password ?? "")) ??
