@@ -12,6 +12,7 @@ import type { DevicePeers, Devices, RefusedLogin } from "../../manage/devices/De
 import type { SessionServices } from "../../session/SessionServices.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
+import { giveToFirst } from "./handOver/giveToFirst.ts"
 
 interface Entry {
   readonly clientId: string
@@ -132,14 +133,11 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
       isDone = takeSome(all, (device) => some.push(device))
       if (some.length === 0) continue
       const names = receivers()
-      let message: string | undefined = "no other member stays"
-      for (let at = 0; at < names.length && message !== undefined; at++) {
-        const name = names[(turn + at) % names.length] ?? ""
-        const request = this.entriesOf(some, "its node left the cluster")
-        const result = yield* Effect.promise(() => this.node.requests.ask(moveRequest, name, request))
-        message = "response" in result ? undefined : `${name}: ${result.reason}`
-      }
-      if (message !== undefined) return yield* Effect.fail({ message })
+      const first = turn % names.length
+      yield* giveToFirst(
+        [...names.slice(first), ...names.slice(0, first)],
+        (name) => this.node.requests.ask(moveRequest, name, this.entriesOf(some, "its node left the cluster"))
+      )
       for (const { clientId } of some) this.devices.forget(clientId)
     }
   })

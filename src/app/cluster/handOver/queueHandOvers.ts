@@ -184,7 +184,7 @@ const deadLetterHandOver = (node: PreparedNode, journal: Journal, started: Start
   const receive = Effect.fnUntraced(function* (key: string, value: Uint8Array) {
     // Dead letters outlast their message rule or Kafka source, so this node may have neither.
     const broker = started()
-    if (broker !== undefined) yield* Effect.ignore(broker.messageRules.load)
+    if (broker !== undefined) yield* broker.messageRules.load
     return node.lifecycle.state === "member" && letters()?.receive(key, value) === true &&
       (yield* Effect.isSuccess(awaitBatch(journal, journal.barrier())))
   })
