@@ -211,6 +211,19 @@ describe("the forms of the dashboard", patient, () => {
     await broker.api("PATCH", "config", { unset: ["message_rules.freezer", "channels.ops"] })
   })
 
+  it("drops the topic of a message rule that changes to a sink", async () => {
+    await store({
+      "sinks.log": { type: "file", path: "all.jsonl" },
+      "message_rules.copy": { sql: `SELECT * FROM "in"`, publish_topic: "out" }
+    })
+    await ui.show("rules?open=copy")
+    await form.getByLabel("Write results to").selectOption("the sink log")
+    await ui.press("Save")
+    await ui.region("Message rules").waitFor()
+    assert.hasAllKeys(await stored("message_rules"), ["message_rules.copy.sql", "message_rules.copy.sink"])
+    await broker.api("PATCH", "config", { unset: ["message_rules.copy", "sinks.log"] })
+  })
+
   it("shows the results of a message rule while one types, and text of others stays text", async () => {
     const seesNoElement = async () => {
       assert.strictEqual(await ui.page.locator("img, evil").count(), 0)

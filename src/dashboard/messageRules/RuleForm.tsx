@@ -1,7 +1,7 @@
 // The form for a message rule. It shows the results for recent messages while the user types, makes a new sink in the
 // same change, and proposes the table and the template for a database.
 import type { ComponentChildren } from "preact"
-import { useRef, useState } from "preact/hooks"
+import { useState } from "preact/hooks"
 import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
 import type { ProposedTable, RuleDryRun, RuleRemark } from "../../manage/trials/api.ts"
 import { nameFor } from "../format/names.ts"
@@ -74,8 +74,7 @@ export const RuleForm = ({ name }: FormProps) => {
   const [typedTable, setTable] = useState<string>()
   const table = typedTable ?? typed.name.toLowerCase().replaceAll("-", "_")
   // The SQL of a new message rule follows the type of its sink until the user changes it.
-  const isUntouched = useRef(typed.isNew)
-  const isFirstSql = isUntouched.current &&= typed.text("sql") === sqlFor(filter)
+  const isFirstSql = typed.isNew && !typed.isEntered("sql")
   const sql = isFirstSql ? sqlFor(filter, sinkForms()[type ?? ""]?.selection) : typed.text("sql")
   const tried = { sql, messages: example ? [example] : [] }
   const [splits, setSplits] = useState(true)
@@ -93,13 +92,15 @@ export const RuleForm = ({ name }: FormProps) => {
 
   // The template of a new message rule follows the proposal until the user changes it.
   const template = typed.isNew && isDatabase ? proposal.value?.template : undefined
+  // The form hides the topic for other targets, so the user could not empty it.
+  const dropsTopic = target !== anotherTopic && (target !== stored || typed.isEntered("publish_topic"))
   const entries = {
     ...template === undefined ? {} : { template },
     ...typed.entries,
     ...isFirstSql ? { sql } : {},
     sink: sink?.name ?? "",
     notify,
-    ...notify === "" ? {} : { publish_topic: "" }
+    ...dropsTopic ? { publish_topic: "" } : {}
   }
   const rule: OpenDraft = { ...typed, entries }
   const isProposing = proposesTable && typed.entries["template"] === undefined
