@@ -14,7 +14,7 @@ import { Alert } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { chartedFields, openTopic } from "./address.ts"
 import { Retained } from "./Retained.tsx"
-import { TopicPanel } from "./TopicPanel.tsx"
+import { manual, TopicPanel } from "./TopicPanel.tsx"
 import { Tree } from "./Tree.tsx"
 
 const ChartCard = onDemand(async () => (await import("./chart/ChartCard.tsx")).ChartCard)
@@ -75,6 +75,6 @@ addPart("topics", Topics, {
   title: texts.parts.topics,
   place: ["traffic", 2],
   icon: "M4 4h7v4H4zM13 10h7v4h-7zM13 17h7v4h-7zM7.5 8v11H13M7.5 12H13",
-  manual: "docs/guides/dashboard.md#browse-all-topics-and-messages",
+  manual,
   reads: "topics/tree"
 })
