@@ -4,7 +4,7 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { alone, type Combining } from "./combining.ts"
-import { combiningOf, isOpenToTenants } from "./endpoint.ts"
+import { combiningOf, declarationOf, isOpenToTenants } from "./endpoint.ts"
 import { Invalid } from "./errors.ts"
 import { type CurrentPrincipal, Forbidden } from "./Principal.ts"
 import { resources } from "./resources.ts"
@@ -55,6 +55,11 @@ export const endpointAt = (method: string, path: string): HttpApiEndpoint.Top | 
 export const combiningAt = (method: string, path: string): Combining<unknown> => {
   const found = endpointAt(method, path)
   return found === undefined ? alone : combiningOf(found)
+}
+
+export const isListOfCluster = (method: string, path: string): boolean => {
+  const found = endpointAt(method, path)
+  return found !== undefined && declarationOf(found).isListOfCluster === true
 }
 
 export const openToTenants = (): ReadonlyArray<string> =>

@@ -18,6 +18,8 @@ interface About {
 /** `A` is the response of the endpoint. */
 export interface Declaration<A> extends About {
   readonly combining: Combining<A>
+  /** `emqttd ctl` asks one worker, which asks all members. Most other lists of ctl cover only the local node. */
+  readonly isListOfCluster?: true
   /** By default viewers may use a GET, and administrators every method. */
   readonly roles?: ReadonlyArray<PrincipalRole>
   /**

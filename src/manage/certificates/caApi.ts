@@ -62,7 +62,9 @@ export const caEndpoints = [
   HttpApiEndpoint.get("listCas", "/cas", { success: CaList }).pipe(declared({
     summary: "List the broker's own CAs",
     description: "Returns the purpose, state, use and certificate of each.",
-    combining: merged<CaList>("members", (all) => ({ cas: joinCas(all) }))
+    combining: merged<CaList>("members", (all) => ({ cas: joinCas(all) })),
+    // The clients of all nodes hold up the rotation of a CA.
+    isListOfCluster: true
   })),
   HttpApiEndpoint.get("crl", "/cas/crl", {
     query: { ca: Schema.optional(Schema.String), days: Schema.optional(Schema.FiniteFromString) },
@@ -82,7 +84,8 @@ export const caEndpoints = [
     summary: "List the clients that are connected with an old CA",
     description:
       `Their certificate is from a retired or distrusted CA, or they have connected before their listener switched to a new CA. ${paging}`,
-    combining: mergedPages
+    combining: mergedPages,
+    isListOfCluster: true
   })),
   HttpApiEndpoint.post("rotateCa", "/cas/rotate", {
     payload: Schema.Struct({ purpose: Purpose, leaked: Schema.optional(Schema.Boolean) }),

@@ -7,7 +7,7 @@ import { requestHttpSocket } from "../../http/requestHttpSocket.ts"
 import { atOnce } from "../../otp/inSlices.ts"
 import { permissionHint } from "../../platform/installation.ts"
 import { invariant } from "../../std/invariant.ts"
-import { combiningAt } from "../Api.ts"
+import { combiningAt, isListOfCluster } from "../Api.ts"
 import { type Combining, everyone } from "../combining.ts"
 import { linesType } from "../pages.ts"
 import {
@@ -18,7 +18,6 @@ import {
   responseOf,
   workersHeader
 } from "../server/jointResponse.ts"
-import { isListOfCluster } from "../server/socket.ts"
 import type { JointNodeResponse } from "../server/OtherNodes.ts"
 import { jsonOfBody } from "../server/readJsonBody.ts"
 

@@ -57,17 +57,15 @@ const serveAdmin = (
 const isForAllNodes = ({ method, url }: Request): boolean =>
   method !== "GET" || new URL(url).pathname.startsWith("/api/v1/alerts")
 
-/** The clients of all nodes hold up the rotation of a CA. So ctl asks one worker for these lists, which asks all members. */
-export const isListOfCluster = (method: string, path: string): boolean =>
-  method === "GET" && path.startsWith("/api/v1/certificates/cas")
-
 const asOwner = (node: ManagedNode) => {
   const own = lazyApi(node, "ignore")
   const api: ApiHandler = async (request, principal) => {
     const nodes = node.clusteredNode?.otherNodes
-    const isOfCluster = isListOfCluster(request.method, new URL(request.url).pathname)
-    if (nodes === undefined || !(isOfCluster || isForAllNodes(request))) return own(request, principal)
+    if (nodes === undefined) return own(request, principal)
     await loadDefinition()
+    const { isListOfCluster } = await import("../Api.ts")
+    const isOfCluster = isListOfCluster(request.method, new URL(request.url).pathname)
+    if (!isOfCluster && !isForAllNodes(request)) return own(request, principal)
     const { allNodes, withOtherNodes } = await import("./allNodes.ts")
     return (isOfCluster ? allNodes : withOtherNodes)(own, node, nodes)(request, principal)
   }
