@@ -40,7 +40,7 @@ const SeenBefore = Layout.struct({ clientId: Layout.text, origins: Layout.map(St
 export const gapKey = (stays: ReadonlyArray<Stay>): string =>
   `$gap/${createHash("sha256").update(JSON.stringify(stays)).digest("base64url").slice(0, 20)}`
 
-const forever: Position = { epoch: Number.MAX_SAFE_INTEGER, sequence: 0 }
+export const forever: Position = { epoch: Number.MAX_SAFE_INTEGER, sequence: 0 }
 const isPresent = ({ until }: Stay): boolean => until.epoch === forever.epoch
 
 /** A gap has at most this many stays. The oldest ones are dropped. */
