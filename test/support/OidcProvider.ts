@@ -36,9 +36,6 @@ export interface ProviderTokens {
   readonly refresh_token?: string
 }
 
-/** All providers have the same key, because RSA keys are costly to make. */
-const sharedKey = generateKeyPairSync("rsa", { modulusLength: 2_048 }).privateKey
-
 const resource = "urn:emqttd:api"
 const scope = "openid profile email offline_access"
 const deviceGrant = "urn:ietf:params:oauth:grant-type:device_code"
@@ -65,7 +62,7 @@ export class OidcProvider {
   /** Each request waits for it. */
   gate: ((path: string) => Promise<unknown> | undefined) | undefined
   readonly issuer: string
-  readonly signingKey = sharedKey
+  readonly signingKey = generateKeyPairSync("rsa", { modulusLength: 2_048 }).privateKey
   private readonly provider: Provider
   private readonly server: http.Server
   private dashboards: ReadonlyArray<string> = []
