@@ -7,13 +7,14 @@ import { combinedActive, maxListed } from "../../src/manage/alerts/combineAlerts
 import { isInForce, silenceKind } from "../../src/manage/alerts/Silence.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
 import { allNodes } from "../../src/manage/server/allNodes.ts"
-import { lazyApi, loadDefinition } from "../../src/manage/server/lazyApi.ts"
+import { lazyApi } from "../../src/manage/server/lazyApi.ts"
 import { isLoss } from "../../src/metrics/Alerts.ts"
 import { defect } from "../../src/metrics/generalAlerts.ts"
 import { queueFull } from "../../src/session/alerts.ts"
 import { alertRecordKind } from "../../src/store/StoredState.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
+import { loadApi } from "../support/loadApi.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { startHttpBroker } from "../support/httpBroker.ts"
 
@@ -126,7 +127,7 @@ it("one node responds for the cluster, and a node that leaves hands its alerts o
   onTestFinished(() => cluster.stop())
   const [a, b] = await cluster.start("a", "b")
   const [ofA, ofB] = [a, b].map(({ broker }) => broker.services.log.alerts)
-  await loadDefinition()
+  await loadApi(a.broker, "/api/v1/alerts")
   const call = async (method: string, path: string, body?: object) => {
     const init = { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) }
     const api = allNodes(lazyApi(b.broker, "refuse"), b.broker)

@@ -2,6 +2,7 @@
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { askWorkers } from "../../src/manage/server/OtherNodes.ts"
 import type { Counts } from "../../src/manage/node/api.ts"
+import { loadApi } from "../support/loadApi.ts"
 import { BrokerCluster, until } from "./BrokerCluster.ts"
 
 const workers: { readonly [name: string]: number } = { a: 1, b: 2 }
@@ -18,6 +19,7 @@ describe("askWorkers", { timeout: 120_000 }, () => {
     const [a, b] = [await cluster.startOne("a"), await cluster.startOne("b"), await cluster.startOne("c")]
     const nodes = a.broker.clusteredNode?.otherNodes
     await until("links", () => a.broker.clusteredNode?.links.peers.size === 2)
+    await loadApi(b.broker, "/api/v1/counters")
     await b.connect(5)
     const found = await askWorkers<Counts>(nodes, "/api/v1/counters")
     assert.deepStrictEqual(found.responses.map(({ response, node }) => [node, response["packets_received_total"]]), [

@@ -158,8 +158,9 @@ class Node implements LocalRouter {
 class Three {
   readonly network = new MemoryNetwork({ delayMillis: 2 })
   readonly a = new Node(this.network, "a")
-  readonly b = new Node(this.network, "b")
+  b = new Node(this.network, "b")
   p = new Node(this.network, "p")
+  readonly joined: Array<Node> = []
 
   constructor() {
     this.network.connectAll()
@@ -167,7 +168,7 @@ class Three {
   }
 
   get nodes(): ReadonlyArray<Node> {
-    return [this.a, this.b, this.p]
+    return [this.a, this.b, this.p, ...this.joined]
   }
 
   run(millis = 4_000): void {
@@ -460,7 +461,10 @@ describe("a session that moves out of a node's sight", () => {
 
 it.each([false, true])("a gap moves on with its session; restart: %s", (restart) => {
   const all = new Three()
-  const { a, c, network, p } = all
+  const { a, network, p } = all
+  const c = new Node(network, "c")
+  all.joined.push(c)
+  for (const name of names) network.connect("c", name)
   a.subscribe("s", "t/#")
   all.b.subscribe("v", "t/#")
   all.run()
