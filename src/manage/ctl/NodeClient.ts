@@ -166,8 +166,9 @@ export class NodeClient {
   }
 }
 
-const namesOtherNodes = ({ headers }: HttpClientResponse.HttpClientResponse): boolean =>
-  missingHeader in headers || leftOutHeader in headers
+/** A command that asks for the gaps of an export reports the missing nodes with them. */
+const namesOtherNodes = ({ headers, request }: HttpClientResponse.HttpClientResponse): boolean =>
+  (missingHeader in headers || leftOutHeader in headers) && !("emqttd-gaps" in request.headers)
 
 const noBytes = new Uint8Array(0)
 
