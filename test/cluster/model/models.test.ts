@@ -54,7 +54,7 @@ const cases: Record<string, ReadonlyArray<Case>> = {
     { name: "clean starts during a split", bounds: "SESSION=1 CLEANS=1 CUTS=1", isLarge: true },
     { name: "clean starts and a message", bounds: `${message} CLEANS=1`, isLarge: true },
     { name: "a join during a split", bounds: "NODES=2 JOINS=1 CUTS=1", isLarge: true },
-    { name: "two planned restarts", bounds: "STOPS=2", isLarge: true }
+    { name: "two planned restarts", bounds: "STOPS=2", needs: "OPEN", isLarge: true }
   ],
   takeover: [
     {

@@ -27,6 +27,7 @@
 #define TOMBSTONE 21 /* An ended session stays listed until each member has confirmed that it has no older copy. */
 #define CLEAN 22    /* A clean start polls too, but begins a session whatever the entries say, and whoever is absent. */
 #define FRESH 23    /* A node is not complete from a new link until that peer's list has arrived. */
+#define OPEN 24     /* After a stop, a node takes clients only when it has links to the running members. Otherwise that is a split. */
 
 /* The bounds. */
 #ifndef NODES
@@ -129,6 +130,7 @@ chan wire[6] = [7] of { mtype, short, byte };
 
 /* The client, and the machines that are off for ever. */
 byte waitsAt = NOBODY, connectedTo = NOBODY, gone, left;
+byte closed;                /* the nodes whose listeners have not opened since their stop */
 bit wantsClean, hadFault, hadCut;
 
 /* The observer. */
@@ -438,7 +440,8 @@ proctype machine(byte n) {
 end:
   do :: atomic { if
   :: d_step { !HAS(gone, n) && IS_COMMITTING(n) -> commit(); unsettled = BIT(n) }
-  :: connects && IS_READY(n) && me.phase == Idle ->
+  :: d_step { HAS(closed & ~gone, n) && (PEERS & ~me.links & ~closed & ~gone) == 0 -> closed = closed & ~BIT(n) }
+  :: connects && !HAS(closed, n) && IS_READY(n) && me.phase == Idle ->
      if :: cleans -> wantsClean = 1 :: wantsClean = 0 fi;
      d_step {
        connects--; printf("CONNECT to %d, clean start %d\n", n, wantsClean);
@@ -460,7 +463,7 @@ end:
        crashes--; hadFault = 1; printf("%d crashes\n", n);
        restart(); WHEN(forever) gone = gone | BIT(n); loseDisk() END; unsettled = unsettled | BIT(n) }
   :: d_step { stops && MAY_HIT(n) && IS_READY(n) && me.phase == Idle && IS_FLUSHED(n) ->
-       stops--; hadFault = 1; printf("%d stops\n", n);
+       stops--; hadFault = 1; printf("%d stops\n", n); WHEN(ON(OPEN)) closed = closed | BIT(n) END;
        restart(); WHEN(forever) gone = gone | BIT(n); loseDisk() END; unsettled = unsettled | BIT(n) }
   :: d_step { wipes && MAY_HIT(n) && !HAS(gone, n) ->
        wipes--; hadFault = 1; printf("%d gets a new disk\n", n);
