@@ -126,7 +126,7 @@ export class RunHistory {
 
   /** True if the node had been without its link to another one for this long, at some moment of this time. */
   hadMissed(node: string, millis: number, from: number, until: number): boolean {
-    return this.outages.some((outage) =>
+    return [...this.outages, ...this.forgotten].some((outage) =>
       outage.cause === "link" && outage.one === node && outage.until >= from &&
       outage.from + millis <= Math.min(until, outage.until)
     )

@@ -17,7 +17,7 @@ export const sabotages: Record<string, Sabotage> = {
   "no-will-backup": {
     file: "src/cluster/sessions/reconcile/WillBackup.ts",
     text: "this.options.publish(owner.name, clientId, will)",
-    replacement: ""
+    replacement: "{}"
   },
   // A late will replaces what its client has published since.
   "late-wills": {
