@@ -36,7 +36,9 @@ export const remoteEnvironment = () => ({
 /** The folder in which commands keep the state of the user who runs them (XDG Base Directory Specification). */
 export const userStateFolder = (): string => {
   const given = process.env["XDG_STATE_HOME"] || (process.platform === "win32" && process.env["LOCALAPPDATA"]) || ""
-  return path.join(path.isAbsolute(given) ? given : path.join(homedir(), ".local", "state"), "emqttd")
+  if (path.isAbsolute(given)) return path.join(given, "emqttd")
+  // On Deno, `homedir` needs a permission even if HOME is set.
+  return path.join(process.env["HOME"] || homedir(), ".local", "state", "emqttd")
 }
 
 export const processEnvironment = (): Environment => process.env

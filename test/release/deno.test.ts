@@ -26,11 +26,17 @@ afterEach(async () => {
 
 const task = JSON.parse(fs.readFileSync(path.join(projectRoot, "deno.json"), "utf8")).tasks.start as string
 
-it("deno task start serves with the permissions that it names, and they are not all", async () => {
-  assert.notMatch(task, /\s(?:-A|--allow-all|--allow-run|--allow-ffi|--allow-sys|--allow-import)\s/)
+const ofTask = task.split(" ").slice(1)
+const ofFormerRelease = ofTask.map((word) => word.replace(/^--allow-sys=.*/, "--allow-sys=systemMemoryInfo,umask,uid"))
+
+const run = (args: ReadonlyArray<string>) =>
+  spawnSync(deno, args, { cwd: projectRoot, encoding: "utf8", env: { ...process.env, XDG_STATE_HOME: "" } })
+
+/** Takes Deno's arguments for the broker and for ctl. Returns the log. */
+const serve = async (start: ReadonlyArray<string>, ctl: ReadonlyArray<string>): Promise<string> => {
   const port = await freePort()
   const data = path.join(folder, "data")
-  child = spawn(deno, ["task", "start", "--host", "127.0.0.1", "--port", String(port), "--data", data], {
+  child = spawn(deno, [...start, "--host", "127.0.0.1", "--port", String(port), "--data", data], {
     cwd: projectRoot,
     stdio: ["ignore", "ignore", "pipe"]
   })
@@ -49,12 +55,33 @@ it("deno task start serves with the permissions that it names, and they are not 
     assert.strictEqual((await client.arrived.next()).payload, version.name)
     client.client.end()
   }
-  const ctl = task.split(" ").slice(1)
-  const { status, stderr, stdout } = spawnSync(deno, [...ctl, "ctl", "status", "--data", data], {
-    cwd: projectRoot,
-    encoding: "utf8"
-  })
+  const { status, stderr, stdout } = run([...ctl, "ctl", "status", "--data", data])
   assert.strictEqual(status, 0, stderr)
   assert.match(stdout, /on deno \d/)
-  assert.notMatch(text, /NotCapable|level=(?:error|warning)/)
+  return text
+}
+
+it("deno task start serves with the permissions that it names, and they are not all", async () => {
+  assert.notMatch(task, /\s(?:-A|--allow-all|--allow-run|--allow-ffi|--allow-sys|--allow-import)\s/)
+  assert.notMatch(await serve(["task", "start"], ofTask), /NotCapable|Add statfs|level=(?:error|warning)/)
+})
+
+it("the permissions of 0.3.0 are enough to serve, and the broker warns about the disk space", async () => {
+  const text = await serve(ofFormerRelease, ofFormerRelease)
+  assert.match(text, /can fill the disk\. Add statfs to --allow-sys/)
+  assert.notMatch(text, /NotCapable|level=error/)
+})
+
+it("the permissions of 0.3.0 are enough to look for a stored login", async () => {
+  const { status, stderr } = run([...ofFormerRelease, "ctl", "logout", "--url", `http://127.0.0.1:${await freePort()}`])
+  assert.strictEqual(status, 0, stderr)
+})
+
+it("root reads the store of another user", async (context) => {
+  context.skip(process.geteuid?.() !== 0, "only root can give a file away")
+  await serve(ofTask, ofTask)
+  const data = path.join(folder, "data")
+  for (const name of ["", ...fs.readdirSync(data)]) fs.chownSync(path.join(data, name), 321, 321)
+  const { status, stderr } = run([...ofFormerRelease, "store", "check", "--data", data])
+  assert.strictEqual(status, 0, stderr)
 })

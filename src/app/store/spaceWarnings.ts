@@ -4,14 +4,30 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import type { Settings } from "../../config/Settings.ts"
 import { sumOf } from "../../std/collections.ts"
+import { catching } from "../../std/errors.ts"
 import { bytesText } from "../../std/text.ts"
 import { freeBytesAt, highWatermarkOf, reservePartOf, reserveParts } from "../../store/Space.ts"
 import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import { keepsNothing } from "../../store/workers/workerStores.ts"
 
-export const spaceWarnings = (settings: Settings): ReadonlyArray<string> => {
+export const spaceWarnings = (settings: Settings): ReadonlyArray<string> =>
+  keepsNothing(settings) || settings.node.worker > 1
+    ? []
+    : [...permissionWarnings(settings), ...limitWarnings(settings)]
+
+const permissionWarnings = ({ node, store }: Settings): ReadonlyArray<string> => {
+  if (store.engine === "postgres") return []
+  const disk = catching(Error, () => fs.statfsSync(node.dataDir))
+  if (!(disk instanceof Error) || disk.name !== "NotCapable") return []
+  return [
+    "Deno does not let the broker read the free disk space, so the store and backups can fill the disk. " +
+    "Add statfs to --allow-sys"
+  ]
+}
+
+const limitWarnings = (settings: Settings): ReadonlyArray<string> => {
   const { node, store: { engine, maxBytes }, streams } = settings
-  if (keepsNothing(settings) || node.worker > 1 || (maxBytes === 0 && streams.length === 0)) return []
+  if (maxBytes === 0 && streams.length === 0) return []
   if (engine === "postgres") return maxBytes === 0 ? [] : ["store.max_size has no effect with PostgreSQL"]
   const stores = Math.max(1, node.workers)
   const share = reachableBytes(settings) / stores

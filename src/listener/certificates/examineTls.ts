@@ -116,9 +116,12 @@ const datesOf = (
 
 const outlasts = (one: X509Certificate, other: X509Certificate): boolean => validityOf(one).to > validityOf(other).to
 
-/** Reading these takes some milliseconds, so it happens only if there is something to report. */
+/**
+ * Reading these takes some milliseconds, so it happens only if there is something to report. Deno may lack the
+ * permission. Public CAs are then examined like private ones.
+ */
 const publicRoots = (): ReadonlyArray<X509Certificate> =>
-  [...systemCas(), ...rootCertificates].flatMap((pem) => tryOr(() => certificatesIn(pem), []))
+  tryOr(() => [...systemCas(), ...rootCertificates], []).flatMap((pem) => tryOr(() => certificatesIn(pem), []))
 
 // --- the chains that the broker sends --------------------------------------------------------------------------------
 

@@ -3,6 +3,7 @@
 // After a failed sync, Linux counts the pages as written, and SQLite believes in its commit. So this keeps their bytes.
 // Invariant: nothing else is written to the database until `repair` has brought these bytes to the disk.
 import * as fs from "node:fs"
+import { tryOr } from "../../std/errors.ts"
 import { type Frame, pageBytes, readAt, scanWal } from "./pages/scanWal.ts"
 import type { Statements } from "./Statements.ts"
 
@@ -24,7 +25,8 @@ export class WalSync {
 
   /** `file` is the real path of an open database with `synchronous = FULL`. Undefined: SQLite has to sync by itself. */
   static open(statements: Statements, file: string): WalSync | undefined {
-    if (process.platform !== "linux" || fs.statfsSync(file).type !== ext4) return undefined
+    // Deno may lack the permission for statfs.
+    if (process.platform !== "linux" || tryOr(() => fs.statfsSync(file).type, undefined) !== ext4) return undefined
     return new WalSync(statements, fs.openSync(`${file}-wal`, fs.constants.O_RDWR | fs.constants.O_NOFOLLOW))
   }
 

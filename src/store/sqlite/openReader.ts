@@ -27,16 +27,20 @@ export const failureOf = (name: string) => (error: unknown): StoreFailure => {
 export const attempt = <A>(name: string, work: () => A): Effect.Effect<A, StoreFailure> =>
   Effect.try({ try: work, catch: failureOf(name) })
 
-const openDatabase = Effect.fnUntraced(function* (file: string) {
-  yield* Effect.try({
-    try: () => fs.accessSync(file, fs.constants.R_OK),
+const requireAccess = (file: string, mode: number): Effect.Effect<void, StoreFailure> =>
+  Effect.try({
+    try: () => fs.accessSync(file, mode),
     catch: (error) =>
       errorCode(error) === "EACCES"
         ? storeFailure("read_only", `store ${file}: permission denied${permissionHint("EACCES", "data", file)}`)
         : storeFailure("other", `${file}: there is no store`)
   })
+
+const openDatabase = Effect.fnUntraced(function* (file: string) {
+  yield* requireAccess(file, fs.constants.F_OK)
   const { database } = yield* Effect.acquireRelease(
-    attempt(file, () => connectReader(file)),
+    // Deno's `accessSync` also refuses root, so it may only explain a failure.
+    attempt(file, () => connectReader(file)).pipe(Effect.tapError(() => requireAccess(file, fs.constants.R_OK))),
     ({ database, lock }) => Effect.forEach([database, lock], (one) => Effect.ignore(attempt(file, () => one?.close())))
   )
   yield* attempt(file, () => requireStore(database, file))
