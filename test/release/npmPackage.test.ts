@@ -224,16 +224,7 @@ describe("the npm package", { timeout: 600_000, ...onlyIf(!isDeno) }, () => {
 
     it("does the same after an installation from git, also with -g", async () => {
       const repository = path.join(folder, "repository")
-      const files = run(
-        projectRoot,
-        "git",
-        "ls-files",
-        "--cached",
-        "--others",
-        "--exclude-standard",
-        ":!test",
-        ":!docs"
-      )
+      const files = run(projectRoot, "git", "ls-files", "--cached", "--others", "--exclude-standard", ":!test")
       for (const file of files.trim().split("\n").filter((name) => fs.existsSync(path.join(projectRoot, name)))) {
         fs.cpSync(path.join(projectRoot, file), path.join(repository, file))
       }
