@@ -88,6 +88,8 @@ export class Party {
   }
 
   async end(): Promise<void> {
+    // The lists have no payloads, and a random history may have no stream.
+    await this.run({ _tag: "Stream", user: "ann", filter: "#" })
     for (const path of lists) await this.run({ _tag: "Manage", method: "GET", path })
     for (const id of this.clients.keys()) if (this.wills.has(id)) await this.run({ _tag: "Leave", id, withWill: false })
     this.close()

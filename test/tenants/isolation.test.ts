@@ -2,6 +2,7 @@
 // them observes over MQTT, HTTP and the management API must not change when all other operations are removed.
 // The broker restarts in between. TENANT_SEED=7 repeats one history.
 import { assert, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
@@ -90,7 +91,8 @@ const inProcess = async (dataDir = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd
     port: broker.addresses[0]?.port ?? 0,
     url: `http://127.0.0.1:${broker.httpAddresses[0]?.port}`,
     settle: () => Promise.resolve(),
-    restart: () => stop().then(() => inProcess(dataDir)),
+    // `stop` alone is like a crash: the store may miss the last DISCONNECT, and keep its will.
+    restart: () => Effect.runPromise(broker.shutdown).then(stop).then(() => inProcess(dataDir)),
     remove: () => stop().then(() => fs.rmSync(dataDir, { recursive: true }))
   }
 }
