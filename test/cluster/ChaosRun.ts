@@ -1,8 +1,9 @@
 // A cluster under load whose nodes are killed, stopped and restarted while clients move. It also checks the healed
 // cluster. Invariants: a client opens one connection at a time. The seed decides all choices of the test.
 import { setTimeout as delay } from "node:timers/promises"
+import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { type Publisher, RetainedUpdater, type Subscriber } from "../crash/clients.ts"
-import { MiniClient } from "../crash/MiniClient.ts"
+import { ConnectRefused, MiniClient } from "../crash/MiniClient.ts"
 import type { ClusterNode } from "./ClusterNode.ts"
 import { ClusterRun, enough } from "./ClusterRun.ts"
 
@@ -10,6 +11,12 @@ type Roamer = Publisher | Subscriber
 
 const attempts = 20
 const patienceMillis = 60_000
+const retryMillis = 200
+
+/** The clients of a dead node get new sessions on other nodes at once. */
+export const noWait = ["--set", "cluster.wait_after_crash=false"]
+/** For an absence that may outlast the default wait of 30 s, at least on a slow machine. */
+export const longWait = ["--set", "cluster.wait_after_crash=true"]
 
 /** The fields of the cluster status that the checks use. */
 interface Status {
@@ -72,11 +79,12 @@ export class ChaosRun extends ClusterRun {
     )
   }
 
-  async kill(node: ClusterNode): Promise<void> {
+  /** Returns when its clients are on other nodes. They may wait for their sessions until `meanwhile` starts it. */
+  async kill(node: ClusterNode, meanwhile = async () => {}): Promise<void> {
     this.away.add(node.name)
     this.tell(`kill ${node.name}`)
     await node.kill()
-    await this.evacuate(node)
+    await Promise.all([this.evacuate(node), meanwhile()])
   }
 
   /** Its clients have seen that it is gone, and go elsewhere. */
@@ -125,7 +133,7 @@ export class ChaosRun extends ClusterRun {
       this.nodeOfClient.set(client.name, node.name)
       this.tell(`${client.name} to ${node.name}`)
       try {
-        await client.connect(node.door)
+        await this.connectWhenAvailable(client, node)
         break
       } catch (error) {
         this.tell(String(error))
@@ -135,6 +143,18 @@ export class ChaosRun extends ClusterRun {
     const node = this.nodeOfClient.get(client.name)
     this.tell(`${client.name} at ${node}, session present ${client.client?.sessionPresent}`)
     if ("subscribeAnew" in client && client.client?.sessionPresent === false) await client.subscribeAnew()
+  }
+
+  /** Retries while the client's session is on an absent node. */
+  private async connectWhenAvailable(client: Roamer, node: ClusterNode): Promise<void> {
+    for (const deadline = performance.now() + patienceMillis;; await delay(retryMillis)) {
+      try {
+        return await client.connect(node.door)
+      } catch (error) {
+        const isUnavailable = error instanceof ConnectRefused && error.reasonCode === ReasonCode.ServerUnavailable
+        if (!isUnavailable || performance.now() > deadline) throw error
+      }
+    }
   }
 
   /** Stops the node and starts it again. With `leaves`, it hands its sessions over first. */
@@ -148,9 +168,7 @@ export class ChaosRun extends ClusterRun {
       if (code !== 0) throw new Error(stderr)
     }
     node.process.signal("SIGTERM")
-    if (!leaves) await this.evacuate(node)
-    await node.process.ended
-    await this.start(node)
+    await Promise.all([this.evacuate(node), node.process.ended.then(() => this.start(node))])
   }
 
   /** Returns the differences and the unfinished work of the nodes. It asks again until there are none. */

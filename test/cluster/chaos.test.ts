@@ -1,8 +1,8 @@
 // Nodes are killed under load and return, while their clients move. The history checker must find nothing.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { MiniClient } from "../crash/MiniClient.ts"
-import { ChaosRun } from "./ChaosRun.ts"
-import { healed, isWhole, rounds, seed, told } from "./chaosChecks.ts"
+import { ChaosRun, noWait } from "./ChaosRun.ts"
+import { healed, isWhole, keptTheirSessions, rounds, seed, told } from "./chaosChecks.ts"
 
 let run: ChaosRun | undefined
 afterEach(async (context) => {
@@ -21,6 +21,8 @@ const describeWhole = isWhole ? describe : () => {}
 describeWhole(`kill -9 under load, seed ${seed}`, { timeout: 300_000 + rounds * 60_000 }, () => {
   it.each(sizes)("of any of %i nodes, and its return", async (count) => {
     run = new ChaosRun(seed)
+    // The clients move on while their node is dead.
+    run.farm.args = noWait
     await run.begin(count)
     run.run()
     for (let round = 0; round < rounds; round++) {
@@ -47,7 +49,7 @@ describeWhole(`a rolling restart under load, seed ${seed}`, { timeout: 180_000 }
       for (let hops = 0; hops < 3; hops++) await run.hop()
     }
     await healed(run, `3 nodes, each restarted${leaves ? " after it has left" : ""}`)
-    if (leaves) { for (const { name, sessionLost } of run.subscribers) assert.isFalse(sessionLost, name) }
+    keptTheirSessions(run)
   })
 })
 

@@ -30,6 +30,10 @@ export const healed = async (
   process.stdout.write(`${what}, seed ${seed}: ${chaos.acknowledged} messages acknowledged\n`)
 }
 
+export const keptTheirSessions = ({ publishers, subscribers }: ChaosRun): void => {
+  for (const { name, sessionLost } of [...publishers, ...subscribers]) assert.isFalse(sessionLost, name)
+}
+
 /** Keeps only the first few findings of each kind. */
 const shown = (findings: Findings): object =>
   Object.fromEntries(

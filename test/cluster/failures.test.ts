@@ -9,8 +9,8 @@ import { Subscriber } from "../crash/clients.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
-import { ChaosRun } from "./ChaosRun.ts"
-import { healed, isWhole, seed, told } from "./chaosChecks.ts"
+import { ChaosRun, longWait, noWait } from "./ChaosRun.ts"
+import { healed, isWhole, keptTheirSessions, seed, told } from "./chaosChecks.ts"
 import type { ClusterNode } from "./ClusterNode.ts"
 import { enough } from "./ClusterRun.ts"
 
@@ -79,24 +79,28 @@ afterEach(async (context) => {
 
 const secret = ["--set", "cluster.secret=the secret of this test"]
 
-const begin = async (): Promise<void> => {
+const begin = async (wait: ReadonlyArray<string> = []): Promise<void> => {
   run = new FailureRun(seed)
-  run.farm.args = [...secret, "--set", "cluster.outbox_messages=10000000", "--set", "cluster.outbox_size=4GiB"]
+  run.farm.args = [...secret, ...wait, "--set", "cluster.outbox_messages=10000000", "--set", "cluster.outbox_size=4GiB"]
   await run.begin(3)
   run.run()
   await run.progress(50 + run.random(200))
 }
 
-const keptTheirSessions = () => {
-  for (const { name, sessionLost } of run.subscribers) assert.isFalse(sessionLost, name)
-}
-
 describe(`failures under load, seed ${seed}`, { ...onlyIf(isWhole || isReleaseCheck), timeout: 300_000 }, () => {
-  it.each([3, 10, 30])("a node is frozen for %i s", async (seconds) => {
-    await begin()
+  it.each([3, 10, 30])("a node is frozen for %i s, and its clients keep their sessions", async (seconds) => {
+    await begin(seconds < 30 ? [] : longWait)
     await run.freeze(run.pick(), seconds)
     await run.hops(5)
     await healed(run, `a freeze of ${seconds} s`)
+    keptTheirSessions(run)
+  })
+
+  it("a node is frozen, and its clients move away without a wait", async () => {
+    await begin(noWait)
+    await run.freeze(run.pick(), 15)
+    await run.hops(5)
+    await healed(run, "a freeze without a wait")
   })
 
   it("all nodes lose power", async () => {
@@ -105,7 +109,7 @@ describe(`failures under load, seed ${seed}`, { ...onlyIf(isWhole || isReleaseCh
     await run.powerFailure()
     await run.progress(200)
     await healed(run, "a power failure")
-    keptTheirSessions()
+    keptTheirSessions(run)
   })
 
   it("a node returns with a wiped disk, and the sessions of other nodes lose nothing", async () => {
@@ -118,7 +122,7 @@ describe(`failures under load, seed ${seed}`, { ...onlyIf(isWhole || isReleaseCh
     await run.start(node)
     await run.hops(5)
     await healed(run, "a wiped disk")
-    keptTheirSessions()
+    keptTheirSessions(run)
   })
 
   it("the cluster grows to five nodes and shrinks to two", async () => {
@@ -132,11 +136,11 @@ describe(`failures under load, seed ${seed}`, { ...onlyIf(isWhole || isReleaseCh
       await run.hops(3)
     }
     await healed(run, "growing and shrinking")
-    keptTheirSessions()
+    keptTheirSessions(run)
   })
 
   it("a shared group gets every message although the node of a member is killed", async () => {
-    await begin()
+    await begin(longWait)
     const members = run.nodes.map((_, index) => new Subscriber(`member-${index}`))
     for (const [index, member] of members.entries()) {
       await member.connect(run.node(index).door)
@@ -152,17 +156,20 @@ describe(`failures under load, seed ${seed}`, { ...onlyIf(isWhole || isReleaseCh
     run.run()
     await run.progress(200)
     const index = run.random(members.length)
-    await run.kill(run.node(index))
-    await run.progress(200)
-    await members[index].connect((await run.start(run.node(index))).door)
+    await run.kill(run.node(index), async () => {
+      await run.progress(200)
+      await members[index].connect((await run.start(run.node(index))).door)
+    })
     await run.settle()
     const owed = acknowledged().filter((payload) => !before.has(payload))
     assert.isAtLeast(owed.length, 400)
     await eventually("all have arrived", () => owed.every((one) => members.some(({ received }) => received.has(one))))
+    keptTheirSessions(run)
+    assert.isFalse(members[index].sessionLost)
   })
 
   it("devices that have moved stay online when their node returns, and lost ones go offline without it", async () => {
-    await begin()
+    await begin(noWait)
     const connect = ({ port }: ClusterNode, options = {}) =>
       connectAsync({ host: "127.0.0.1", port, protocolVersion: 5, reconnectPeriod: 0, ...options })
         .then((client) => client.on("error", () => {}))

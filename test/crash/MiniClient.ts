@@ -20,6 +20,15 @@ export interface MiniOptions {
 
 const patience = 60_000
 
+export class ConnectRefused extends Error {
+  readonly reasonCode: number | undefined
+
+  constructor(clientId: string, response: Packet) {
+    super(`${clientId}: ${JSON.stringify(response)}`)
+    this.reasonCode = response.cmd === "connack" ? response.reasonCode : undefined
+  }
+}
+
 export class MiniClient {
   sessionPresent = false
   closed = false
@@ -68,7 +77,7 @@ export class MiniClient {
         if (accepted) return onPacket(packet, client)
         clearTimeout(late)
         if (packet.cmd !== "connack" || packet.reasonCode !== 0) {
-          return reject(new Error(`${clientId}: ${JSON.stringify(packet)}`))
+          return reject(new ConnectRefused(clientId, packet))
         }
         accepted = true
         client.sessionPresent = packet.sessionPresent

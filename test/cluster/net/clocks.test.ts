@@ -6,6 +6,7 @@ import { onlyIf } from "../../support/applicable.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import type { Wire, WireEvents } from "../../support/Wire.ts"
 import { healed, isWhole, rounds, seed, told } from "../chaosChecks.ts"
+import { noWait } from "../ChaosRun.ts"
 import type { ClusterNode } from "../ClusterNode.ts"
 import { faketime } from "./NetFarm.ts"
 import { isNetworkDenied, networkMissing } from "./Network.ts"
@@ -29,8 +30,9 @@ const overSocket = (path: string, events: WireEvents): Promise<Wire> =>
     socket.once("error", reject)
   })
 
-const apart = async (): Promise<NetRun> => {
+const apart = async (args: ReadonlyArray<string> = []): Promise<NetRun> => {
   const made = run = new NetRun(seed)
+  made.farm.args = args
   made.farm.clocks.set("n1@test", 600)
   made.farm.clocks.set("n2@test", -600)
   await made.begin(3)
@@ -48,7 +50,8 @@ describe(`clocks ten minutes apart, seed ${seed}`, options, () => {
   it.each([...(isWhole ? [true] : [false])])(
     "under load, clients on the move, a node killed and another cut off (%s)",
     async (isWhole) => {
-      const run = await apart()
+      // The clients of a killed node get new sessions, which must win whatever the clocks say.
+      const run = await apart(isWhole ? noWait : [])
       run.run()
       for (let round = 0; round < 3 * rounds; round++) {
         await run.progress(100)

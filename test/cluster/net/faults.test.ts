@@ -2,6 +2,7 @@
 import { afterEach, describe, it } from "@effect/vitest"
 import { onlyIf } from "../../support/applicable.ts"
 import { agreed, healed, isWhole, rounds, seed, told } from "../chaosChecks.ts"
+import { noWait } from "../ChaosRun.ts"
 import { NetRun } from "./NetRun.ts"
 import { isNetworkDenied, networkMissing, type WireQuality } from "./Network.ts"
 
@@ -105,6 +106,8 @@ const faults: ReadonlyArray<Fault> = [
 /** Runs under load. Clients may change sides meanwhile. */
 const tried = async ({ begin, hasNoSides, nodes, what }: Fault, times: number, hops: number): Promise<void> => {
   run = new NetRun(seed)
+  // A client that changes sides leaves its session behind.
+  if (hops > 0 && !hasNoSides) run.farm.args = noWait
   await run.begin(nodes)
   for (let time = 0; time < times; time++) {
     run.run()
