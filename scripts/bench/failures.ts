@@ -45,7 +45,7 @@ const withPostgres = async <A>(measure: (server: PostgresServer) => Promise<A>):
 }
 
 async function* waits(server: PostgresServer): AsyncGenerator<string> {
-  yield "With ownership by gossip, one node fails, and one of its clients connects to another node at once."
+  yield "With ownership by gossip, one node fails, and one of its clients tries another node until it is served."
   yield `With SQLite the node returns after ${awaySeconds} s. With PostgreSQL it never returns, and \`adopt_after\` is ${awaySeconds} s.`
   yield ""
   yield "| store | the node is | counts as dead | healthy nodes: longest PUBACK | longest delivery | its client: CONNACK | stored messages |"

@@ -8,6 +8,7 @@ import { BenchCluster, type ClusterSetup } from "./BenchCluster.ts"
 
 /** With SQLite the node returns after this time. With PostgreSQL it never returns, and this is `adopt_after`. */
 export const awaySeconds = 5
+const retryMillis = 250
 
 /** All times are in ms. 0 means never. */
 export interface Waits {
@@ -42,11 +43,14 @@ export const measureWaits = (signal: "SIGKILL" | "SIGSTOP", store: Pick<ClusterS
       else await cluster.start(2)
     })
     const longest: Waits = { dead: 0, connack: 0, puback: 0, delivery: 0, session: 0 }
-    const roaming = ProbeClient.connect(second.port, "stored", 1_000).then(({ client, millis }) => {
-      longest.connack = millis
-      return client.receive()
-    })
-    void millisOf(() => roaming).then((millis) => (longest.session = millis))
+    // The client gets "server unavailable" until its node returns or is adopted.
+    const roam = async (): Promise<void> => {
+      const response = await ProbeClient.connect(second.port, "stored", 1_000).catch(() => undefined)
+      if (response === undefined) return pause(retryMillis, undefined, { ref: false }).then(roam)
+      longest.connack = performance.now() - failedAt
+      return response.client.receive()
+    }
+    void millisOf(roam).then((millis) => (longest.session = millis))
     const seesDeadMember = async () => (await cluster.members()).some(({ status }) => status === "dead")
     for (const deadline = performance.now() + 90_000; longest.session === 0; await pause(10)) {
       if (performance.now() > deadline) throw new Error("the stored message did not arrive")
