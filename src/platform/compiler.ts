@@ -17,7 +17,7 @@ export const loadWindowMillis = 50
 const quietShare = 0.05
 const burstMillis = 200
 
-const cpuMillis = (): number => {
+export const cpuMillis = (): number => {
   const { system, user } = process.cpuUsage()
   return (system + user) / 1000
 }

@@ -8,15 +8,21 @@ let status: { readonly file: number; readonly buffer: Buffer } | null | undefine
 
 const openStatus = () => ({ file: openSync("/proc/self/status", "r"), buffer: Buffer.allocUnsafeSlow(8_192) })
 
+const readStatus = (): string => {
+  if (status === undefined) status = process.platform === "linux" ? tryOr(openStatus, null) : null
+  if (status === null) return ""
+  const { buffer, file } = status
+  return buffer.toString("latin1", 0, readSync(file, buffer, 0, buffer.length, 0))
+}
+
 /** In bytes. Other systems than Linux give only the resident size, and so do some sandboxes. */
 export const usedMemory = (): number => {
-  if (status === undefined) status = process.platform === "linux" ? tryOr(openStatus, null) : null
-  if (status === null) return process.memoryUsage.rss()
-  const { buffer, file } = status
-  const text = buffer.toString("latin1", 0, readSync(file, buffer, 0, buffer.length, 0))
-  const [, anonymous, shared] = /^RssAnon:\s*(\d+) kB$[^]*?^RssShmem:\s*(\d+) kB$/m.exec(text) ?? []
+  const [, anonymous, shared] = /^RssAnon:\s*(\d+) kB$[^]*?^RssShmem:\s*(\d+) kB$/m.exec(readStatus()) ?? []
   return anonymous === undefined ? process.memoryUsage.rss() : (Number(anonymous) + Number(shared)) * 1024
 }
+
+/** The resident bytes that `usedMemory` leaves out. */
+export const mappedMemory = (): number => Number(/^RssFile:\s*(\d+) kB$/m.exec(readStatus())?.[1] ?? 0) * 1024
 
 /** The bytes of the heap that hold no object. It is exact only right after a collection. */
 export const freeHeap = (): number =>

@@ -3,8 +3,9 @@
 import { Context } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import { collectAll, collectGarbage, forceCollection } from "../platform/collectGarbage.ts"
+import { cpuMillis } from "../platform/compiler.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
-import { freeHeap, usedMemory } from "../platform/usedMemory.ts"
+import { freeHeap, mappedMemory, usedMemory } from "../platform/usedMemory.ts"
 import type { RetainLimits } from "../retain/Retainer.ts"
 import type { Collector } from "./outgoing/QueuedMemory.ts"
 import type { NodeLimits } from "./SessionTallies.ts"
@@ -108,21 +109,32 @@ export const memoryGuard = (
 
 const checkEveryMillis = 5
 
+interface CollectedMemory extends Pick<ProcessMemory, "collect" | "limit" | "used"> {
+  /** The resident memory beside `used`, which is mostly the executable. */
+  readonly mapped: () => number
+}
+
 /**
  * Bun lets garbage grow to several times the size of the waiting messages. Near the watermark it is collected at once,
  * for at most a third of the time. A large heap stops all clients for long, so it is collected later.
+ * On a busy machine a collection also waits for a core. That wait must not delay the next one, so CPU time counts too.
  */
 export const messageCollector = (
   { node }: Settings,
-  { collect, limit, used }: Pick<ProcessMemory, "collect" | "limit" | "used"> = {
+  { collect, limit, mapped, used }: CollectedMemory = {
     ...processMemory(node),
-    collect: collectAll
+    collect: collectAll,
+    mapped: mappedMemory
   },
-  now = () => performance.now()
+  now = () => performance.now(),
+  cpuNow = cpuMillis
 ): Collector => {
   const watermark = limit() * (node.memoryHighWatermark || 1)
   let notBefore = 0
-  let share = 0.6
+  /** The pause after a collection ends when one of the two clocks reaches its value. */
+  let pauseEnd = { at: 0, cpuMillis: 0 }
+  const earlyBytes = watermark * 0.6
+  let dueBytes = earlyBytes
   /** The lowest use of memory since the last collection. Without growth there is nothing to collect. */
   let lowest = 0
   const check = () => {
@@ -131,12 +143,16 @@ export const messageCollector = (
     notBefore = startedAt + checkEveryMillis
     const bytes = used()
     lowest = Math.min(lowest, bytes)
-    if (bytes < Math.max(watermark * share, lowest + watermark / 64)) return
+    if (bytes < Math.max(dueBytes, lowest + watermark / 64)) return
+    const cpuBefore = cpuNow()
+    if (startedAt < pauseEnd.at && cpuBefore < pauseEnd.cpuMillis) return
     collect()
     lowest = used()
     const millis = now() - startedAt
-    notBefore = startedAt + millis * 3
-    share = millis > 500 ? 0.9 : 0.6
+    const cpuCost = cpuNow() - cpuBefore
+    pauseEnd = { at: startedAt + millis * 3, cpuMillis: cpuBefore + cpuCost * 3 }
+    // The executable alone can fill the last tenth, and the resident size should stay below the watermark too.
+    dueBytes = Math.min(millis, cpuCost) > 500 ? Math.max(earlyBytes, watermark * 0.9 - mapped()) : earlyBytes
   }
   return { freed: collectGarbage, check }
 }

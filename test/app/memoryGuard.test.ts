@@ -24,9 +24,42 @@ it("the garbage of messages is collected near the watermark, after growth, and n
     collected.push(now)
     now += 10
   }
-  const { check } = messageCollector(withMark(0.5), { limit: () => 2_000, used: () => resident, collect }, () => now)
+  const memory = { limit: () => 2_000, used: () => resident, mapped: () => 0, collect }
+  const { check } = messageCollector(withMark(0.5), memory, () => now, () => now)
   for ([now, resident] of [[0, 500], [100, 700], [120, 800], [200, 700], [300, 800]] as const) check()
   assert.deepStrictEqual(collected, [100, 300])
+})
+
+it.each([[0, 900], [100, 800], [500, 600]])(
+  "after a slow collection, the next one leaves room for %i mapped bytes below the watermark",
+  (mapped, expected) => {
+    let [now, used] = [0, 0]
+    const collected: Array<number> = []
+    const collect = () => {
+      collected.push(used)
+      used = 0
+      now += 600
+    }
+    const memory = { limit: () => 2_000, used: () => used, mapped: () => mapped, collect }
+    const { check } = messageCollector(withMark(0.5), memory, () => now, () => now)
+    for (; collected.length < 2 && used < 2_000; used += 10, now += 100) check()
+    assert.deepStrictEqual(collected, [600, expected])
+  }
+)
+
+it("a collection that has waited for a core does not delay the next one", () => {
+  let [cpu, waited, used] = [0, 0, 0]
+  const collected: Array<number> = []
+  const collect = () => {
+    collected.push(used)
+    used = 500
+    cpu += 10
+    waited += 1_000
+  }
+  const memory = { limit: () => 2_000, used: () => used, mapped: () => 0, collect }
+  const { check } = messageCollector(withMark(0.5), memory, () => cpu + waited, () => cpu)
+  for (; collected.length < 2 && used < 2_000; used += 10, cpu += 10) check()
+  assert.deepStrictEqual(collected, [600, 600])
 })
 
 describe("the guard of memory", () => {
