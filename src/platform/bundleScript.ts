@@ -4,13 +4,15 @@
 import { readFile } from "node:fs/promises"
 import { createRequire } from "node:module"
 import { basename } from "node:path"
+import { getOrInsert } from "../std/collections.ts"
+import { fnv1a } from "../std/hash.ts"
 
 /**
- * Returns the files by their names. "page.js" runs the modules in their order. With Bun, each `import()` has its code in
- * files whose names change with their content.
+ * Returns the files by their names. "page.js" runs the modules in their order. The code of an `import()` is in chunks,
+ * whose names change with their content.
  */
 export const bundleScript = async (entries: ReadonlyArray<string>): Promise<ReadonlyMap<string, string>> =>
-  typeof Bun === "undefined" ? new Map([["page.js", await withSucrase(entries)]]) : withBun(entries)
+  typeof Bun === "undefined" ? withSucrase(entries) : withBun(entries)
 
 const withBun = async (entries: ReadonlyArray<string>): Promise<ReadonlyMap<string, string>> => {
   const entry = `${entries[0]}.all.js`
@@ -38,29 +40,52 @@ const withRequire = (source: string): string =>
 /** Sucrase keeps comments, which are an eighth of the compressed script. This removes those that begin a line. */
 const withoutComments = (source: string): string => source.replace(/^ *(?:\/\/.*|\/\*\*[^]*?\*\/)$/gm, "")
 
-const withSucrase = async (entries: ReadonlyArray<string>): Promise<string> => {
+const translate = async (file: string): Promise<string> => {
   // An import would put this development tool into the executable.
   const { transform }: typeof import("sucrase") = createRequire(import.meta.url)("sucrase")
-  const files = [...entries]
-  const modules: Array<string> = []
-  for (const file of files) {
-    const source = await readFile(file, "utf8")
-    const code = file.endsWith(".mjs") ? withRequire(source) : transform(withoutComments(source), {
-      transforms: file.endsWith(".tsx") ? ["typescript", "jsx", "imports"] : ["typescript", "imports"],
-      jsxRuntime: "automatic",
-      jsxImportSource: "preact",
-      production: true,
-      preserveDynamicImport: true,
-      disableESTransforms: true
-    }).code
-    const linked = code.replace(/(?:(?<= = )require|(?<=await )import)\(["']([^"']+)["']\)/g, (_, name: string) => {
-      const imported = createRequire(file).resolve(name)
-      if (!files.includes(imported)) files.push(imported)
-      return `require(${files.indexOf(imported)})`
-    })
-    modules.push(`(exports) => {${linked}\n}`)
+  const source = await readFile(file, "utf8")
+  return file.endsWith(".mjs") ? withRequire(source) : transform(withoutComments(source), {
+    transforms: file.endsWith(".tsx") ? ["typescript", "jsx", "imports"] : ["typescript", "imports"],
+    jsxRuntime: "automatic",
+    jsxImportSource: "preact",
+    production: true,
+    preserveDynamicImport: true,
+    disableESTransforms: true
+  }).code
+}
+
+/** One chunk has all modules that only an `import()` needs. */
+const withSucrase = async (entries: ReadonlyArray<string>): Promise<ReadonlyMap<string, string>> => {
+  const numbers = new Map(entries.map((file, number) => [file, number]))
+  const [first, later] = [new Set(entries), new Set<string>()]
+  /** Returns an object literal with the modules by their numbers. `files` grows by their static imports. */
+  const link = async (files: Set<string>): Promise<string> => {
+    const modules: Array<string> = []
+    for (const file of files) {
+      if (files === later && first.has(file)) continue
+      const code = await translate(file)
+      const linked = code.replace(
+        /((?<= = )require|(?<=await )import)\(["']([^"']+)["']\)/g,
+        (_, how, name: string) => {
+          const imported = createRequire(file).resolve(name)
+          const [list, call] = how === "require" ? [files, "require"] : [later, "requireLater"]
+          list.add(imported)
+          return `${call}(${getOrInsert(numbers, imported, () => numbers.size)})`
+        }
+      )
+      modules.push(`${numbers.get(file)}: (exports) => {${linked}\n}`)
+    }
+    return `{${modules.join(",\n")}}`
   }
-  return `const modules = [${modules.join(",\n")}], loaded = []
+  const modules = await link(first)
+  const chunk = `export default (require, requireLater) => (${await link(later)})`
+  const name = `chunk-${(fnv1a(chunk) >>> 0).toString(16).padStart(8, "0")}.js`
+  const page = `const modules = ${modules}, loaded = []
 const require = (index) => (loaded[index] ?? modules[index](loaded[index] = {}), loaded[index])
+const requireLater = async (index) => {
+  if (!(index in modules)) Object.assign(modules, (await import("./${name}")).default(require, requireLater))
+  return require(index)
+}
 for (let index = 0; index < ${entries.length}; index++) require(index)`
+  return new Map([["page.js", page], [name, chunk]])
 }

@@ -5,13 +5,11 @@ import type { AccessResult } from "../../manage/accessRules/api.ts"
 import { InputError } from "../../std/InputError.ts"
 import { ask, isOpen, mayChange, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Field, type Fields, Form } from "../widgets/Form.tsx"
-import { lock } from "../widgets/Icon.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { TenantField } from "../widgets/Tenant.tsx"
@@ -28,7 +26,7 @@ const Tokens = onDemand(async () => (await import("./Tokens.tsx")).Tokens)
 const IssuerPage = onDemand(async () => (await import("./Tokens.tsx")).IssuerPage)
 const SsoForm = onDemand(async () => (await import("../sso/SsoForm.tsx")).SsoForm)
 
-const Access = () => {
+export const Access = () => {
   const { parameters } = useShared(route)
   if (!isOpen("config")) return <Cards />
   if (parameters.has("issuer")) return <IssuerPage />
@@ -100,11 +98,3 @@ const AccessTest = () => {
     </Card>
   )
 }
-
-addPart("access", Access, {
-  title: texts.parts.access,
-  place: ["setUp", 2],
-  icon: lock,
-  manual: "docs/concepts/security.md#users-accounts-and-api-keys",
-  reads: "users"
-})

@@ -8,7 +8,6 @@ import { OrWatchForm, Watches } from "../../manage/watches/Watches.tsx"
 import { counted, protocolText } from "../format/numbers.ts"
 import { fitsInPath, isOpen, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { clientKey, clientText, goToClient, keyOfClientRow } from "../state/tenants.ts"
@@ -205,17 +204,9 @@ const Clients = () => {
   )
 }
 
-const Page = () => (
+export const Page = () => (
   <OrWatchForm>
     <Clients />
     {isOpen("watches") && <Watches />}
   </OrWatchForm>
 )
-
-addPart("clients", Page, {
-  title: t.devices,
-  place: ["traffic", 1],
-  icon: "M7 7h10v10H7zM10 3v4M14 3v4M10 17v4M14 17v4M3 10h4M3 14h4M17 10h4M17 14h4",
-  manual: "docs/guides/devices.md",
-  reads: "devices"
-})

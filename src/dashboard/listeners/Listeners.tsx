@@ -11,7 +11,6 @@ import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
-import { addPart } from "../state/parts.ts"
 import { State } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -30,7 +29,7 @@ const t = texts.listeners
 const manual = "docs/reference/listeners.md"
 const c = texts.columns
 
-const Listeners = () => (
+export const Listeners = () => (
   <ListOrForm kind="listeners" form={ListenerForm}>
     <List />
     <Files />
@@ -198,10 +197,3 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
     </>
   )
 }
-
-addPart("listeners", Listeners, {
-  title: texts.parts.listeners,
-  place: ["setUp", 1],
-  icon: "M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4",
-  manual
-})

@@ -5,7 +5,6 @@ import { numberText, spanText } from "../format/numbers.ts"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { PartFigures } from "../overview/Figures.tsx"
 import { useLive } from "../state/live.ts"
-import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { Counts, RuleState } from "../system/State.tsx"
@@ -24,7 +23,7 @@ const t = texts.messageRules
 const c = texts.columns
 const ofSinks = { table: "sinks" }
 
-const MessageRules = () => {
+export const MessageRules = () => {
   const isSink = useShared(route).parameters.get("table") === ofSinks.table
   return (
     <ListOrForm kind={isSink ? "sinks" : "message_rules"} form={isSink ? SinkForm : RulePage}>
@@ -124,10 +123,3 @@ const Lists = () => {
     </>
   )
 }
-
-addPart("rules", MessageRules, {
-  title: texts.parts.rules,
-  place: ["setUp", 4],
-  icon: "M4 5h16l-6 8v7l-4-2v-5z",
-  manual: "docs/concepts/message-rules.md"
-})

@@ -6,14 +6,13 @@ import { type Basis, findSetting, type Value } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
 import { SettingField } from "../forms/Fields.tsx"
 import { isOfferedSetting, useFeatures } from "../state/inUse.ts"
-import { addPart } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
-import { circle, Icon, lock } from "../widgets/Icon.tsx"
+import { Icon, lock } from "../widgets/Icon.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Code, Text } from "../widgets/Text.tsx"
 
@@ -90,7 +89,7 @@ const waysIn = [
   }
 ]
 
-const Settings = () => (
+export const Settings = () => (
   <WithBasis>
     <ListAndForm />
   </WithBasis>
@@ -206,10 +205,3 @@ const SettingForm = ({ name, setting }: { readonly name: string; readonly settin
     </div>
   )
 }
-
-addPart("settings", Settings, {
-  title: texts.parts.settings,
-  place: ["system", 2],
-  icon: `M4 7h8M18 7h2M4 17h2M12 17h8${circle(15, 7, 3)}${circle(9, 17, 3)}`,
-  manual: "docs/operate/configure.md"
-})

@@ -5,7 +5,6 @@ import type { JointStatus } from "../../manage/node/api.ts"
 import { contentOf } from "../format/payload.ts"
 import { isOpen, login, mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { addPart } from "../state/parts.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card, Properties } from "../widgets/Card.tsx"
@@ -37,7 +36,7 @@ const messageOf = (field: Fields): Outgoing => {
   }
 }
 
-const TestClient = () => {
+export const TestClient = () => {
   const { connection, filters, identity, isRepeating, sent } = useShared(testState)
   // This request makes the broker count messages, so the topics of the test client appear in the tree.
   useLive("topics/tree")
@@ -256,11 +255,3 @@ const Content = ({ of: { payload, properties, qos, topic } }: { readonly of: Rec
     />
   </>
 )
-
-addPart("try", TestClient, {
-  title: texts.parts.try,
-  reads: "topics/tree",
-  place: ["traffic", 4],
-  icon: "M21 3 3 10l7 4 4 7zM21 3 10 14",
-  manual
-})

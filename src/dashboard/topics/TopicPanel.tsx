@@ -16,7 +16,7 @@ import { Values } from "./Values.tsx"
 const t = texts.values
 const c = texts.columns
 
-export const manual = "docs/guides/dashboard.md#browse-all-topics-and-messages"
+const manual = "docs/guides/dashboard.md#browse-all-topics-and-messages"
 
 interface Props {
   readonly topic: string

@@ -3,7 +3,6 @@ import { useLayoutEffect, useState } from "preact/hooks"
 import type { StreamsList } from "../../manage/streams/api.ts"
 import { login } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -14,14 +13,14 @@ import { Alert } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { chartedFields, openTopic } from "./address.ts"
 import { Retained } from "./Retained.tsx"
-import { manual, TopicPanel } from "./TopicPanel.tsx"
+import { TopicPanel } from "./TopicPanel.tsx"
 import { Tree } from "./Tree.tsx"
 
 const ChartCard = onDemand(async () => (await import("./chart/ChartCard.tsx")).ChartCard)
 
 const t = texts.topics
 
-const Topics = () => {
+export const Topics = () => {
   const { subject } = useShared(route)
   const { error, value } = useLive<StreamsList>("streams")
   const streams = error === undefined ? value?.streams : []
@@ -70,11 +69,3 @@ const TopicList = ({ current }: { readonly current: string | undefined }) => {
     </Card>
   )
 }
-
-addPart("topics", Topics, {
-  title: texts.parts.topics,
-  place: ["traffic", 2],
-  icon: "M4 4h7v4H4zM13 10h7v4h-7zM13 17h7v4h-7zM7.5 8v11H13M7.5 12H13",
-  manual,
-  reads: "topics/tree"
-})

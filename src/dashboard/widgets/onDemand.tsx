@@ -9,9 +9,10 @@ export const onDemand = <Props extends object>(
 ): FunctionComponent<Props> => {
   let Loaded: FunctionComponent<Props> | undefined
   return (props) => {
-    const [state, setState] = useState<"loading" | "loaded" | "failed">("loading")
+    const [state, setState] = useState<"loading" | "loaded" | "failed">(Loaded ? "loaded" : "loading")
     useEffect(() => {
-      if (Loaded !== undefined) return
+      // An earlier instance may have set `Loaded` since this one rendered, and this one must still render again.
+      if (state === "loaded") return
       load().then((component) => {
         Loaded = component
         setState("loaded")
