@@ -7,7 +7,7 @@ const groups = {
     "dashboard/{acme,clientCertificates}",
     "dashboard/{accessRules,charts,devices,fiveJobs,formJobs,forms,login,operator,overview,page,pastValues,topicView}",
     "dashboard/kafka{Sink,Source}",
-    "dashboard/queues",
+    "dashboard/{everyPart,queues}",
     "dashboard/sso",
     "dashboard/{uploads,whyBlank}",
     "dashboard/onboarding",
