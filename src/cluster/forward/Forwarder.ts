@@ -173,11 +173,16 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   stream(peer: string): PeerStream {
     let stream = this.streams.get(peer)
     if (stream === undefined) {
-      const { bus, clock, counts, limits } = this.options
+      const { bus, clock, counts, giveBack, limits, names, onDropped, onLoss, onRoom, stores } = this.options
       const owner = {
-        ...this.options,
+        giveBack,
         stamp: () => clock.next(),
         onSecured: () => this.stampDue = true,
+        names,
+        stores,
+        onDropped,
+        onLoss,
+        onRoom,
         subscriptionsOf: this.subscriptionsOf.bind(this)
       }
       stream = new PeerStream(peer, bus.self.epoch, this.journal, limits, counts, owner)

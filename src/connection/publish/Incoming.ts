@@ -407,7 +407,7 @@ export class Incoming implements PublishHandler, RateOwner {
     this.repeatsRefused ||= this.dup || (this.refusals === 0 && awaitingPubrel.isRefused(packetIdentifier))
     awaitingPubrel.refuse(packetIdentifier)
     if (++this.refusals !== announcedReceiveMaximum(settings.connection)) return
-    // A closed store refuses the messages of every client, and has its own alert.
+    // A full or failing store refuses the messages of every client, and has its own alert.
     if (result === unstorable) return
     const reason = `as many QoS 2 messages refused as Receive Maximum allows at a time (${this.refusals})`
     log.history.record(owner.sessionId, { event: "publish_denied", reason, advice: leakedWindowAdvice })

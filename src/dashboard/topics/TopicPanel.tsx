@@ -16,8 +16,6 @@ import { Values } from "./Values.tsx"
 const t = texts.values
 const c = texts.columns
 
-const manual = "docs/guides/dashboard.md#browse-all-topics-and-messages"
-
 interface Props {
   readonly topic: string
   /** Undefined until the broker has listed them. */
@@ -69,7 +67,7 @@ const editableText = (value: Value | undefined): string => {
 const PublishForm = ({ latest, topic }: { readonly topic: string; readonly latest: Value | undefined }) => {
   const [payload] = useState(editableText(latest))
   return (
-    <Form manual={manual} verb={t.publish.verb} run={publish}>
+    <Form manual="docs/guides/dashboard.md#browse-all-topics-and-messages" verb={t.publish.verb} run={publish}>
       <Field label={c.topic} name="topic" defaultValue={topic} required wide />
       <Field label={t.publish.payload} name="payload" type="lines" defaultValue={payload} wide />
       <Field label={t.publish.encoding} name="encoding" options={t.publish.encodings} />

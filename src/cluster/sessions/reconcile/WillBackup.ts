@@ -1,8 +1,8 @@
 // Keeps the wills that other nodes copy to this one (WillCopies.ts), and publishes them if their node is lost. The
 // copies are in memory only, and the limits of their nodes keep their number bounded. This node inherits the wills of a
 // dead node, so they also go to its own backup node.
-// Invariant: a node that sees less than half of the machines, or whose lease has run out, publishes no wills. It may be
-// the one that is cut off.
+// Invariant: a node that sees less than half of the machines publishes no wills, because it may be the one that is cut
+// off. For the same reason, a node whose lease has run out publishes none of an absent node.
 import { Effect } from "effect"
 import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
