@@ -1,5 +1,6 @@
 // The export of chosen fields over the history of two nodes.
 import { assert, it } from "vitest"
+import { run } from "../cli/EmqttdProcess.ts"
 import { ApiClient, withHttp } from "../cluster/ApiClient.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { publishAll, withStream } from "../stream/reading.ts"
@@ -35,4 +36,15 @@ it("has one head and the rows of all nodes in order, and names a node that is aw
   const { lines, response } = await exported(urls[0])
   assert.deepStrictEqual(lines.slice(1, -1).map((line) => line.split(",")[1]), ["0.5", "2.5"])
   assert.strictEqual(JSON.parse(response.headers.get("emqttd-missing"))[0].node, "b")
+  const { code, stderr } = await run([
+    "ctl",
+    "streams",
+    "export",
+    "s",
+    "--url",
+    urls[0],
+    "--key",
+    "administrator:secret"
+  ])
+  assert.match(`${code} ${stderr}`, /^69 emqttd: the messages of b are missing: [^\n]+\n$/)
 })

@@ -166,9 +166,8 @@ export class NodeClient {
   }
 }
 
-/** A command that asks for the gaps of an export reports the missing nodes with them. */
-const namesOtherNodes = ({ headers, request }: HttpClientResponse.HttpClientResponse): boolean =>
-  (missingHeader in headers || leftOutHeader in headers) && !("emqttd-gaps" in request.headers)
+const namesOtherNodes = ({ headers }: HttpClientResponse.HttpClientResponse): boolean =>
+  missingHeader in headers || leftOutHeader in headers
 
 const noBytes = new Uint8Array(0)
 

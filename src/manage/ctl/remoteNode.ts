@@ -124,10 +124,11 @@ const unreached = (url: string, { reason }: HttpClientError.HttpClientError): Re
  * Passes on the responses that the API client understands. It names missing and left-out nodes on stderr.
  */
 export const checked = Effect.fnUntraced(function* (url: string, response: HttpClientResponse.HttpClientResponse) {
-  const { headers, status } = response
+  const { headers, request, status } = response
   const isJson = /^application\/json\b/i.test(headers["content-type"] ?? "")
   if ((status >= 200 && status < 300) || (isJson && (status === 404 || status === 409))) {
-    for (const { node, reason } of listIn<Missing>(headers[missingHeader])) {
+    // A command that asks for the gaps of an export reports the missing nodes with them.
+    for (const { node, reason } of "emqttd-gaps" in request.headers ? [] : listIn<Missing>(headers[missingHeader])) {
       yield* Console.error(`emqttd: ${plain(node)} has not responded: ${plain(reason)}`)
     }
     const leftOut = listIn<string>(headers[leftOutHeader]).map(plain).join(", ")
