@@ -121,8 +121,10 @@ build: $(READY) ## build the executable dist/emqttd, its manual pages and its li
 	@$(BUN) scripts/release/compile.ts
 	@$(BUN) scripts/release/papers.ts
 
-# The folders count too, because they change when a file is removed.
-dist/emqttd: $(READY) package.json LICENSE $(shell find src scripts/release scripts/site docs etc packaging)
+# The folders count too, because they change when a file is removed. `make run` and `make test` use only the shell's
+# built-in commands, so this is no `find`.
+below = $(foreach entry,$(1),$(entry) $(call below,$(wildcard $(entry)/* $(entry)/.[a-z]*)))
+dist/emqttd: $(READY) package.json LICENSE $(call below,src scripts/release scripts/site docs etc packaging)
 	@$(MAKE) --no-print-directory build
 
 test-binary: build #- run the end-to-end tests on dist/emqttd
@@ -293,4 +295,4 @@ $(READY): package-lock.json
 	@npm ci --prefer-offline --no-audit --no-fund
 	@$(BUN) --version >/dev/null 2>&1 || (cd node_modules/bun && node install.js) || { \
 	  echo 'Bun could not be set up: node_modules/bun/install.js failed, see above' >&2; exit 1; }
-	@touch $@
+	@echo >>$@

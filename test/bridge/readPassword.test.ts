@@ -8,7 +8,7 @@ import { join } from "node:path"
 import { afterAll } from "vitest"
 import { readPassword } from "../../src/bridge/remoteAccess.ts"
 import { bridgeDefaults, type BridgeSettings } from "../../src/config/sections/bridges.ts"
-import { onlyIf } from "../support/applicable.ts"
+import { needs, onlyIf } from "../support/applicable.ts"
 
 const folder = mkdtempSync(join(tmpdir(), "emqttd-password-"))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
@@ -54,20 +54,20 @@ describe("password_command", onlyIf(process.platform !== "win32"), () => {
     )
   })
 
-  it("refuses an output that is empty, too long or not text", async () => {
+  it("refuses an output that is empty, too long or not text", needs("cat"), async () => {
     assert.strictEqual(await printed("echo"), `${command} printed nothing`)
     assert.strictEqual(await printed("printf '\\377'"), `${command} printed text that is not UTF-8`)
     assert.strictEqual(await printed("exec cat /dev/zero"), `${command} printed more than 65535 bytes`)
   })
 
-  it("does not wait longer than connect_timeout", async () => {
+  it("does not wait longer than connect_timeout", needs("sleep"), async () => {
     assert.strictEqual(
       await printed("sleep 600", { connectTimeoutMillis: 300 }),
       `${command} did not end within 0.3 s (connect_timeout)`
     )
   })
 
-  it("ends with all its processes when the bridge stops waiting", async () => {
+  it("ends with all its processes when the bridge stops waiting", needs("sleep", "mv", "ps"), async () => {
     const file = join(folder, "pid")
     const passwordCommand = ["/bin/sh", "-c", `sleep 600 & echo $! > ${file}.new; mv ${file}.new ${file}; wait`]
     const settings = { ...bridgeDefaults, name: "cloud", addresses: [], passwordCommand, connectTimeoutMillis: 600_000 }

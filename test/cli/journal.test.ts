@@ -4,7 +4,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { withPriority } from "../../src/platform/journalStream.ts"
-import { onlyIf } from "../support/applicable.ts"
+import { needs, onlyIf } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
@@ -22,7 +22,7 @@ const within = ["sh", "-c", 'exec >&2; JOURNAL_STREAM=$(stat -L -c %d:%i /proc/$
 
 const prioritiesOf = (text: string) => text.trimEnd().split("\n").map((line) => /^<(\d)>/.exec(line)?.[1])
 
-describe("the journal", onlyIf(process.platform === "linux"), () => {
+describe("the journal", { ...needs("stat"), ...onlyIf(process.platform === "linux") }, () => {
   it("gets each reason for a failed start as an error, and another stream gets no prefix", async () => {
     fs.writeFileSync(path.join(directory, "emqttd.toml"), "[node]\nnmae = 1\n[session]\nmax_inflight = -1\n")
     const [journal, other] = await Promise.all([

@@ -16,6 +16,7 @@ import {
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { localSecretIn, readLocalSecret } from "../../src/cluster/links/localSecret.ts"
+import { needs } from "../support/applicable.ts"
 import { LinkedNode, type LinkedOptions, until } from "./LinkedNode.ts"
 
 let directory = ""
@@ -49,7 +50,7 @@ describe("the secret in the data directory", () => {
     assert.strictEqual(await readLocalSecret(first.file), first.text)
   })
 
-  it("is never read from another kind of file, whatever path another process names", async () => {
+  it("is never read from another kind of file, whatever path another process names", needs("mkfifo"), async () => {
     const { file } = await localSecretIn(folder("own"))
     const copy = (name: string, change: (copied: string) => void): string => {
       const copied = join(folder(name), "cluster-secret")

@@ -10,6 +10,7 @@ import { parseSettings } from "../../src/config/parseSettings.ts"
 import { httpDefaults, httpListenerDefaults } from "../../src/config/sections/http.ts"
 import type { HttpSettings, NamedHttpListener, Settings } from "../../src/config/Settings.ts"
 import { run } from "../cli/EmqttdProcess.ts"
+import { needs } from "../support/applicable.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { curl } from "./curl.ts"
@@ -55,7 +56,7 @@ const sent = (port: number, bytes: string): Promise<string> =>
   })
 
 describe("a listener of the API", () => {
-  it("serves a Unix socket", () =>
+  it("serves a Unix socket", needs("curl"), () =>
     withFolder((folder) => {
       const path = join(folder, "http.sock")
       return withBroker(http({ address: `unix:${path}` }), async () => {
@@ -65,6 +66,7 @@ describe("a listener of the API", () => {
 
   it.skipIf(opensslMissing !== undefined)(
     "serves HTTPS, and a reload takes a renewed certificate",
+    needs("curl"),
     () =>
       withFolder((folder) => {
         const [certificate, key] = [join(folder, "a.crt"), join(folder, "a.key")]
@@ -99,39 +101,47 @@ describe("a listener of the API", () => {
       assert.isTrue(broker.lines.some((line) => line.includes("HTTP request refused") && line.includes("192.0.2.7")))
     }))
 
-  it("admits only the networks of allow and not those of deny, also after a reload", () =>
-    withBroker(http({ allow: ["127.0.0.0/8"] }), async (broker, settings) => {
-      const url = `http://127.0.0.1:${httpPort(broker)}/livez`
-      const reload = (more: Partial<HttpSettings>) =>
-        Effect.runPromise(broker.broker.reload({ ...settings, http: { ...settings.http, ...more } }))
-      assert.strictEqual(await curl(url), "ok\n")
-      assert.deepStrictEqual((await reload({ deny: ["127.0.0.1"] })).need_restart, [])
-      assert.match(await curl(url), /curl: \((?:7|52|56)\)/)
-      await reload({ allow: ["192.0.2.0/24"] })
-      assert.match(await curl(url), /curl: \((?:7|52|56)\)/)
-      await reload({})
-      assert.strictEqual(await curl(url), "ok\n")
-    }))
+  it(
+    "admits only the networks of allow and not those of deny, also after a reload",
+    needs("curl"),
+    () =>
+      withBroker(http({ allow: ["127.0.0.0/8"] }), async (broker, settings) => {
+        const url = `http://127.0.0.1:${httpPort(broker)}/livez`
+        const reload = (more: Partial<HttpSettings>) =>
+          Effect.runPromise(broker.broker.reload({ ...settings, http: { ...settings.http, ...more } }))
+        assert.strictEqual(await curl(url), "ok\n")
+        assert.deepStrictEqual((await reload({ deny: ["127.0.0.1"] })).need_restart, [])
+        assert.match(await curl(url), /curl: \((?:7|52|56)\)/)
+        await reload({ allow: ["192.0.2.0/24"] })
+        assert.match(await curl(url), /curl: \((?:7|52|56)\)/)
+        await reload({})
+        assert.strictEqual(await curl(url), "ok\n")
+      })
+  )
 
-  it("can be added, moved and closed by a reload, and limits change at once", () =>
-    withBroker((settings) => ({ ...settings, http_listeners: [listener("second")] }), async (broker, settings) => {
-      const reload = (next: Partial<Settings>) => Effect.runPromise(broker.broker.reload({ ...settings, ...next }))
-      const listed = () => broker.broker.httpAddresses.map(({ setting }) => setting)
-      assert.deepStrictEqual(listed(), ["http", "http_listeners.second"])
-      const [first, second] = [httpPort(broker), httpPort(broker, "http_listeners.second")]
-      await reload({ http: { ...settings.http, maxBody: 1024 }, http_listeners: [listener("third")] })
-      assert.deepStrictEqual(listed(), ["http", "http_listeners.third"])
-      assert.strictEqual(httpPort(broker), first)
-      assert.match(await curl(`http://127.0.0.1:${second}/livez`), /curl: \(7\)/)
-      const large = await curl("-d", "x".repeat(1025), `http://127.0.0.1:${first}/`)
-      assert.include(large, "http.max_body")
-      const third = httpPort(broker, "http_listeners.third")
-      const { faults } = await reload({ http_listeners: [listener("third", { port: first })] })
-      assert.match(faults.join(), /http_listeners\.third not changed: .*in use/)
-      // Its port was chosen by the system, so it may be another one.
-      assert.isAbove(third, 0)
-      assert.deepStrictEqual(listed(), ["http", "http_listeners.third"])
-    }))
+  it(
+    "can be added, moved and closed by a reload, and limits change at once",
+    needs("curl"),
+    () =>
+      withBroker((settings) => ({ ...settings, http_listeners: [listener("second")] }), async (broker, settings) => {
+        const reload = (next: Partial<Settings>) => Effect.runPromise(broker.broker.reload({ ...settings, ...next }))
+        const listed = () => broker.broker.httpAddresses.map(({ setting }) => setting)
+        assert.deepStrictEqual(listed(), ["http", "http_listeners.second"])
+        const [first, second] = [httpPort(broker), httpPort(broker, "http_listeners.second")]
+        await reload({ http: { ...settings.http, maxBody: 1024 }, http_listeners: [listener("third")] })
+        assert.deepStrictEqual(listed(), ["http", "http_listeners.third"])
+        assert.strictEqual(httpPort(broker), first)
+        assert.match(await curl(`http://127.0.0.1:${second}/livez`), /curl: \(7\)/)
+        const large = await curl("-d", "x".repeat(1025), `http://127.0.0.1:${first}/`)
+        assert.include(large, "http.max_body")
+        const third = httpPort(broker, "http_listeners.third")
+        const { faults } = await reload({ http_listeners: [listener("third", { port: first })] })
+        assert.match(faults.join(), /http_listeners\.third not changed: .*in use/)
+        // Its port was chosen by the system, so it may be another one.
+        assert.isAbove(third, 0)
+        assert.deepStrictEqual(listed(), ["http", "http_listeners.third"])
+      })
+  )
 })
 
 describe("a port that is in use", () => {

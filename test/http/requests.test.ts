@@ -1,5 +1,6 @@
 // What the HTTP server reads: whole, half, wrong and pipelined requests, with and without bodies.
 import { assert, describe, it } from "@effect/vitest"
+import { needs } from "../support/applicable.ts"
 import { curl } from "./curl.ts"
 import { statusOf, withServer } from "./TestServer.ts"
 
@@ -87,14 +88,18 @@ describe("a request", () => {
       assert.strictEqual(statusOf(await client.until(/\r\n\r\n/)), 413)
     }))
 
-  it("of curl gets a response: GET, an upload of unknown length, two on one connection", () =>
-    withServer(echo, async ({ port }) => {
-      const url = `http://127.0.0.1:${port}`
-      assert.include(await curl(`${url}/a`), `"path":"/a"`)
-      assert.include(await curl("-H", "Transfer-Encoding: chunked", "-d", "text", url), `"body":"text"`)
-      const responses = await curl("--write-out", " connects: %{num_connects} ", `${url}/1`, `${url}/2`)
-      assert.match(responses, /"\/1".* connects: 1 .*"\/2".* connects: 0 /)
-    }))
+  it(
+    "of curl gets a response: GET, an upload of unknown length, two on one connection",
+    needs("curl"),
+    () =>
+      withServer(echo, async ({ port }) => {
+        const url = `http://127.0.0.1:${port}`
+        assert.include(await curl(`${url}/a`), `"path":"/a"`)
+        assert.include(await curl("-H", "Transfer-Encoding: chunked", "-d", "text", url), `"body":"text"`)
+        const responses = await curl("--write-out", " connects: %{num_connects} ", `${url}/1`, `${url}/2`)
+        assert.match(responses, /"\/1".* connects: 1 .*"\/2".* connects: 0 /)
+      })
+  )
 })
 
 describe("a wrong request", () => {

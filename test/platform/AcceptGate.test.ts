@@ -12,7 +12,7 @@ import type { Tcp } from "../../src/platform/Tcp.ts"
 import { tcpBun } from "../../src/platform/TcpBun.ts"
 import { tcpNode } from "../../src/platform/TcpNode.ts"
 import { makeTls } from "../../src/platform/Tls.ts"
-import { onlyIf } from "../support/applicable.ts"
+import { needs, onlyIf } from "../support/applicable.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 
 const clients = 300
@@ -44,7 +44,7 @@ const transports = { tcpBun: () => tcpBun, tcpNode: () => tcpNode, ...opensslMis
 
 describe.each(Object.entries(transports))(
   "%s",
-  onlyIf(runtime === "bun" && process.platform === "linux"),
+  { ...needs("bash"), ...onlyIf(runtime === "bun" && process.platform === "linux") },
   (_, make) => {
     const listen = async (accepted: () => void, afterQueuedWork?: (run: () => void) => void) => {
       stopClockAt(0)

@@ -33,8 +33,9 @@ export default class Tally implements Reporter {
         else if (result.state === "failed") failures.push(describe(location, result.errors[0]))
         else if (result.state === "pending") failures.push(`${location}: did not finish`)
         else {
-          const { isInapplicable } = test.meta()
-          const reason = result.note ?? (isInapplicable ? "does not apply to this run" : "a program may be missing")
+          const { isInapplicable, skipReason } = test.meta()
+          const reason = result.note ?? skipReason ??
+            (isInapplicable ? "does not apply to this run" : "a program may be missing")
           if (process.env["TEST_STRICT"] === "1" && !isInapplicable) failures.push(`${location}: skipped: ${reason}`)
           else skipped.set(reason, (skipped.get(reason) ?? 0) + 1)
         }

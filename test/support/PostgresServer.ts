@@ -7,7 +7,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { oncePerRun, stopAfterRun } from "./runDirectory.ts"
-import type { ServerCertificates } from "./serverProcess.ts"
+import { programAt, type ServerCertificates } from "./serverProcess.ts"
 
 const installed = "/usr/lib/postgresql"
 const versions = fs.existsSync(installed) ? fs.readdirSync(installed).sort((a, b) => Number(b) - Number(a)) : []
@@ -18,11 +18,14 @@ const isRoot = process.getuid?.() === 0
 /** PostgreSQL refuses to run as root. */
 export const unprivileged = isRoot ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] : []
 const hasUser = !isRoot || spawnSync("id", ["postgres"]).status === 0
+const canSwitchUser = !isRoot || programAt("setpriv") !== undefined
 
 /** The reason to skip the tests, if PostgreSQL cannot be run. */
 export const missingPostgres = postgresBinaries === undefined || !hasUser
   ? "PostgreSQL is missing: apt-get install postgresql"
-  : undefined
+  : canSwitchUser
+  ? undefined
+  : "setpriv not found"
 
 const giveToPostgres = (directory: string): string => {
   if (isRoot) {

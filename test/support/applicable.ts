@@ -1,6 +1,13 @@
-// Skips tests that do not apply to this system, user or runtime. CI counts every other skipped test as a failure, so
-// never use these functions for a missing program.
+// Skips tests that do not apply to this system, user or runtime, and those that lack a program. CI counts the latter as
+// failures, so never use `onlyIf` or `skipUnless` for a missing program.
 import type { TestContext } from "vitest"
+import { programAt } from "./serverProcess.ts"
+
+/** The options of a test or suite that runs these programs: `it("name", needs("curl"), ...)`. */
+export const needs = (...programs: ReadonlyArray<string>) => {
+  const missing = programs.filter((name) => programAt(name) === undefined)
+  return missing.length === 0 ? {} : { skip: true, meta: { skipReason: `${missing.join(", ")} not found` } }
+}
 
 /** The options of a test or suite: `it("name", onlyIf(isRoot), ...)`. */
 export const onlyIf = (applies: boolean) => applies ? {} : { skip: true, meta: { isInapplicable: true } }

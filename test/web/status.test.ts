@@ -2,10 +2,11 @@
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { statusResponse } from "../../src/web/health.ts"
+import { needs } from "../support/applicable.ts"
 import { startCurlBroker } from "./emqx/curlBroker.ts"
 
 describe("the status page", () => {
-  it("has the two lines of the original and of EMQX, or JSON", async () => {
+  it("has the two lines of the original and of EMQX, or JSON", needs("curl"), async () => {
     const broker = await startCurlBroker()
     try {
       for (const path of ["/status", "/mqtt/status"]) {

@@ -2,12 +2,13 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { needs } from "../../support/applicable.ts"
 import { type CurlBroker, startCurlBroker } from "./curlBroker.ts"
 
 const users = "/api/v5/authentication/password_based:built_in_database/users"
 const rules = "/api/v5/authorization/sources/built_in_database/rules"
 
-describe("EMQX's calls for users and access rules", () => {
+describe("EMQX's calls for users and access rules", needs("curl"), () => {
   let broker: CurlBroker
   let admin = ""
   let viewer = ""
@@ -200,7 +201,7 @@ describe("EMQX's calls for users and access rules", () => {
   })
 })
 
-it("if there is no room for all rules of a request, none stays", async () => {
+it("if there is no room for all rules of a request, none stays", needs("curl"), async () => {
   const broker = await startCurlBroker((settings) => ({
     ...settings,
     authorization: { ...settings.authorization, maxBuiltInRules: 150 }
@@ -225,7 +226,7 @@ it("if there is no room for all rules of a request, none stays", async () => {
   }
 })
 
-it("rules are refused if the broker would not ask them", async () => {
+it("rules are refused if the broker would not ask them", needs("curl"), async () => {
   const broker = await startCurlBroker((settings) => ({
     ...settings,
     authorization: { ...settings.authorization, sources: [{ type: "default", path: "" }] }

@@ -7,11 +7,12 @@ import { messageRates } from "../../../src/web/emqx/nodes.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
 import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
+import { needs } from "../../support/applicable.ts"
 import { type CurlBroker, startCurlBroker } from "./curlBroker.ts"
 
 const odd = "Gerät/1 ?#"
 
-describe("EMQX's calls for clients, bans and nodes", () => {
+describe("EMQX's calls for clients, bans and nodes", needs("curl"), () => {
   let broker: CurlBroker
   let admin = ""
   beforeAll(async () => {

@@ -2,12 +2,13 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { auditKind } from "../../../src/manage/support/AuditLog.ts"
 import { decodeBan, encodeBan } from "../../../src/access/bans/Ban.ts"
+import { needs } from "../../support/applicable.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 import { type CurlBroker, startCurlBroker } from "./curlBroker.ts"
 
 const rules = "/authorization/sources/built_in_database/rules"
 
-describe("the parameters of EMQX", () => {
+describe("the parameters of EMQX", needs("curl"), () => {
   let broker: CurlBroker
   let admin = ""
   let meter: TestClient
