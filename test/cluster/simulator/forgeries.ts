@@ -7,11 +7,13 @@ import { replacePlatform } from "./platform.ts"
 
 replacePlatform(undefined)
 const { findAll } = await import("./check.ts")
+const { delayed } = await import("./loads/delayed.ts")
+const { follows } = await import("./loads/settings.ts")
 const { streams } = await import("./loads/streams.ts")
 const { Run } = await import("./Run.ts")
 
 const violation = "violation"
-const covered = new Set<Limit | typeof violation>()
+const covered = new Set<Verdict>()
 
 const violationsOf = (run) => findAll(run).filter(({ excuse }) => excuse === undefined)
 
@@ -25,14 +27,17 @@ const play = async (finalFaults: ReadonlyArray<string>, loads, suits?: (run) => 
   throw new Error("no run suits")
 }
 
+type Verdict = Limit | typeof violation | "no finding"
+
 /** `change` may alter the lists of the history and of the clients. This undoes it afterwards. */
-const forge = (run, name: string, kind: string, expected: Limit | typeof violation, change: () => void): void => {
+const forge = (run, name: string, kind: string, expected: Verdict, change: () => void): void => {
   const lists = [run.history, ...run.clients, ...run.watchers].flatMap(Object.values).filter(Array.isArray)
   const copies = lists.map((list) => [...list])
   const known = new Set(findAll(run).map(({ text }) => text))
   change()
   const found = findAll(run).filter((one) => one.kind === kind && !known.has(one.text))
-  assert.deepEqual([...new Set(found.map(({ excuse }) => excuse ?? violation))], [expected], name)
+  const verdicts = found.length === 0 ? ["no finding"] : found.map(({ excuse }) => excuse ?? violation)
+  assert.deepEqual([...new Set(verdicts)], [expected], name)
   lists.forEach((list, index) => list.splice(0, Infinity, ...copies[index]))
   covered.add(expected)
   console.log(`passed: ${name}`)
@@ -63,6 +68,29 @@ for (const { id, received } of readers) {
   if (!findAll(lossy).some((one) => isExcused(one) && one.text.startsWith(id))) continue
   forge(lossy, `${id} has no notice of a lost disk`, "lost", violation, () => {
     erase(received, (one) => notices.includes(one))
+  })
+}
+
+// A node with a new disk has not got the earlier changes of settings. Each other node has, and so has this one after a rest.
+const [{ node: emptied }] = lossy.history.lostDisks
+const earlierChange = { node: emptied, value: 1, at: 0, acknowledgedAt: 1 }
+assert.equal(follows(lossy, { node: emptied, at: lostAt + 1 }, earlierChange), false)
+assert.equal(follows(lossy, { node: "other", at: lostAt + 1 }, earlierChange), true)
+assert.equal(follows(lossy, { node: emptied, at: restedAt + 1 }, earlierChange), true)
+
+// --- A delayed message that comes early ---
+
+const timed = await play(["leave"], [delayed])
+const timer = timed.clients.find(({ id, sent }) => id.startsWith("timer") && sent.length > 0)
+/** A step of the clock in hours, and the seconds from it to a crash. */
+const steps = [[2, 1, "no finding"], [0.5, 1, violation], [-2, 1, violation], [2, 6, violation]] as const
+for (const [hours, seconds, expected] of steps) {
+  const name = `a delayed message is an hour early after a step of ${hours} h, and a crash ${seconds} s later`
+  forge(timed, name, "early", expected, () => {
+    const { at, topic } = timer.sent[0]
+    timer.sent[0] = { ...timer.sent[0], topic: topic.replace(/\d+/, (delay) => `${Number(delay) + 3_600}`) }
+    timed.history.clockChanges.push({ node: "forged", at, millis: hours * 3_600_000 })
+    timed.history.outages.push({ one: "forged", other: "forged", cause: "down", from: at + seconds * 1_000, until: 0 })
   })
 }
 
@@ -209,6 +237,16 @@ forge(run, "a member is forgotten without an alert", "lost", violation, () => {
   outage(far, home, "link", -70_000, 4_000)
   forgeries.lost(2_000)
 })
+
+for (const [isForgotten, expected] of [[true, "new session"], [false, violation]] as const) {
+  const name = `a session is new after its node's freeze, ${isForgotten ? "with" : "without"} a forgotten member`
+  forge(run, name, "session", expected, () => {
+    outage(near, "*", "freeze", -70_000, 1_000)
+    outage(near, home, "link", 1_000, 4_000)
+    if (isForgotten) history.givenUp.push({ node: near, member: home, at: start + 1_500 })
+    connect(near, 2_000, false)
+  })
+}
 
 forge(run, "a publisher moves before its acknowledgement", "order", "moving publisher", () => {
   reorder(2_000, [far, near], [near])

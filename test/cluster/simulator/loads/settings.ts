@@ -42,6 +42,16 @@ const inForceOn = ({ broker }: Machine, key: string): unknown => {
   return broker.currentSettings[table][field]
 }
 
+/** True if the node of `later` had got `earlier`. */
+export const follows = ({ history }: Run, later: Change, earlier: Change): boolean => {
+  // A node with a new disk has no settings until it has joined. Its changes count as concurrent, and the cluster wins.
+  const keeps = (since: number) =>
+    !history.lostDisks.some(({ at, node }) => node === later.node && at > since && at < later.at)
+  return (earlier.value !== undefined && later.former === earlier.value) ||
+    (later.node === earlier.node && later.at > earlier.acknowledgedAt && keeps(earlier.at)) ||
+    history.rests.some((rest) => rest > earlier.acknowledgedAt && rest < later.at && keeps(rest))
+}
+
 export const settings = (run: Run): Load => {
   const { history, world } = run
   run.site.beforeStored = (all) => ({ ...all, queue: { ...all.queue, capacity: 5 } })
@@ -68,16 +78,6 @@ export const settings = (run: Run): Load => {
     })
   }
 
-  /** True if the node of `later` had got `earlier`. */
-  const follows = (later: Change, earlier: Change): boolean => {
-    // A node with a new disk has no settings until it has joined. Its changes count as concurrent, and the cluster wins.
-    const keeps = (since: number) =>
-      !history.lostDisks.some(({ at, node }) => node === later.node && at > since && at < later.at)
-    return (earlier.value !== undefined && later.former === earlier.value) ||
-      (later.node === earlier.node && later.at > earlier.acknowledgedAt && keeps(earlier.at)) ||
-      history.rests.some((rest) => rest > earlier.acknowledgedAt && rest < later.at && keeps(rest))
-  }
-
   const checkValues = (): void => {
     const stored = storedOn(run.running[0])
     for (const key of new Set([...keys, ...stored.keys()])) {
@@ -88,7 +88,7 @@ export const settings = (run: Run): Load => {
         findings.push({ kind: "setting", text: `no member has set ${key} = ${value}` })
       }
       for (const one of ofKey) {
-        if (one.acknowledgedAt === Infinity || sources.some((source) => !follows(one, source))) continue
+        if (one.acknowledgedAt === Infinity || sources.some((source) => !follows(run, one, source))) continue
         const excuse = history.lost.has(one.node) && !one.hasSpread ? "lost disk" : undefined
         findings.push({
           kind: "setting",
