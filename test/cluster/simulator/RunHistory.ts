@@ -118,6 +118,11 @@ export class RunHistory {
     )
   }
 
+  /** When the node lost the link that it lacks at this time. Infinity if it has the link. */
+  unlinkedSince(node: string, peer: string, at: number): number {
+    return this.between(node, peer, at, at).find(({ cause, one }) => cause === "link" && one === node)?.from ?? Infinity
+  }
+
   wentDown(node: string, from: number, until: number): boolean {
     return this.outages.some((outage) =>
       outage.cause === "down" && outage.one === node && outage.from >= from && outage.from <= until

@@ -267,11 +267,11 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
       moves.some(({ askedAt, former, node }) => history.wereApart(former, node, askedAt, at))
     if (isInterrupted || history.stalledMoves.some(isMeanwhile)) return "interrupted move"
     const origin = earlier.visits[0].node
-    const isSilent = moves.some(({ askedAt, former }) =>
-      (["cut", "freeze"] as const).some((cause) =>
-        history.wereApartBy(cause, [former, origin], askedAt - catchUpMillis, at)
-      )
-    )
+    // A cut lasts until the link is back, which can take a whole back-off.
+    const isSilent = moves.some(({ askedAt, former }) => {
+      const from = Math.min(askedAt - catchUpMillis, history.unlinkedSince(former, origin, askedAt))
+      return (["cut", "freeze"] as const).some((cause) => history.wereApartBy(cause, [former, origin], from, at))
+    })
     const isSlow = history.missedBarriers.some((one) => one.node === origin && isMeanwhile(one))
     // Each outbox stores by itself. So a crash can keep a later message for the new node, and the publisher must repeat
     // the earlier one for the former node.

@@ -258,6 +258,26 @@ for (const [nodes, expected] of [[[far], violation], [[far, far], "silent node"]
     reorder(1_800, [...nodes])
   })
 }
+for (
+  const [cause, linkedAt, expected] of [
+    ["cut", 2_300, "silent node"],
+    ["cut", 1_400, violation],
+    ["stop", 2_300, violation]
+  ] as const
+) {
+  forge(
+    run,
+    `a session moves at 2000 ms, and a link is back at ${linkedAt} after a ${cause}`,
+    "order",
+    expected,
+    () => {
+      outage(home, far, cause, 100, 1_200)
+      outage(home, far, "link", 500, linkedAt)
+      connect(near, 2_000)
+      reorder(1_900)
+    }
+  )
+}
 for (const [cause, expected] of [["stop", violation], ["down", "moving publisher"]] as const) {
   forge(run, `a publisher moves during an outage of the subscriber's node: ${cause}`, "order", expected, () => {
     outage(home, "*", cause, 1_000, 2_500)
