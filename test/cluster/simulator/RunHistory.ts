@@ -48,7 +48,7 @@ export class RunHistory {
   /** Empty with the database, which survives the machines. */
   readonly lostDisks: Array<LostDisk> = []
   /** Moves that have failed, or whose node has crashed. */
-  readonly failedMoves: Array<{ readonly clientId: string; readonly at: number }> = []
+  readonly failedMoves: Array<MoveNote> = []
   /** Moves that have failed while the database was out of their node's reach. */
   readonly stalledMoves: Array<MoveNote> = []
   /** Sessions that have arrived on a node. */
@@ -134,6 +134,13 @@ export class RunHistory {
     return [...this.outages, ...this.forgotten].some((outage) =>
       outage.cause === "link" && outage.one === node && outage.until >= from &&
       outage.from + millis <= Math.min(until, outage.until)
+    )
+  }
+
+  /** True if a link that the node lacked at the time `at` had been down for this long by `until`. */
+  missedFrom(node: string, millis: number, at: number, until: number): boolean {
+    return this.between(node, "*", at, at).some((outage) =>
+      outage.cause === "link" && outage.one === node && outage.from + millis <= Math.min(until, outage.until)
     )
   }
 

@@ -67,10 +67,15 @@ const waitMillis = 29_800
 
 /**
  * True if the client may have a second session at this connection. Since the last rest, it must have asked a node whose
- * wait for a member had ended, or have begun a session while that node was cut off.
+ * wait for a member had ended, or have begun a session while that node was cut off. Or its move has broken off, and the
+ * wait of that node has ended before the link was back: a copy that was sent to an overdue member is a donor (REPLACE).
  */
-const mayHaveTwo = ({ history }: Run, { visits }: Client, visit: Visit): boolean => {
+const mayHaveTwo = ({ history }: Run, { id, visits }: Client, visit: Visit): boolean => {
   const since = history.rests.findLast((rest) => rest < visit.askedAt) ?? 0
+  const wasGivenUp = history.failedMoves.some(({ at, clientId, node }) =>
+    clientId === id && at > since && history.missedFrom(node, waitMillis, at, visit.askedAt)
+  )
+  if (wasGivenUp) return true
   const first = visits.findIndex(({ acceptedAt }) => acceptedAt < Infinity)
   return visits.slice(0, visits.indexOf(visit) + 1).some(({ acceptedAt, askedAt, endedAt, node, terms }, at) => {
     const until = Math.min(acceptedAt, endedAt + 10_000)

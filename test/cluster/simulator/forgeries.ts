@@ -248,6 +248,21 @@ for (const [isForgotten, expected] of [[true, "new session"], [false, violation]
   })
 }
 
+for (
+  const [clientId, linkedAt, expected] of [
+    [client.id, 31_500, "new session"],
+    [client.id, 30_000, violation],
+    ["other", 31_500, violation]
+  ] as const
+) {
+  const name = `a session is new after a broken move of ${clientId}, whose link is back after ${linkedAt - 1_000} ms`
+  forge(run, name, "session", expected, () => {
+    history.failedMoves.push({ clientId, node: home, at: start + 1_000 })
+    outage(home, near, "link", 1_000, linkedAt)
+    connect(near, 32_000, false)
+  })
+}
+
 forge(run, "a publisher moves before its acknowledgement", "order", "moving publisher", () => {
   reorder(2_000, [far, near], [near])
 })

@@ -46,7 +46,7 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     const transition = `${from}, ${event}`
     world.trace?.(`${name}: move of ${clientId}: ${transition}`)
     history.count("transition", transition)
-    if (event === "failed") history.failedMoves.push({ clientId, at: world.now })
+    if (event === "failed") history.failedMoves.push({ clientId, node: name, at: world.now })
     if (event === "failed" && services.journal.lacksLease) {
       history.stalledMoves.push({ clientId, node: name, at: world.now })
     }
@@ -76,10 +76,10 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
   }
   return () => {
     endRecovery?.()
-    for (const clientId of ending) history.failedMoves.push({ clientId, at: world.now })
+    for (const clientId of ending) history.failedMoves.push({ clientId, node: name, at: world.now })
     for (const peer of links.peers.keys()) history.linkDown(name, peer)
     for (const { clientId } of [...takeover.arrivals.moves.all, ...takeover.departures.moves.all]) {
-      history.failedMoves.push({ clientId, at: world.now })
+      history.failedMoves.push({ clientId, node: name, at: world.now })
     }
   }
 }
