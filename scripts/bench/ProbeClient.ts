@@ -18,6 +18,7 @@ export class ProbeClient {
     socket.on("error", () => {})
   }
 
+  /** If the broker refuses the client, the `cause` of the error is the reason code. */
   static async connect(
     port: number,
     clientId: string,
@@ -43,7 +44,9 @@ export class ProbeClient {
     const millis = performance.now() - began
     if (connack?.cmd !== "connack" || connack.reasonCode !== 0) {
       socket.destroy()
-      throw new Error(`${clientId}: ${JSON.stringify(connack) ?? "the connection was closed"}`)
+      throw new Error(`${clientId}: ${JSON.stringify(connack) ?? "the connection was closed"}`, {
+        cause: connack?.cmd === "connack" ? connack.reasonCode : undefined
+      })
     }
     return { client, millis, present: connack.sessionPresent }
   }

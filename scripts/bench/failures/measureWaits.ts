@@ -1,6 +1,7 @@
 // One of three nodes is killed or frozen, and gossip decides who owns a session. Measures how long the clients of the
 // healthy nodes wait, and when a client of the failed node has its stored message.
 import { setTimeout as pause } from "node:timers/promises"
+import { ReasonCode } from "../../../src/mqtt/ReasonCode.ts"
 import type { RunningBroker } from "../brokers.ts"
 import { millisOf } from "../millisOf.ts"
 import { ProbeClient } from "../ProbeClient.ts"
@@ -45,7 +46,9 @@ export const measureWaits = (signal: "SIGKILL" | "SIGSTOP", store: Pick<ClusterS
     const longest: Waits = { dead: 0, connack: 0, puback: 0, delivery: 0, session: 0 }
     // The client gets "server unavailable" until its node returns or is adopted.
     const roam = async (): Promise<void> => {
-      const response = await ProbeClient.connect(second.port, "stored", 1_000).catch(() => undefined)
+      const response = await ProbeClient.connect(second.port, "stored", 1_000).catch((error: Error) => {
+        if (error.cause !== ReasonCode.ServerUnavailable) throw error
+      })
       if (response === undefined) return pause(retryMillis, undefined, { ref: false }).then(roam)
       longest.connack = performance.now() - failedAt
       return response.client.receive()
