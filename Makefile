@@ -290,6 +290,7 @@ help-all: help ## also list the other targets
 	@$(call describe,#-)
 
 # Installs the packages if the lockfile has changed. If npm ignores install scripts, this rule runs Bun's script itself.
+# The appended line end takes the place of `touch`, which is no built-in command.
 $(READY): package-lock.json
 	@command -v npm >/dev/null || { echo 'npm is missing: install Node.js 20 or later, which brings it' >&2; exit 1; }
 	@npm ci --prefer-offline --no-audit --no-fund
