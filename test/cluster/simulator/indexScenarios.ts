@@ -9,6 +9,8 @@ import { responseTo, sleeper } from "./visits.ts"
 
 const receivedBy = ({ received }: Client) => received.map(({ payload }) => payload)
 const alertsOf = ({ broker }: Machine) => broker.services.log.alerts.active.map(({ kind }) => kind.name)
+const blamedBy = ({ broker }: Machine) =>
+  broker.services.log.alerts.active.filter(({ kind }) => kind.name === "session_replaced").map(({ subject }) => subject)
 const sizesOf = ({ machines }: Stage) => machines.map(({ broker }) => broker?.sessions.size)
 
 const publish = async (stage: Stage, machine: Machine, payload: string, qos: 1 | 2 = 2): Promise<void> => {
@@ -101,7 +103,7 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     a.start()
     await world.advance(5_000)
     assert.deepEqual([receivedBy(client).slice(2), receivedBy(stranger), sizesOf(stage)], [["queued"], [], [0, 2, 0]])
-    for (const machine of [a, b]) assert.ok(alertsOf(machine).includes("session_replaced"))
+    assert.deepEqual([a, b].map(blamedBy), [[""], [a.name]])
   },
 
   "DONATE: a tick before the registry has marked the donor does not strand its queue": async (stage) => {
@@ -182,6 +184,7 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const client = await breakMove(stage, false)
     await stage.world.advance(30_000)
     assert.deepEqual([await responseTo(stage, client, stage.c), receivedBy(client)], ["new", ["queued"]])
+    assert.deepEqual(blamedBy(stage.c), [""], "the donor's node is healthy")
   },
 
   "DISK: a receiver with another store denies nothing": async (stage) => {

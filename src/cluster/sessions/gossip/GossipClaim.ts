@@ -141,17 +141,19 @@ export class GossipClaim {
   /** The latest session is on an overdue member, or only a donor is left of it. */
   private replace(entries: ReadonlyArray<Entry>): void {
     const { parts: { bus, index, outdate, sessions: { services: { counters, log } } }, request: { clientId } } = this
+    const isAbsent = ({ node }: Entry) => node !== bus.self.name && !bus.peers.has(node)
     for (const entry of entries) {
       this.outrank(entry.token)
       if (entry.token !== intent) outdate(clientId, entry)
       // A later SUBSCRIBE finds the member here, also if only a voter knew the entry.
-      if (entry.node !== bus.self.name && !bus.peers.has(entry.node)) index.enter(clientId, entry)
+      if (isAbsent(entry)) index.enter(clientId, entry)
     }
     if (!this.waitsForMembers) return
     counters.sessions_overdue_total++
     log.warning("cluster: client gets a new session, because a node is not back in time", {
       client_id: clientId,
-      node: entries[0]?.node
+      // The node of a donor is healthy, and its vote does not name the node that is away.
+      node: entries.find(isAbsent)?.node
     }, sessionReplaced)
   }
 
