@@ -11,6 +11,7 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { jumpClock } from "../support/jumpClock.ts"
+import { slowDownEnds } from "../support/slowDownEnds.ts"
 
 const day = 86_400_000
 let node: DurableBroker
@@ -85,6 +86,18 @@ describe("ctl sessions delete", () => {
     expect((await ctl("sessions delete --prefix app- --user nobody")).stdout).toContain("deleted sessions: 0")
     expect((await ctl("sessions delete --prefix app- --connected true")).stdout).toContain("60, connected: 60")
     expect(clientIds()).toEqual(["app-away", "meter"])
+  })
+
+  it("responds only when a busy node has counted and stored each deletion", async () => {
+    await start(day)
+    for (let number = 0; number < 60; number++) await node.durable(4, `app-${number}`)
+    slowDownEnds(node.broker.sessions.ofClients())
+    expect((await ctl("sessions delete --prefix app-")).stdout).toContain("deleted sessions: 60,")
+    await node.crash()
+    expect(clientIds()).toEqual([])
+    expect((await adminCall(node, "GET", "/api/v1/log/audit")).body.entries).toMatchObject([
+      { fields: { sessions: "60" } }
+    ])
   })
 
   it("deletes nothing without a valid filter", async () => {

@@ -16,6 +16,7 @@ import { payloads } from "../stream/reading.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 import { jumpClock } from "../support/jumpClock.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { slowDownEnds } from "../support/slowDownEnds.ts"
 import {
   addCustomer,
   addOperator,
@@ -104,6 +105,27 @@ const hasPurged = ({ broker: { services: { removals } } }: ClusteredBroker) =>
   removals.hasTenants && removals.unfinished.length === 0
 
 describe("the removal of a tenant", { timeout: 60_000 }, () => {
+  it("ends all its sessions before it deletes the rest, also on a busy node", async () => {
+    // The wait for a commit would give the sessions their turns.
+    const { a } = await start(
+      ["a"],
+      (settings) => ({ ...settings, store: { ...settings.store, durability: "memory" } })
+    )
+    for (let number = 0; number < 40; number++) await (await device(a, "acme", `meter-${number}`)).disconnect()
+    const { services: { delayed, removals }, sessions } = a.broker
+    const values = delayed.values.bind(delayed)
+    const left = Promise.withResolvers<number>()
+    delayed.values = () => {
+      if (removals.unfinished.length > 0) {
+        left.resolve([...sessions.ofClients()].filter(({ isFinished }) => !isFinished).length)
+      }
+      return values()
+    }
+    slowDownEnds(sessions.ofClients())
+    await remove(a, "acme")
+    assert.strictEqual(await left.promise, 0)
+  })
+
   it("shows and deletes all that it has, and nothing of others", async () => {
     const { a, all } = await start(["a"])
     const online = await fill(a, "acme")

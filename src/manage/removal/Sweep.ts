@@ -15,6 +15,7 @@ import { awaitBatch } from "../../store/whenCommitted.ts"
 import { endSession, userOf } from "../devices/removal/takeStep.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost } from "../server/pageResponse.ts"
+import { SessionSteps } from "../sessions/SessionSteps.ts"
 import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import { watcherOf } from "../watches/checks.ts"
 import { topicSelector } from "../watches/selection.ts"
@@ -31,6 +32,7 @@ export class Sweep {
   private readonly node: ManagedNode
   private readonly target: Target
   private readonly deletes: boolean
+  private readonly steps = new SessionSteps()
 
   constructor(node: ManagedNode, target: Target, mode: "count" | "delete") {
     this.node = node
@@ -80,8 +82,7 @@ export class Sweep {
         found = yield* runInSlices(this.node, next)
       ) {
         for (const one of found) take(one)
-        // The sessions take their turns first.
-        if (this.deletes) yield* Effect.andThen(Effect.sleep(0), () => awaitBatch(journal, journal.barrier()))
+        if (this.deletes) yield* Effect.andThen(this.steps.done, () => awaitBatch(journal, journal.barrier()))
       }
     })
   }
@@ -99,7 +100,7 @@ export class Sweep {
         this.count("connections", Number(session.connected))
         this.count("queued_messages", session.owed)
         this.count("wills", Number(session.lastWill?.content !== undefined))
-        if (this.deletes) session.command({ _tag: "Step", run: () => endSession(session) })
+        if (this.deletes) this.steps.add(session, endSession)
       }
     )
   }

@@ -2,7 +2,6 @@
 import { Effect } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { stepsPerSlice, type Work } from "../../otp/inSlices.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Session } from "../../session/Session.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
@@ -12,6 +11,7 @@ import { changedNothing, commitChange, type Handlers, orNotFound } from "../serv
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
+import { SessionSteps } from "./SessionSteps.ts"
 
 export const handlers: Handlers<typeof SessionsApi> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
@@ -71,7 +71,7 @@ const endMatching = Effect.fnUntraced(function* (node: ManagedNode, { dry_run, .
   }
   const isDryRun = dry_run === "true"
   const scope = yield* scopeOf(node, filter)
-  const ended = yield* runInSlices(node, () => endEach(node, scope, filter, isDryRun))
+  const ended = yield* endEach(node, scope, filter, isDryRun)
   const fields = { ...filter, sessions: ended.sessions, messages: ended.messages }
   yield* isDryRun || ended.sessions === 0
     ? changedNothing
@@ -82,12 +82,7 @@ const endMatching = Effect.fnUntraced(function* (node: ManagedNode, { dry_run, .
 /** The cost of one step (otp/inSlices.ts). */
 const cost = { look: 1, end: 40 }
 
-function* endEach(
-  node: ManagedNode,
-  scope: Scope,
-  filter: Filter,
-  isDryRun: boolean
-): Work<Record<"connected" | "messages" | "sessions", number>> {
+const endEach = Effect.fnUntraced(function* (node: ManagedNode, scope: Scope, filter: Filter, isDryRun: boolean) {
   const matches = matching(node, filter)
   // A leaving or outdated session holds messages for a client that has connected to another node.
   const isDue = (session: Session) => matches(session) && !session.isLeaving && session.inCluster?.isOutdated !== true
@@ -102,16 +97,18 @@ function* endEach(
     session.forget()
     session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
   }
-  for (const session of scope.sessions(node)) {
-    if (session !== undefined && isDue(session)) {
-      session.command({ _tag: "Step", run: () => end(session) })
-      yield cost.end
-    } else yield cost.look
-  }
-  // The last sessions have their turns before the next slice.
-  yield stepsPerSlice
+  const steps = new SessionSteps()
+  yield* runInSlices(node, function* () {
+    for (const session of scope.sessions(node)) {
+      if (session !== undefined && isDue(session)) {
+        steps.add(session, end)
+        yield cost.end
+      } else yield cost.look
+    }
+  })
+  yield* steps.done
   return ended
-}
+})
 
 export const noSession = (id: string): string => `client ${shownId(id)} has no session on this node`
 
