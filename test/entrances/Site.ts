@@ -8,7 +8,7 @@ import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { streamDefaults } from "../../src/config/sections/streams.ts"
 import type { BridgeSettings, Settings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { PublishQueue } from "../../src/publish/PublishQueue.ts"
+import { publishAcknowledged, PublishQueue } from "../../src/publish/PublishQueue.ts"
 import { brokerSource } from "../../src/publish/Source.ts"
 import { eventually } from "../support/eventually.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
@@ -45,7 +45,10 @@ const rule = {
   template: "${text}"
 }
 
-/** Publishes as the broker itself, which no limit and no access rule concerns. */
+/**
+ * Publishes as the broker itself, which no limit and no access rule concerns. It waits for the acknowledgement, because
+ * a stream shows only committed messages.
+ */
 export const inject = ({ broker: { services } }: InnerBroker, topic: string, text: string, retain = false) =>
   new Promise<void>((resolve) =>
     services.scheduler.enqueue({
@@ -53,7 +56,7 @@ export const inject = ({ broker: { services } }: InnerBroker, topic: string, tex
         const { now } = services.scheduler
         const payload = Buffer.from(text)
         const message = Message.make({ topic, payload, qos: 1, retain, publisher: "", properties: null, now })
-        new PublishQueue(services, brokerSource, 1).push(message, () => resolve())
+        publishAcknowledged(services, new PublishQueue(services, brokerSource, 1), message, () => resolve())
       }
     })
   )
