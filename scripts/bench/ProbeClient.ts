@@ -1,6 +1,10 @@
 // A small MQTT 5 client for measurements of single packets in a cluster.
 import * as net from "node:net"
+import { setTimeout as pause } from "node:timers/promises"
 import { generate, type Packet, parser } from "mqtt-packet"
+import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
+
+const retryMillis = 250
 
 export class ProbeClient {
   readonly socket: net.Socket
@@ -49,6 +53,16 @@ export class ProbeClient {
       })
     }
     return { client, millis, present: connack.sessionPresent }
+  }
+
+  /** Retries after "server unavailable", which a client gets until its failed node returns or is adopted. */
+  static async resume(port: number, clientId: string, expiry: number): ReturnType<typeof ProbeClient.connect> {
+    for (;; await pause(retryMillis, undefined, { ref: false })) {
+      const response = await ProbeClient.connect(port, clientId, expiry).catch((error: Error) => {
+        if (error.cause !== ReasonCode.ServerUnavailable) throw error
+      })
+      if (response !== undefined) return response
+    }
   }
 
   send(packet: Packet): void {

@@ -7,7 +7,6 @@ import { inParallel } from "./inParallel.ts"
 
 /** These clients connect at once after the failure. The others follow when they are served. */
 export const earlyClients = 100
-const retryMillis = 250
 const expirySeconds = 1_000
 const width = 500
 const patienceMillis = 120_000
@@ -45,8 +44,7 @@ export const measureAdoption = (signal: "SIGKILL" | "SIGSTOP", url: string, sess
     const failedAt = performance.now()
     const resume = async (id: number, messages: number): Promise<void> => {
       const { port } = id % 2 === 0 ? first : second
-      const response = await ProbeClient.connect(port, `device-${id}`, expirySeconds).catch(() => undefined)
-      if (response === undefined) return pause(retryMillis).then(() => resume(id, messages))
+      const response = await ProbeClient.resume(port, `device-${id}`, expirySeconds)
       if (!response.present) throw new Error(`device-${id} has got a new session`)
       for (let left = messages; left > 0; left--) await response.client.receive()
       response.client.socket.destroy()

@@ -1,7 +1,6 @@
 // One of three nodes is killed or frozen, and gossip decides who owns a session. Measures how long the clients of the
 // healthy nodes wait, and when a client of the failed node has its stored message.
 import { setTimeout as pause } from "node:timers/promises"
-import { ReasonCode } from "../../../src/mqtt/ReasonCode.ts"
 import type { RunningBroker } from "../brokers.ts"
 import { millisOf } from "../millisOf.ts"
 import { ProbeClient } from "../ProbeClient.ts"
@@ -9,7 +8,6 @@ import { BenchCluster, type ClusterSetup } from "./BenchCluster.ts"
 
 /** With SQLite the node returns after this time. With PostgreSQL it never returns, and this is `adopt_after`. */
 export const awaySeconds = 5
-const retryMillis = 250
 
 /** All times are in ms. 0 means never. */
 export interface Waits {
@@ -44,12 +42,8 @@ export const measureWaits = (signal: "SIGKILL" | "SIGSTOP", store: Pick<ClusterS
       else await cluster.start(2)
     })
     const longest: Waits = { dead: 0, connack: 0, puback: 0, delivery: 0, session: 0 }
-    // The client gets "server unavailable" until its node returns or is adopted.
     const roam = async (): Promise<void> => {
-      const response = await ProbeClient.connect(second.port, "stored", 1_000).catch((error: Error) => {
-        if (error.cause !== ReasonCode.ServerUnavailable) throw error
-      })
-      if (response === undefined) return pause(retryMillis, undefined, { ref: false }).then(roam)
+      const response = await ProbeClient.resume(second.port, "stored", 1_000)
       longest.connack = performance.now() - failedAt
       return response.client.receive()
     }
