@@ -5,11 +5,13 @@
 import { Effect } from "effect"
 import type { BusPart, Peer } from "../../cluster/Bus.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
+import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Device } from "../../manage/devices/Device.ts"
 import { type DeviceRecord, shifted } from "../../manage/devices/DeviceRecord.ts"
 import type { DevicePeers, Devices, RefusedLogin } from "../../manage/devices/Devices.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
+import { TokenBucket } from "../../std/TokenBucket.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { giveToFirst } from "./handOver/giveToFirst.ts"
@@ -48,6 +50,10 @@ const retryMillis = 5_000
 /** A smaller difference between two system clocks may be the delay of the request. */
 const skewMillis = 5_000
 
+const longestRoundMillis = 10_000
+/** The time between two rounds under load. Each node asks each peer, so it grows with the square of their number. */
+const roundMillis = (peers: number): number => Math.min(longestRoundMillis, 4 * peers * peers)
+
 /** The ids and refusals that wait to be sent to one peer. */
 class Outstanding {
   ids: Array<string> = []
@@ -60,22 +66,31 @@ class Outstanding {
   get isEmpty(): boolean {
     return this.ids.length === 0 && this.refused.length === 0 && this.all === undefined
   }
+
+  get fillsRequest(): boolean {
+    return this.all !== undefined || this.ids.length >= idsAtOnce
+  }
 }
 
-type Services = Pick<SessionServices, "journal" | "scheduler">
+type Services = Pick<SessionServices, "journal" | "scheduler" | "settings">
 
 export class DeviceSync implements BusPart, DevicePeers, HandOver {
   private readonly peers = new Map<string, Outstanding>()
   private readonly node: PreparedNode
   private readonly devices: Devices
   private readonly services: Services
+  /** A token is a millisecond of `roundMillis`. So a node that has been quiet asks at once. */
+  private readonly rounds: TokenBucket
+  private readonly patience: { readonly limitMillis: number }
 
   /** Call this before the first link is up. */
   constructor(node: PreparedNode, devices: Devices, services: Services) {
     this.node = node
     this.devices = devices
     this.services = services
-    const { journal } = services
+    const { journal, scheduler, settings } = services
+    this.rounds = new TokenBucket(1_000, 2 * longestRoundMillis, scheduler.now)
+    this.patience = { limitMillis: findRequest.limitMillis * slowdownOf(settings) }
     node.requests.serve(findRequest, ({ ids, refused }) => {
       for (const login of refused) devices.noteRefusal(login)
       return this.entriesOf(ids.flatMap((clientId) => devices.find(clientId) ?? []))
@@ -117,8 +132,12 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
   }
 
   tick(): void {
+    const { now } = this.services.scheduler
+    let isRound: boolean | undefined
     for (const [name, peer] of this.peers) {
-      if (!peer.isEmpty && !peer.isBusy && this.services.scheduler.now >= peer.retryAt) void this.tell(name, peer)
+      if (peer.isEmpty || peer.isBusy || now < peer.retryAt) continue
+      if (!peer.fillsRequest) isRound ??= this.rounds.take(roundMillis(this.peers.size), now)
+      if (peer.fillsRequest || isRound) void this.tell(name, peer)
     }
   }
 
@@ -149,7 +168,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
 
   private async tell(name: string, peer: Outstanding): Promise<void> {
     peer.isBusy = true
-    // A few ids wait for the next tick, so that each request is worth its cost.
+    // A few ids wait for the next round, so that each request is worth its cost.
     do {
       const ids = peer.ids.splice(0, idsAtOnce)
       if (peer.all !== undefined && takeSome(peer.all, ({ clientId }) => ids.push(clientId))) peer.all = undefined
@@ -159,7 +178,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
       peer.ids.push(...ids)
       peer.retryAt = this.services.scheduler.now + retryMillis
       break
-    } while (peer.all !== undefined || peer.ids.length >= idsAtOnce)
+    } while (peer.fillsRequest)
     peer.isBusy = false
   }
 
@@ -167,7 +186,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
   private async compare(name: string, ids: ReadonlyArray<string>, refused: ReadonlyArray<RefusedLogin>) {
     if (ids.length === 0 && refused.length === 0) return undefined
     const { devices, node: { membership, requests } } = this
-    const found = await requests.ask(findRequest, name, { ids, refused })
+    const found = await requests.ask(findRequest, name, { ids, refused }, this.patience)
     if (!("response" in found)) return found.error
     const taken: Array<Version> = []
     const given: Array<Device> = []
@@ -182,7 +201,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
       } else given.push(own)
     }
     if (taken.length === 0 && given.length === 0) return undefined
-    const settled = await requests.ask(settleRequest, name, { ...this.entriesOf(given), taken })
+    const settled = await requests.ask(settleRequest, name, { ...this.entriesOf(given), taken }, this.patience)
     if (!("response" in settled)) return settled.error
     for (const { clientId, connectedAt } of given) this.dropUnlessChanged([clientId, connectedAt])
     return undefined
