@@ -26,7 +26,7 @@ const workers = Number(process.env["WORKERS"] ?? Math.max(2, generators))
 /** New clients in a second. With 0 they come as fast as the broker takes them, and the machine has no time to spare. */
 const rate = Number(process.env["RATE"] ?? (clients > 500_000 ? 1_200 : 1_500))
 const base = process.env["BASE"]
-/** For 30 s after the last worker has joined, each worker tells all others of each new client. */
+/** For 30 s after the last worker has joined, each new client costs a connection record on each worker. */
 const settleMillis = 33_000
 
 const availableBytes = (): number =>

@@ -100,12 +100,16 @@ export class Polls {
   isClosed = false
   private readonly options: PollsOptions
   private readonly kind: typeof pollKind
+  /** For a request of notices alone. No client waits for it. */
+  private readonly noticeKind: typeof pollKind
   private waiting: Array<OpenQuestion> = []
   private readonly body = new BodyWriter()
 
   constructor(options: PollsOptions) {
     this.options = options
     this.kind = { ...pollKind, limitMillis: pollKind.limitMillis * options.slowdown }
+    // A crowded worker is often late. A time-out begins connection records, whose cost would make the next one late.
+    this.noticeKind = options.slowdown > 1 ? { ...pollKind, limitMillis: options.claimMillis } : this.kind
     options.requests.serveAtOnce(pollKind, (bytes, respond, peer) => {
       if (!this.isClosed) respond(this.respond(peer, readRequest(bytes as Buffer)))
     })
@@ -140,9 +144,10 @@ export class Polls {
       questions.forEach(({ done }, at) => done?.({ votes: votes.get(at) ?? noVotes, asked, voters, unlisted, awaited }))
     }
     const bytes = this.body.written()
+    const kind = questions.every(({ asks }) => asks === Asks.Notice) ? this.noticeKind : this.kind
     for (const peer of asked) {
       open++
-      requests.send(this.kind, peer, bytes, (result) => {
+      requests.send(kind, peer, bytes, (result) => {
         if ("error" in result) onUnheard(questions)
         else {
           const { response } = result
