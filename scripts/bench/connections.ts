@@ -29,11 +29,14 @@ const base = process.env["BASE"]
 /** For 30 s after the last worker has joined, each new client costs a connection record on each worker. */
 const settleMillis = 33_000
 
-const availableBytes = (): number =>
-  Number(/MemAvailable:\s*(\d+)/.exec(fs.readFileSync("/proc/meminfo", "utf8"))?.[1]) * 1024
+const memoryInfo = (name: string): number =>
+  Number(new RegExp(`${name}:\\s*(\\d+)`).exec(fs.readFileSync("/proc/meminfo", "utf8"))?.[1]) * 1024
+
+/** Linux counts the inodes of open sockets as reclaimable. For a million clients on loopback they take 2 GB. */
+const availableBytes = (): number => memoryInfo("MemAvailable") - memoryInfo("SReclaimable")
 
 /** Two generators may still be adding clients, and each client needs some memory for its message. */
-const hasMemoryFor = (held: number): boolean => availableBytes() > 1e9 + held * 3_500
+const hasMemoryFor = (held: number): boolean => availableBytes() > 1e9 + held * 1_400
 /** Below this the run ends at once, before the kernel ends some process. */
 const leastBytes = 250e6
 
