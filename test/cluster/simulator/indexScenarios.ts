@@ -187,6 +187,28 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual(blamedBy(stage.c), [""], "the donor's node is healthy")
   },
 
+  "CLEAN, INTENT: a clean start ends a session that moves between the vote and the order": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, a, "sub0", "data")
+    await publish(stage, a, "queued")
+    // The connection records of a young cluster would end the session too.
+    await world.advance(35_000)
+    const { links } = b.broker.clusteredNode
+    const send = links.send.bind(links)
+    links.send = (peer, kind, body) => {
+      if (kind !== FrameKind.OwnerOrder) return send(peer, kind, body)
+      const copy = Buffer.from(body)
+      world.after(100, () => send(peer, kind, copy), b.process)
+      links.send = send
+      return true
+    }
+    const cleaner = plain(stage)
+    await stage.visit(cleaner, b, 10)
+    assert.equal(await responseTo(stage, client, c, 50), "resumed")
+    await world.advance(1_000)
+    assert.deepEqual([cleaner.isConnected, sizesOf(stage)], [true, [0, 1, 0]])
+  },
+
   "DISK: a receiver with another store denies nothing": async (stage) => {
     const client = await breakMove(stage, true)
     Object.assign(stage.b.disk, { content: new StoreContent() })

@@ -119,10 +119,15 @@ export class GossipClaim {
 
   /** [MQTT-3.1.4-2] [MQTT5-3.1.4-3] Other nodes close their connections, and end their sessions. */
   private endAll({ votes }: Poll): void {
+    const latestToken = () => this.parts.index.latestOf(this.request.clientId)?.token ?? intent
+    const polledToken = latestToken()
     let open = 1
     const ended: OnArrival = (outcome) => {
       if (outcome === "failed") this.parts.reconciler.absences.unsettle()
-      if (--open === 0 && this.phase !== "done") this.grant()
+      if (--open > 0 || this.phase === "done") return
+      // The session can move between the vote and the order. Its next holder lists it before the former one responds.
+      if (latestToken() > polledToken) this.attempt()
+      else this.grant()
     }
     for (const [node, { has }] of votes) {
       if (has === Has.Nothing) continue
