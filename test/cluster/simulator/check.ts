@@ -171,7 +171,7 @@ const failures = ["cut", "freeze", "down"] as const
 /**
  * True if a later message of this publisher may overtake `earlier` on the way to the client, which has got it at `until`.
  * The publisher must have moved, and either before its acknowledgement, or a node on the way was out of reach. A
- * planned stop counts only for the publisher's node.
+ * planned stop counts only for the node of the earlier message.
  */
 export const mayOvertake = (
   { history }: Run,
@@ -186,6 +186,7 @@ export const mayOvertake = (
   const from = earlier.at - catchUpMillis
   const first = Math.max(0, visits.findLastIndex(({ acceptedAt }) => acceptedAt < from))
   return history.wasUnreachable(earlier.visits[0].node, [...failures, "stop"], from, until) ||
+    history.wasUnreachable(later.visits[0].node, failures, earlier.at, later.at) ||
     visits.slice(first).some(({ askedAt, node }) =>
       askedAt <= until && history.wasUnreachable(node, failures, from, until)
     )

@@ -300,6 +300,25 @@ for (const [cause, expected] of [["stop", violation], ["down", "moving publisher
     reorder(2_000, [far], [near])
   })
 }
+for (
+  const [cause, linkedAt, expected] of [
+    ["down", 2_300, "moving publisher"],
+    ["down", 1_900, violation],
+    ["stop", 2_300, violation]
+  ] as const
+) {
+  forge(
+    run,
+    `a publisher moves at 2000 ms to a node whose link is back at ${linkedAt}: ${cause}`,
+    "order",
+    expected,
+    () => {
+      outage(near, "*", cause, 100, 1_200)
+      outage(home, near, "link", 500, linkedAt)
+      reorder(2_000, [far], [near])
+    }
+  )
+}
 
 assert.deepEqual(limits.filter((limit) => !covered.has(limit)), [], "each excuse has a case")
 process.exit(0)
