@@ -81,7 +81,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
   private readonly services: Services
   /** A token is a millisecond of `roundMillis`. So a node that has been quiet asks at once. */
   private readonly rounds: TokenBucket
-  private readonly patience: { readonly limitMillis: number }
+  private readonly timeout: { readonly limitMillis: number }
 
   /** Call this before the first link is up. */
   constructor(node: PreparedNode, devices: Devices, services: Services) {
@@ -90,7 +90,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
     this.services = services
     const { journal, scheduler, settings } = services
     this.rounds = new TokenBucket(1_000, 2 * longestRoundMillis, scheduler.now)
-    this.patience = { limitMillis: findRequest.limitMillis * slowdownOf(settings) }
+    this.timeout = { limitMillis: findRequest.limitMillis * slowdownOf(settings) }
     node.requests.serve(findRequest, ({ ids, refused }) => {
       for (const login of refused) devices.noteRefusal(login)
       return this.entriesOf(ids.flatMap((clientId) => devices.find(clientId) ?? []))
@@ -186,7 +186,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
   private async compare(name: string, ids: ReadonlyArray<string>, refused: ReadonlyArray<RefusedLogin>) {
     if (ids.length === 0 && refused.length === 0) return undefined
     const { devices, node: { membership, requests } } = this
-    const found = await requests.ask(findRequest, name, { ids, refused }, this.patience)
+    const found = await requests.ask(findRequest, name, { ids, refused }, this.timeout)
     if (!("response" in found)) return found.error
     const taken: Array<Version> = []
     const given: Array<Device> = []
@@ -201,7 +201,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
       } else given.push(own)
     }
     if (taken.length === 0 && given.length === 0) return undefined
-    const settled = await requests.ask(settleRequest, name, { ...this.entriesOf(given), taken }, this.patience)
+    const settled = await requests.ask(settleRequest, name, { ...this.entriesOf(given), taken }, this.timeout)
     if (!("response" in settled)) return settled.error
     for (const { clientId, connectedAt } of given) this.dropUnlessChanged([clientId, connectedAt])
     return undefined
