@@ -301,7 +301,7 @@ export class PeerRequests implements BusPart {
     this.partialBytes += bytes.length
     if (open.bytes > maxBytes || (!isLast && this.partialBytes > Math.max(maxBytes, maxPartialBytes))) {
       this.cancel(id, "failed", "its response is too long")
-    } else if (isLast) open.complete(Buffer.concat(open.pieces))
+    } else if (isLast) open.complete(join(open.pieces))
   }
 
   private onError({ bytes, id, name }: Piece): void {
@@ -332,7 +332,7 @@ export class PeerRequests implements BusPart {
     if (channel.partial[0]?.id !== piece.id) channel.partial = []
     if (channel.partial.length * pieceBytes > server.kind.maxBytes) throw new RangeError("a request is too long")
     channel.partial.push(piece)
-    if (piece.isLast) server.start(channel, piece, Buffer.concat(channel.partial.splice(0).map(({ bytes }) => bytes)))
+    if (piece.isLast) server.start(channel, piece, join(channel.partial.splice(0).map(({ bytes }) => bytes)))
   }
 
   private respond(channel: Channel, id: number, bytes: Uint8Array): void {
@@ -388,6 +388,10 @@ export class PeerRequests implements BusPart {
     return this.options.bus.send(peer, layout.kind, writePiece(layout, piece))
   }
 }
+
+/** A piece is a copy already, and most requests and responses have only one. */
+const join = (pieces: ReadonlyArray<Uint8Array>): Buffer =>
+  pieces.length === 1 ? pieces[0] as Buffer : Buffer.concat(pieces)
 
 const stopServing = (channel: Channel, id: number): void => {
   channel.serving.get(id)?.abort()

@@ -58,14 +58,28 @@ interface Request {
   readonly questions: ReadonlyArray<Question>
 }
 
-const Response = Layout.struct({
-  clock: Layout.uint64,
+interface Response {
+  readonly clock: number
   /** The members of the request whose lists the voter lacks too, and whether it may still await each. */
-  unlisted: Layout.map(Layout.flag, Layout.uint16),
-  votes: Layout.list(Layout.struct({ question: Layout.uint16, vote: Vote }))
+  readonly unlisted: ReadonlyMap<string, boolean>
+  readonly votes: ReadonlyArray<{ readonly question: number; readonly vote: Vote }>
+}
+
+// Each peer responds to each CONNECT, mostly with its clock alone. `Layout.struct` would be too slow for that.
+const Response = Layout.make<Response>((from) => {
+  const clock = from.uint64()
+  const unlisted = new Map<string, boolean>()
+  for (let left = from.uint16(); left > 0; left--) unlisted.set(from.text(), from.uint8() === 1)
+  const votes = []
+  while (!from.atEnd) votes.push({ question: from.uint16(), vote: Vote.readFrom(from) })
+  return { clock, unlisted, votes }
+}, (to, { clock, unlisted, votes }) => {
+  to.uint64(clock).uint16(unlisted.size)
+  for (const [name, isAwaited] of unlisted) to.text(name).uint8(isAwaited ? 1 : 0)
+  for (const { question, vote } of votes) Vote.writeTo(to.uint16(question), vote)
 })
 
-const pollKind = requestKind<Uint8Array, Layout.Type<typeof Response>>("poll", {
+const pollKind = requestKind<Uint8Array, Response>("poll", {
   frames: shortFrames(FrameKind.Poll, FrameKind.Votes),
   request: { write: (bytes) => bytes, read: (bytes) => bytes },
   response: Response,
@@ -167,7 +181,7 @@ export class Polls {
     responded()
   }
 
-  private respond(peer: string, { questions, unlisted }: Request): Layout.Type<typeof Response> {
+  private respond(peer: string, { questions, unlisted }: Request): Response {
     const { bus, clock, mayAwait } = this.options
     const votes: Array<{ question: number; vote: Vote }> = []
     questions.forEach((asked, question) => {
@@ -186,7 +200,8 @@ export class Polls {
 
 const readRequest = (bytes: Buffer): Request => {
   const reader = new BodyReader(bytes)
-  const unlisted = Array.from({ length: reader.uint16() }, () => reader.text())
+  const unlisted: Array<string> = []
+  for (let left = reader.uint16(); left > 0; left--) unlisted.push(reader.text())
   const questions: Array<Question> = []
   while (!reader.atEnd) questions.push({ asks: reader.uint8(), token: reader.uint64(), clientId: reader.text() })
   return { unlisted, questions }
