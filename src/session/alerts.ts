@@ -44,7 +44,7 @@ export const sessionReplaced: AlertKind = {
   severity: "warning",
   title: "Clients have got new sessions, because a node was out of reach",
   advice:
-    "Start that node again, so that they get its queues. Messages can come late or twice. Then acknowledge this alert.",
+    "If the node is still away, start it again, so that they get its queues. Messages can come late or twice. Then acknowledge this alert.",
   manual: "docs/reference/cluster.md#after-the-wait",
   ends: "acknowledgement",
   concern: "member",
