@@ -71,6 +71,8 @@ export class Journal implements Task {
   readonly enabled: boolean
   /** The batch to which a change made now belongs. */
   batch = 1
+  /** The batch of the latest change that is not lazy. Unlike a barrier, waiting for it causes no commit. */
+  awaitedBatch = 0
   /** The highest committed batch; Infinity if nothing is recorded. */
   committed: number
   /**
@@ -682,7 +684,7 @@ export class Journal implements Task {
     this.changes++
     this.policy.addAwaited()
     if (this.takeBatch !== null && this.policy.isReady) this.flushSoon()
-    return this.batch
+    return this.awaitedBatch = this.batch
   }
 
   private changedLazily(change: LazyChange = "record"): number {

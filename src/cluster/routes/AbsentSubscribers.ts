@@ -171,7 +171,9 @@ type HolderList = ReadonlyMap<string, ReadonlyArray<FilterHolder>>
 
 interface HolderListsOptions {
   readonly bus: Bus
-  readonly journal: Pick<Journal, "deleteRecordLazily" | "putRecordLazily">
+  readonly journal: Pick<Journal, "awaitedBatch" | "committed" | "deleteRecordLazily" | "putRecordLazily" | "wait">
+  /** Runs the task in a turn of the cluster. */
+  readonly post: (task: () => void) => void
   /** The durable sessions of this node that have the filter. Undefined: it has more than `most` subscribers. */
   readonly holdersOf: (filter: string, most: number) => ReadonlyArray<FilterHolder> | undefined
 }
@@ -195,13 +197,17 @@ const keyOf = (peer: string, filter: string): string => `${peer}\n${Buffer.from(
  * Tells the peers which durable sessions hold a filter, and keeps their lists. Routes do not name sessions, so a node
  * could not tell that the sessions of a dead peer need a filter no more. A list is short: it has the first filters of a
  * node and its busy ones.
- * Invariant: a listed filter has all its durable holders or none, and its changes leave together with the routes.
+ * Invariant: a listed filter has all its durable holders or none, and its changes leave together with the routes. It has
+ * none until they are committed, because a crash can undo the arrival of a holder.
  */
 export class HolderLists implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Holders]
   private readonly options: HolderListsOptions
   /** The listed filters of this node. The one that was busy last is at the end. */
   private readonly own = new Set<string>()
+  /** The listed filters whose changes wait for these batches of the store. */
+  private readonly uncommitted = new Map<string, number>()
+  private readonly waiter = { wake: () => this.options.post(() => this.sendAll()) }
   readonly ofPeers = new Map<string, Map<string, ReadonlyArray<FilterHolder>>>()
   /** By peer, the filters that it has not got yet. */
   private readonly unsent = new Map<string, Set<string>>()
@@ -255,10 +261,23 @@ export class HolderLists implements BusPart, MembersListener {
   }
 
   private announce(filter: string): void {
+    if (this.own.has(filter)) this.uncommitted.set(filter, this.options.journal.awaitedBatch)
+    else this.uncommitted.delete(filter)
+    this.enqueue(filter)
+  }
+
+  private enqueue(filter: string): void {
     for (const filters of this.unsent.values()) filters.add(filter)
   }
 
   private sendAll(): void {
+    const { options: { journal }, uncommitted } = this
+    for (const [filter, batch] of uncommitted) {
+      if (batch > journal.committed) continue
+      uncommitted.delete(filter)
+      this.enqueue(filter)
+    }
+    if (uncommitted.size > 0) journal.wait(this.waiter)
     for (const [peer, filters] of this.unsent) {
       while (filters.size > 0) if (!this.sendSome(peer, filters)) break
     }
@@ -269,7 +288,7 @@ export class HolderLists implements BusPart, MembersListener {
     const body = this.body.reset()
     const written: Array<string> = []
     for (const filter of filters) {
-      const holders = this.own.has(filter) ? this.ownHolders(filter) : undefined
+      const holders = this.uncommitted.has(filter) ? [] : this.own.has(filter) ? this.ownHolders(filter) : undefined
       body.text(filter).uint8(holders?.length ?? unlisted)
       for (const { clientId, token } of holders ?? []) body.text(clientId).uint64(token)
       written.push(filter)

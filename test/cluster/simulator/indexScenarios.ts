@@ -209,6 +209,36 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual([cleaner.isConnected, sizesOf(stage)], [true, [0, 1, 0]])
   },
 
+  "STORE: a peer keeps messages for a dead node while the successor of its session is not committed": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, a, "sub0", "data")
+    b.disk.slowness = 600_000
+    await stage.visit(client, b, 500)
+    assert.deepEqual([client.isConnected, b.broker.sessions.size], [false, 1])
+    a.kill()
+    await world.advance(3_000)
+    await publish(stage, c, "kept")
+    b.kill()
+    b.disk.slowness = 0
+    for (const machine of [a, b]) machine.start()
+    await world.advance(4_000)
+    assert.equal(await responseTo(stage, client, a), "resumed")
+    assert.deepEqual(receivedBy(client), ["kept"])
+  },
+
+  "OPEN: a clean start begins no persistent session before its node has its links": async (stage) => {
+    const { a, b, network, world } = stage
+    await sleeper(stage, b, "sub1")
+    const heal = network.cut([["a", "b"], ["b", "a"]])
+    await stage.restart(a)
+    const client = Object.assign(stage.client(), { terms: { cleanStart: true, isDurable: true } })
+    await stage.visit(client, a, 200)
+    assert.equal(client.isConnected, false)
+    heal()
+    await world.advance(3_000)
+    assert.equal(client.isConnected, true)
+  },
+
   "DISK: a receiver with another store denies nothing": async (stage) => {
     const client = await breakMove(stage, true)
     Object.assign(stage.b.disk, { content: new StoreContent() })

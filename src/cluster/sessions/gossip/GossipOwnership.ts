@@ -118,9 +118,10 @@ export class GossipOwnership implements Ownership {
       if (this.polls.isClosed) this.close()
       else claim.attempt(true)
     }
-    // A node that has just started may not know the members yet.
-    if (request.cleanStart || !isOfClient(request.clientId)) takeover.whenResynced(request.clientId, begin)
-    else takeover.post(() => resync.afterwards(begin))
+    // A node that has just started may lack links. It could miss a session, or begin one that no member knows.
+    const needsLinks = isOfClient(request.clientId) && (request.isDurable || !request.cleanStart)
+    if (needsLinks) takeover.post(() => resync.afterwards(begin))
+    else takeover.whenResynced(request.clientId, begin)
   }
 
   changed(clientId: string): void {
