@@ -44,6 +44,9 @@ export class ClusteredBroker {
   async connect(version: Version, options: ConnectOptions = {}): Promise<TestClient> {
     const client = await TestClient.open(this.broker.addresses[0]?.port ?? 0, version)
     this.clients.push(client)
+    // A busy machine can stall this process. A node then takes the next CONNECT for an old one, and may refuse it.
+    const { reconciler } = this.broker.services.cluster
+    await until("the node has read its old input", () => (reconciler?.resync.inputAgeMillis ?? 0) === 0)
     return client.connect(options)
   }
 

@@ -92,6 +92,8 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
       const near = await (await TestClient.open(here.port, 5)).connect()
       const far = await (await TestClient.open(there.port, 5)).connect({ clientId: "far" })
       for (const client of [near, far]) await client.publish("$delayed/600/a", "x", { qos: 1 })
+      // Each process loads this part of the API at its first request. On a busy machine, that outlasts the time-out.
+      await until(async () => (await here.ctlInProcess("delayed", "cancel", "--topic", "none")).stderr === "")
       const cancelled = await here.ctlInProcess("delayed", "cancel", "--topic", "#", "--json")
       assert.deepStrictEqual([cancelled.stderr, JSON.parse(cancelled.stdout || "{}").cancelled], ["", 2])
       assert.deepInclude(await here.ctlInProcess("clients", "kick", "far"), { code: 0, stderr: "" })
