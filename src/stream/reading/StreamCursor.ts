@@ -262,9 +262,9 @@ export class StreamCursor implements LogReader {
   /** See `Streams.relist`. */
   relist(returned = ""): void {
     if (this.cancelSearch !== undefined) return
-    const state = this.nodes.get(returned)
+    // The questions on its former link may be about to fail, which would mark the node as absent again.
     // A range without `wake` keeps its order, and names the node as missing.
-    if (state !== undefined && this.options.wake !== undefined) state.absence = undefined
+    if (this.options.wake !== undefined) this.leave(returned)
     this.isListStale = true
     this.meetNodes()
   }

@@ -5,8 +5,8 @@ import { storeFailure } from "../../../src/store/Engine.ts"
 import type { Machine } from "./Machine.ts"
 import type { Stage } from "./Stage.ts"
 
-export const keepData = async (stage: Stage): Promise<void> => {
-  stage.a.site.flags = { "streams.kept.filters": ["data"], "cluster.heartbeat_interval": 10_000 }
+export const keepData = async (stage: Stage, heartbeatMillis = 10_000): Promise<void> => {
+  stage.a.site.flags = { "streams.kept.filters": ["data"], "cluster.heartbeat_interval": heartbeatMillis }
   for (const machine of stage.machines) await stage.restart(machine)
   await stage.world.advance(10_000)
 }
@@ -127,6 +127,32 @@ export const streamScenarios: Record<string, (stage: Stage) => Promise<void>> = 
 
   "a reader keeps the order of a publisher right after a silent link has recovered": readAfterSilence(1),
   "a reader keeps the order of a publisher after several time-outs on a silent link": readAfterSilence(3),
+
+  "a reader keeps the order of a publisher right after a new link has replaced a silent one": async (stage) => {
+    const { a, b, c, world } = stage
+    await keepData(stage, 1_000)
+    const [reader, publisher] = ["reader0", "pub0"].map((id) => stage.client(id))
+    reader.topicFilter = "$stream/kept@earliest"
+    await stage.visit(reader, a)
+    const { links } = a.broker.clusteredNode
+    // The rounds begin at different moments of the reader's second.
+    for (let round = 0; round < 4; round++) {
+      await world.advance(2_150)
+      c.losePower()
+      await world.advance(3_700)
+      const { epoch } = links.peers.get("c")
+      c.start()
+      while (c.broker === undefined || (links.peers.get("c")?.epoch ?? epoch) === epoch) await world.advance(10)
+      for (const machine of [c, b]) {
+        await stage.visit(publisher, machine, 10)
+        while (!publisher.isConnected) await world.advance(10)
+        publisher.publish("data", `pub0#${publisher.sent.length}`, 1)
+        while (!publisher.isIdle) await world.advance(10)
+      }
+    }
+    await world.advance(3_000)
+    assert.deepEqual(reader.received.map(({ payload }) => payload), publisher.sent.map(({ payload }) => payload))
+  },
 
   "a reader is told of a message that expired on a node whose time was behind": async (stage) => {
     const { publisher, rejoin, seen } = await publishBehind(stage, 250_000, "earliest", "5s")
