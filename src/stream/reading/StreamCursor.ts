@@ -262,7 +262,7 @@ export class StreamCursor implements LogReader {
   /** See `Streams.relist`. */
   relist(returned = ""): void {
     if (this.cancelSearch !== undefined) return
-    // The questions on its former link may be about to fail, which would mark the node as absent again.
+    // Cancels the requests on the former link of the node. Their errors would mark it as absent again.
     // A range without `wake` keeps its order, and names the node as missing.
     if (this.options.wake !== undefined) this.leave(returned)
     this.isListStale = true

@@ -65,7 +65,7 @@ interface Response {
   readonly votes: ReadonlyArray<{ readonly question: number; readonly vote: Vote }>
 }
 
-// Each peer responds to each CONNECT, mostly with its clock alone. `Layout.struct` would be too slow for that.
+// Each peer responds to each clean CONNECT, mostly with its clock alone. `Layout.struct` would cost more.
 const Response = Layout.make<Response>((from) => {
   const clock = from.uint64()
   const unlisted = new Map<string, boolean>()
