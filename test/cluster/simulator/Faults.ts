@@ -144,9 +144,9 @@ export class Faults {
         return done()
       }
       case "database restart":
-        return void world.after(world.spread(50, 2_000), both(database.server.stop(), done))
+        return void world.after(world.spread(50, 2_000), this.stopDatabase(done))
       case "database outage":
-        return muchLater(both(database.server.stop(), done))
+        return muchLater(this.stopDatabase(done))
       case "slow database": {
         const { slowness } = database.server
         const millis = world.spread(20, 1_000)
@@ -278,6 +278,17 @@ export class Faults {
       end()
       done()
     }
+  }
+
+  /** Returns the function that starts it again. */
+  private stopDatabase(done: () => void): () => void {
+    const { database, history } = this.site
+    const stop = { from: this.world.now, until: Infinity }
+    history.databaseStops.push(stop)
+    return both(database.server.stop(), () => {
+      stop.until = this.world.now
+      done()
+    })
   }
 
   /** Returns the function that heals the cuts. */

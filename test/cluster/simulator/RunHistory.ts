@@ -47,6 +47,8 @@ export class RunHistory {
   readonly lost = new Map<string, number>()
   /** Empty with the database, which survives the machines. */
   readonly lostDisks: Array<LostDisk> = []
+  /** The times in which the database server was down. */
+  readonly databaseStops: Array<{ readonly from: number; readonly until: number }> = []
   /** Moves that have failed, or whose node has crashed. */
   readonly failedMoves: Array<MoveNote> = []
   /** Moves that have failed while the database was out of their node's reach. */
@@ -121,6 +123,13 @@ export class RunHistory {
   /** When the node lost the link that it lacks at this time. Infinity if it has the link. */
   unlinkedSince(node: string, peer: string, at: number): number {
     return this.between(node, peer, at, at).find(({ cause, one }) => cause === "link" && one === node)?.from ?? Infinity
+  }
+
+  /** True if the node was down or stopped at some moment of this time. */
+  wasHalted(node: string, from: number, until: number): boolean {
+    return this.between(node, "*", from, until).some(({ cause, one }) =>
+      one === node && (cause === "down" || cause === "stop")
+    )
   }
 
   wentDown(node: string, from: number, until: number): boolean {

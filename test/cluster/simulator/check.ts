@@ -350,6 +350,18 @@ export const checkGroup = (run: Run, members: ReadonlyArray<Client>, publisher: 
   })
 }
 
+/**
+ * True if no store can have this clean start. The database and the node of the former session were down, and no node
+ * has run until the database was back.
+ */
+const isUnstored = ({ history, machines }: Run, client: Client, { acceptedAt, askedAt, terms }: Visit): boolean => {
+  const former = accepted(client).findLast((visit) => visit.askedAt < askedAt)
+  return !terms.isDurable && history.wasHalted(former?.node, acceptedAt, acceptedAt) &&
+    history.databaseStops.some(({ from, until }) =>
+      from <= askedAt && acceptedAt < until && machines.every(({ name }) => history.wasHalted(name, acceptedAt, until))
+    )
+}
+
 /** A session that its client has ended must not come back. */
 const checkEnd = (run: Run, client: Client): ReadonlyArray<Finding> => {
   const end = accepted(client).find(({ terms }) => terms.cleanStart)
@@ -370,6 +382,7 @@ const checkEnd = (run: Run, client: Client): ReadonlyArray<Finding> => {
     )
   const isOlder = isEmpty || breaksOf(run, client).some(({ from }) => from > end.askedAt)
   const text = `${client.id} got ${delivery?.payload ?? "session present 1"} after the end of its session`
+  if (isUnstored(run, client, end)) return [{ kind: "revived", text, excuse: "unstored end" }]
   // The tombstone lasts as long as the memory of the member.
   const isForgotten = forgottenBy(run, end.node, end.askedAt, end.acceptedAt).length > 0
   const excuse = isOlder ? "older session" : isForgotten ? "forgotten member" : clockExcuse(run, end)

@@ -320,5 +320,30 @@ for (
   )
 }
 
+const [quitter] = run.quitters
+const unstored = { isDurable: false, databaseFrom: 1_000, databaseUntil: 5_000, formerFrom: 1_500, survivor: "" }
+for (
+  const [name, change, expected] of [
+    ["no store can have its end", {}, "unstored end"],
+    ["its successor is persistent", { isDurable: true }, violation],
+    ["the database ran at its end", { databaseFrom: 2_500 }, violation],
+    ["the database was back before the stops", { databaseUntil: 2_500 }, violation],
+    ["its node ran at its end", { formerFrom: 2_500 }, violation],
+    ["one node never stopped", { survivor: far }, violation]
+  ] as const
+) {
+  forge(run, `a session returns, and ${name}`, "revived", expected, () => {
+    const { databaseFrom, databaseUntil, formerFrom, isDurable, survivor } = { ...unstored, ...change }
+    const visit = (node: string, at: number, terms = { cleanStart: false, isDurable: true }) =>
+      visitOf({ terms }, node, at)
+    quitter.visits.splice(0, Infinity, visit(home, 0), visit(near, 2_000, { cleanStart: true, isDurable }))
+    quitter.visits.push(visit(near, 8_000))
+    quitter.received.push({ payload: "forged", at: start + 8_100, visit: quitter.visits.at(-1) })
+    history.databaseStops.push({ from: start + databaseFrom, until: start + databaseUntil })
+    outage(home, "*", "down", formerFrom, 6_000)
+    for (const { name } of run.machines) if (name !== survivor) outage(name, "*", "stop", 3_000, 6_000)
+  })
+}
+
 assert.deepEqual(limits.filter((limit) => !covered.has(limit)), [], "each excuse has a case")
 process.exit(0)

@@ -8,7 +8,7 @@ export const exceptions = {
   "interrupted move": ["interrupted move", "silent node"],
   "moving publisher": ["moving publisher"],
   "replaced session": ["new session", "lost disk", "forgotten member"],
-  "older session": ["older session", "clock set"]
+  "older session": ["older session", "clock set", "unstored end"]
 } as const
 
 export const limits = Object.values(exceptions).flat()
@@ -87,7 +87,7 @@ export const modes = {
     faults: [...failures, ...stops, ...failuresOfTheDatabase, "lost machine", "failed adoption"],
     finalFaults: [...leaves, "return and leave"],
     extraFaults: longFaults,
-    limits: [...limitsOfOrder, "forgotten member"]
+    limits: [...limitsOfOrder, "forgotten member", "unstored end"]
   },
   workers: {
     hasDatabase: false,
