@@ -9,6 +9,7 @@ export const forwarderStubs = (now: () => number) => ({
   replaced: () => ({ ownStore: undefined, heard: () => {}, holds: () => false }),
   subscriptionsOn: () => "",
   isRemoved: () => false,
+  isUnsettled: () => false,
   needsStore: () => true,
   mayOpen: () => true,
   isBusy: () => false,

@@ -77,6 +77,7 @@ export const makeClusterRoutes = (
     },
     counts: counters,
     isRemoved: (message) => core().services.removals.covers(message),
+    isUnsettled: () => core().services.cluster.reconciler?.isUnsettled === true,
     onDefect: ({ publisher, topic }, defect) => {
       counters.forward_failed_total++
       log.error("cluster: a message from another node cannot be processed", {

@@ -46,6 +46,8 @@ export interface ForwarderNeeds extends ForwardContext {
   readonly clock: HybridClock
   /** True for the message of a removed tenant, as from the outbox of a node that was away. It is not delivered. */
   readonly isRemoved: (message: Message) => boolean
+  /** See sessions/reconcile/Absences.ts. */
+  readonly isUnsettled: () => boolean
   /** A message could not be delivered to this node's sessions, and is dropped. */
   readonly onDefect: (message: Message, defect: unknown) => void
   readonly onDropped: OnDropped
@@ -464,6 +466,9 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     } finally {
       this.origin = null
       if (numbered) {
+        // STORE: the outbox for an absent node may have these messages too, and a session can move there. Only the stored
+        // position and windows tell it that it has had them. So no PUBACK may replace this commit.
+        if (this.journal.changes !== changes && this.options.isUnsettled()) this.journal.announce(true)
         reception.frameTaken(changes, slackMillis, this)
         this.wake()
       }

@@ -96,6 +96,24 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
   }
 })
 
+/** Both messages also wait for c. The session arrives there before them, from a node that has crashed between them. */
+const moveToOutbox = (hasWindow: boolean) => async (stage: Stage) => {
+  const { b, c, world } = stage
+  const { publisher, subscriber } = await pairOn(stage, b)
+  await stage.visit(Object.assign(stage.client("sub1"), { topicFilter: publisher.id }), c)
+  await publishRarely(stage, publisher)
+  c.kill()
+  await world.advance(3_037)
+  if (hasWindow) await stage.visit(subscriber, b)
+  await publish(stage, publisher)
+  b.kill()
+  await publish(stage, publisher)
+  for (const machine of [b, c]) machine.start()
+  for (let tries = 0; tries < 1_000 && c.broker === undefined; tries++) await world.advance(5)
+  await stage.visit(subscriber, c, 5_000)
+  assert.equal(subscriber.received.at(-1).payload, publisher.sent.at(-1).payload)
+}
+
 export const slackScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...scenariosOn("a"),
   ...scenariosOn("b"),
@@ -113,6 +131,9 @@ export const slackScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     await publish(stage, publisher)
     assert.equal(await lastAfterCrash(stage, [a, b], subscriber, b), publisher.sent.at(-1).payload)
   },
+
+  "the outbox for a third node repeats no message without a later one": moveToOutbox(false),
+  "the outbox for a third node repeats no message without a later one, with a deduplication window": moveToOutbox(true),
 
   "a message without slack does not wait for the slack of an earlier one on its link": async (stage) => {
     const [rare, busy] = [await pairOn(stage, stage.b), await pairOn(stage, stage.b, 1)]
