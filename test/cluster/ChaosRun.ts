@@ -1,9 +1,8 @@
 // A cluster under load whose nodes are killed, stopped and restarted while clients move. It also checks the healed
 // cluster. Invariants: a client opens one connection at a time. The seed decides all choices of the test.
 import { setTimeout as delay } from "node:timers/promises"
-import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { type Publisher, RetainedUpdater, type Subscriber } from "../crash/clients.ts"
-import { ConnectRefused, MiniClient } from "../crash/MiniClient.ts"
+import { MiniClient } from "../crash/MiniClient.ts"
 import type { ClusterNode } from "./ClusterNode.ts"
 import { ClusterRun, enough } from "./ClusterRun.ts"
 
@@ -11,7 +10,6 @@ type Roamer = Publisher | Subscriber
 
 const attempts = 20
 const patienceMillis = 60_000
-const retryMillis = 200
 
 /** The clients of a dead node get new sessions on other nodes at once. */
 export const noWait = ["--set", "cluster.wait_after_crash=false"]
@@ -143,18 +141,6 @@ export class ChaosRun extends ClusterRun {
     const node = this.nodeOfClient.get(client.name)
     this.tell(`${client.name} at ${node}, session present ${client.client?.sessionPresent}`)
     if ("subscribeAnew" in client && client.client?.sessionPresent === false) await client.subscribeAnew()
-  }
-
-  /** Retries while the client's session is on an absent node. */
-  private async connectWhenAvailable(client: Roamer, node: ClusterNode): Promise<void> {
-    for (const deadline = performance.now() + patienceMillis;; await delay(retryMillis)) {
-      try {
-        return await client.connect(node.door)
-      } catch (error) {
-        const isUnavailable = error instanceof ConnectRefused && error.reasonCode === ReasonCode.ServerUnavailable
-        if (!isUnavailable || performance.now() > deadline) throw error
-      }
-    }
   }
 
   /** Stops the node and starts it again. With `leaves`, it hands its sessions over first. */

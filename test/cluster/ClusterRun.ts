@@ -1,11 +1,15 @@
 // Publishers and durable subscribers move between real nodes under load, and record their messages. Invariant: the seed
 // decides all choices of the test.
+import { setTimeout as delay } from "node:timers/promises"
+import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
+import { ConnectRefused } from "../crash/MiniClient.ts"
 import { seeded } from "../otp/turns.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 import { check, type Findings } from "./History.ts"
 
 const patienceMillis = 60_000
+const retryMillis = 200
 /** The limits are so high that the broker drops nothing. So each missing message is a lost one. */
 export const enough = ["--set", "queue.capacity=1000000"]
 
@@ -62,7 +66,19 @@ export class ClusterRun {
     if (client === undefined) return
     // Half of them disconnect first, and the others are taken over.
     if (this.random(2) === 0) client.client?.drop()
-    await client.connect(node.door)
+    await this.connectWhenAvailable(client, node)
+  }
+
+  /** Retries while the client's session is on an absent node, or a node has just paused. */
+  protected async connectWhenAvailable(client: Publisher | Subscriber, node: ClusterNode): Promise<void> {
+    for (const deadline = performance.now() + patienceMillis;; await delay(retryMillis)) {
+      try {
+        return await client.connect(node.door)
+      } catch (error) {
+        const isUnavailable = error instanceof ConnectRefused && error.reasonCode === ReasonCode.ServerUnavailable
+        if (!isUnavailable || performance.now() > deadline) throw error
+      }
+    }
   }
 
   /** Publishers finish what they have in flight. */

@@ -293,7 +293,8 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     const connected = () => count().filter((one) => one.connected).length
     const open = () => names.reduce((sum, name) => sum + nodes.of(name).broker.connections, 0)
     await nodes.until(() => open() === 1 && names.every((name) => nodes.of(name).broker.sessions.claiming.size === 0))
-    await nodes.until(() => names.every((name) => nodes.takeover(name).moving === 0))
+    // The connection attaches some turns after its claim.
+    await nodes.until(() => connected() > 0 && names.every((name) => nodes.takeover(name).moving === 0))
     expect(open()).toBe(1)
     expect(count().length).toBe(1)
     expect(connected()).toBe(1)

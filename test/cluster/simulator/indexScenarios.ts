@@ -48,6 +48,21 @@ const breakMove = async (stage: Stage, isStored: boolean): Promise<Client> => {
 const plain = (stage: Stage): Client => Object.assign(stage.client(), { terms: { cleanStart: true, isDurable: false } })
 
 export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "PAUSE: short pauses refuse no client that hops, and leave one of many connections": async (stage) => {
+    const { machines, world } = stage
+    for (const machine of machines) stage.starve(machine, 400)
+    const hopper = stage.client()
+    for (let hop = 0; hop < 20; hop++) {
+      await stage.visit(hopper, world.pick(machines), 0)
+      for (let millis = 0; millis < 10_000 && !hopper.isConnected; millis++) await world.advance(1)
+      assert.ok(hopper.isConnected, `hop ${hop}`)
+    }
+    const rivals = Array.from({ length: 60 }, () => stage.client("sub1"))
+    rivals.forEach((rival, index) => rival.connect(machines[index % 3].name))
+    await world.advance(8_000)
+    assert.equal(rivals.filter(({ isConnected }) => isConnected).length, 1)
+  },
+
   "WAIT: only the clients of a crashed node wait, and they lose nothing": async (stage) => {
     const { a, b, c, world } = stage
     const [own, other] = [await sleeper(stage, a, "sub0", "data"), await sleeper(stage, b, "sub1")]
