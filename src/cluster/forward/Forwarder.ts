@@ -46,7 +46,7 @@ export interface ForwarderNeeds extends ForwardContext {
   readonly clock: HybridClock
   /** True for the message of a removed tenant, as from the outbox of a node that was away. It is not delivered. */
   readonly isRemoved: (message: Message) => boolean
-  /** See sessions/reconcile/Absences.ts. */
+  /** True while a member is absent, and shortly afterwards (sessions/reconcile/Absences.ts). */
   readonly isUnsettled: () => boolean
   /** A message could not be delivered to this node's sessions, and is dropped. */
   readonly onDefect: (message: Message, defect: unknown) => void
@@ -466,8 +466,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     } finally {
       this.origin = null
       if (numbered) {
-        // STORE: the outbox for an absent node may have these messages too, and a session can move there. Only the stored
-        // position and windows tell it that it has had them. So no PUBACK may replace this commit.
+        // STORE (ADR 0009): the outbox for an absent node may have these messages too, and a session can move there. It
+        // recognizes the duplicates only by what is committed here. With one more change, no PUBACK replaces the commit.
         if (this.journal.changes !== changes && this.options.isUnsettled()) this.journal.announce(true)
         reception.frameTaken(changes, slackMillis, this)
         this.wake()

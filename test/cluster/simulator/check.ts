@@ -351,8 +351,8 @@ export const checkGroup = (run: Run, members: ReadonlyArray<Client>, publisher: 
 }
 
 /**
- * True if no store can have this clean start. The database and the node of the former session were down, and no node
- * has run until the database was back.
+ * True if no store can have this clean start. The database and the node of the former session were down. All other
+ * nodes stopped before the database was back.
  */
 const isUnstored = ({ history, machines }: Run, client: Client, { acceptedAt, askedAt, terms }: Visit): boolean => {
   const former = accepted(client).findLast((visit) => visit.askedAt < askedAt)

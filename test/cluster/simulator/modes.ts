@@ -8,10 +8,11 @@ export const exceptions = {
   "interrupted move": ["interrupted move", "silent node"],
   "moving publisher": ["moving publisher"],
   "replaced session": ["new session", "lost disk", "forgotten member"],
-  "older session": ["older session", "clock set", "unstored end"]
+  "older session": ["older session", "clock set"]
 } as const
 
-export const limits = Object.values(exceptions).flat()
+/** "unstored end" is in the table of limits below it: no store has a clean start. */
+export const limits = [...Object.values(exceptions).flat(), "unstored end"] as const
 export type Limit = (typeof limits)[number]
 
 /** The files in loads/. They begin and end in this order. */
