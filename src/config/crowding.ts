@@ -8,7 +8,7 @@ import type { Settings } from "./Settings.ts"
 const workersPerStep = 3
 /** A node's clock ticks at this interval, in ms. */
 export const tickMillis = 100
-const longestTickMillis = 500
+export const longestTickMillis = 500
 
 /** The factor is 1 with up to five workers for each core, 2 with six, 3 with nine, and so on. */
 export const slowdownOf = (settings: Settings, cores = availableParallelism()): number =>

@@ -23,7 +23,7 @@ const secondsUntilUnheard = (slowdown, questions) => {
   })
   for (const asks of questions) polls.ask({ clientId: `meter-${asks}`, token: 1, asks })
   for (const task of tasks) task()
-  for (; seconds < 100; seconds++) {
+  for (; seconds < 100; seconds += 0.5) {
     requests.tick()
     if (isUnheard) return seconds
   }

@@ -59,6 +59,20 @@ describe("the HTTP API of a cluster", { timeout: 120_000 }, () => {
     assert.deepInclude(await http.call("GET", "/api/v1/clients/?after=x"), { status: 400 })
   })
 
+  it("reports no node as missing because the asking one has paused", async () => {
+    const { apiRequests } = nodes[1]!.broker.clusteredNode!
+    const respond = apiRequests.respond.value
+    // The pause stops all three nodes. The response follows their next tick.
+    apiRequests.respond = {
+      value: async (...request) => {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_500)
+        await new Promise((resume) => setTimeout(resume, 200))
+        return respond(...request)
+      }
+    }
+    assert.deepInclude((await http.call("GET", "/api/v1/clients/")).body, { missing: [] })
+  })
+
   it("disconnects a client on the node that has it, and says so if no node has it", async () => {
     const client = await nodes[2]!.connect(5, { clientId: "m/1" })
     assert.deepInclude(await http.call("DELETE", "/api/v1/clients/m%2F1"), { status: 204, missing: [] })

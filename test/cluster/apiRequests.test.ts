@@ -73,6 +73,16 @@ describe("requests between nodes", () => {
     assert.strictEqual(String(next.body), "second")
   })
 
+  it("do not time out because of a pause of the node that asks", async () => {
+    requests.b.respond.set(() => Promise.resolve(ok(Buffer.from("x"))))
+    network.advance(200)
+    const response = requests.a.ask("b", request, 2_000)
+    await new Promise((resolve) => setImmediate(resolve))
+    network.now += 10_000
+    peers.a.tick()
+    assert.deepInclude(await settled(response), { status: 200 })
+  })
+
   it("are not carried out by a node that stood still until nobody waited", async () => {
     const done: Array<string> = []
     requests.b.respond.set(({ path }) => {

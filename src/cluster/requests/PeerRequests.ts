@@ -1,7 +1,8 @@
 // Sends requests to other nodes and serves theirs. It has the node's only table of open requests. RequestKind.ts
 // declares what can be asked. A part of the cluster.
-// Invariants: each request ends once, at most one tick after its time limit. Requests of one kind reach a peer in order.
-// They go only over links that know the secret of the cluster.
+// Invariants: each request ends once, at most one tick after its time limit. A pause of this node does not count.
+// Requests of one kind reach a peer in order. They go only over links that know the secret of the cluster.
+import { longestTickMillis } from "../../config/crowding.ts"
 import { getOrInsert, increment } from "../../std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
@@ -53,7 +54,7 @@ type AnyKind = Omit<RequestKind<unknown, unknown>, "request" | "response">
 interface Open {
   readonly peer: string
   readonly kind: AnyKind
-  readonly deadline: number
+  deadline: number
   /** Reads the response and ends the request. */
   readonly complete: (bytes: Buffer) => void
   readonly fail: (result: RequestResult<never>) => void
@@ -110,6 +111,7 @@ export class PeerRequests implements BusPart {
   private readonly openCounts = new Map<string, number>()
   private partialBytes = 0
   private lastId = 0
+  private tickedAt: number
   /** By the name of the kind, and by the frame of its request if it has its own. */
   private readonly servers = new Map<string | FrameKind, Server>()
   /** By peer and name of the kind. */
@@ -117,6 +119,7 @@ export class PeerRequests implements BusPart {
 
   constructor(options: PeerRequestsOptions) {
     this.options = options
+    this.tickedAt = options.now()
   }
 
   /** May be called in any turn. The promise never rejects. */
@@ -272,8 +275,12 @@ export class PeerRequests implements BusPart {
 
   tick(): void {
     const now = this.options.now()
-    for (const [id, { deadline }] of this.open) {
-      if (now >= deadline) this.cancel(id, "timeout", "it did not respond in time")
+    // After a pause, a response may wait in its socket, or the request may not have left yet.
+    const pause = Math.max(0, now - this.tickedAt - longestTickMillis)
+    this.tickedAt = now
+    for (const [id, open] of this.open) {
+      open.deadline = Math.min(open.deadline + pause, now + open.kind.limitMillis)
+      if (now >= open.deadline) this.cancel(id, "timeout", "it did not respond in time")
     }
   }
 

@@ -82,12 +82,16 @@ const principalOf = (request: ApiRequest): Principal => {
   return inTenant({ name, role: roles.find((one) => one === role) ?? "user", subject, mountpoint: "" }, tenant)
 }
 
-/** Reads the whole response, but stops if the other node no longer waits. Fails if the response is too long. */
+/** Reads the whole response. Fails if it is too long or too slow. */
 const readResponse = async ({ body, headers, status }: Response, limitMillis: number): Promise<ApiResponse> => {
   const chunks: Array<Uint8Array> = []
   let bytes = 0
   const reader = body?.getReader()
-  const timer = setTimeout(() => void reader?.cancel(), limitMillis)
+  let isCut = false
+  const timer = setTimeout(() => {
+    isCut = true
+    void reader?.cancel()
+  }, limitMillis)
   try {
     for (let read = await reader?.read(); read !== undefined && !read.done; read = await reader?.read()) {
       bytes += read.value.length
@@ -100,6 +104,7 @@ const readResponse = async ({ body, headers, status }: Response, limitMillis: nu
   } finally {
     clearTimeout(timer)
   }
+  if (isCut) throw new Error("the response took too long")
   return { status, headers: [...headers], body: Buffer.concat(chunks) }
 }
 
