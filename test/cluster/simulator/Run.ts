@@ -338,5 +338,17 @@ export class Run {
     ) {
       await world.advance(100)
     }
+    // A node that has restarted may have lost a will before its commit. Its backup node publishes that within 20 s.
+    for (let seconds = 0; seconds < 20 && this.devices.some((one) => this.awaitsBackup(one)); seconds++) {
+      await world.advance(1_000)
+    }
+  }
+
+  private awaitsBackup({ id, isConnected, terms }: Client): boolean {
+    return !isConnected &&
+      this.brokers.some(({ clusteredNode: { reconciler: { backup } }, services: { retainer } }) =>
+        String(retainer.get(terms.willTopic)?.payload) === "online" &&
+        [...backup.lostNodes].some(({ peer, wills }) => wills.has(id) && backup.isBack(peer.name))
+      )
   }
 }

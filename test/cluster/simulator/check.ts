@@ -48,11 +48,14 @@ export const findAll = (run: Run): ReadonlyArray<Finding> => [
 
 const accepted = ({ visits }: Client) => visits.filter(({ acceptedAt }) => acceptedAt < Infinity)
 
+/** A node can serve a CONNECT after its client has given it up. */
+const servedBy = ({ acceptedAt, endedAt }: Visit): number => Math.min(acceptedAt, endedAt + 10_000)
+
 /** True if the node of this connection could not reach a node that may have had the client's latest session. */
 const isCutOff = ({ history }: Run, { id, visits }: Client, visit: Visit): boolean => {
   const before = visits.slice(0, visits.indexOf(visit))
   const last = before.findLastIndex(({ acceptedAt }) => acceptedAt < Infinity)
-  const until = Math.min(visit.acceptedAt, visit.endedAt + 10_000)
+  const until = servedBy(visit)
   if (last < 0) return false
   // An earlier CONNECT that was served late may have taken the session to its node.
   const since = before[last].askedAt
@@ -73,12 +76,12 @@ const waitMillis = 29_800
 const mayHaveTwo = ({ history }: Run, { id, visits }: Client, visit: Visit): boolean => {
   const since = history.rests.findLast((rest) => rest < visit.askedAt) ?? 0
   const wasGivenUp = history.failedMoves.some(({ at, clientId, node }) =>
-    clientId === id && at > since && history.missedFrom(node, waitMillis, at, visit.askedAt)
+    clientId === id && at > since && history.missedFrom(node, waitMillis, at, servedBy(visit))
   )
   if (wasGivenUp) return true
   const first = visits.findIndex(({ acceptedAt }) => acceptedAt < Infinity)
-  return visits.slice(0, visits.indexOf(visit) + 1).some(({ acceptedAt, askedAt, endedAt, node, terms }, at) => {
-    const until = Math.min(acceptedAt, endedAt + 10_000)
+  return visits.slice(0, visits.indexOf(visit) + 1).some(({ askedAt, node, terms }, at) => {
+    const until = servedBy(visits[at])
     const begins = at <= first || terms.cleanStart || !visits[at - 1].terms.isDurable
     const isApart = (["cut", "freeze"] as const).some((cause) =>
       history.wereApartBy(cause, [node, "*"], askedAt - catchUpMillis, until)

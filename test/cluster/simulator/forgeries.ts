@@ -262,6 +262,13 @@ for (
     connect(near, 32_000, false)
   })
 }
+for (const [acceptedAt, expected] of [[31_100, "new session"], [30_000, violation]] as const) {
+  forge(run, `a CONNECT waits until ${acceptedAt - 1_000} ms after a broken move`, "session", expected, () => {
+    history.failedMoves.push({ clientId: client.id, node: home, at: start + 1_000 })
+    outage(home, near, "link", 1_000, 31_500)
+    client.visits.push({ ...visitOf(client, far, 29_000, false), acceptedAt: start + acceptedAt })
+  })
+}
 
 forge(run, "a publisher moves before its acknowledgement", "order", "moving publisher", () => {
   reorder(2_000, [far, near], [near])
