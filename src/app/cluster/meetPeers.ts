@@ -2,6 +2,7 @@
 // their subscribers. The waits are bounded, so a node without peers still serves its clients.
 import { Effect } from "effect"
 import { clusterTrouble } from "../../cluster/alerts.ts"
+import { Refusal } from "../../cluster/links/handshake.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -9,6 +10,8 @@ import { until, untilNone } from "../../otp/until.ts"
 
 /** A running peer has its link within this time, in ms. */
 const dialMillis = 1_000
+/** After a power failure, a peer keeps the link of this node's last start for some seconds. In ms. */
+const formerLinkMillis = 10_000
 /** The routes of a large fleet need some seconds. In ms. */
 const routesMillis = 10_000
 
@@ -21,6 +24,9 @@ export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, setti
       seeds.every(({ failures, name = "" }) => failures > 0 || name === self.name || peers.has(name))
   }
   yield* Effect.timeoutOption(until(hasTriedAll), dialMillis)
+  const isRefused = () =>
+    [...dialer.targets].some(({ name = "", refusal }) => refusal === Refusal.Name && !peers.has(name))
+  if (isRefused()) yield* Effect.timeoutOption(until(() => !isRefused()), formerLinkMillis)
   const unknown = () => [...peers.keys()].filter((name) => !routes.knows(name))
   yield* untilNone(() => unknown().length, routesMillis)
   for (const name of unknown()) {

@@ -20,6 +20,8 @@ export interface Target {
   attempt: (() => void) | undefined
   /** The last reported reason, so that each reason is reported once. */
   lastReason: string
+  /** The code with which the node has refused the last attempt (handshake.ts). */
+  refusal?: number | undefined
   /** When the last link was lost, and why. 0 if there was none. */
   lostAt: number
   lostBecause: string
@@ -112,8 +114,9 @@ export class Dialer {
   }
 
   /** Call this when an attempt failed. Returns true if the reason differs from the last one. */
-  failed(target: Target, reason: string, now: number): boolean {
+  failed(target: Target, reason: string, now: number, refusal?: number): boolean {
     this.over(target)
+    target.refusal = refusal
     const millis = backoffMillis(firstMillis, this.options.maxBackoffMillis, Math.min(target.failures++, 29))
     target.nextAt = now + withJitter(millis, 0.2, this.options.random())
     const isNewReason = target.lastReason !== reason
@@ -126,6 +129,7 @@ export class Dialer {
     this.over(target)
     target.failures = 0
     target.lastReason = ""
+    target.refusal = undefined
     // This node can have got the address of a dead member, as pods in Kubernetes do.
     const isOtherMember = target.isMember && target.name !== this.options.self
     target.nextAt = now + (isOtherMember ? firstMillis : this.options.recheckMillis)

@@ -411,7 +411,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     }, linkRefused)
     if (target === undefined) return
     this.targets.delete(link)
-    this.dialer.failed(target, reason, this.options.scheduler.now)
+    this.dialer.failed(target, reason, this.options.scheduler.now, byUs ? undefined : code)
   }
 
   greeted(link: Link): void {

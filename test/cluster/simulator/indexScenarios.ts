@@ -413,6 +413,21 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.equal(a.broker.sessions.size, 0)
   },
 
+  "PAUSE: a clean start after a pause ends a session that was resumed out of reach": async (stage) => {
+    const { a, b, network, world } = stage
+    const client = await sleeper(stage, b)
+    const heal = network.cut([["a", "b"], ["b", "a"], ["b", "c"], ["c", "b"]])
+    a.process.frozen = []
+    await world.advance(3_000)
+    assert.equal(await responseTo(stage, client, b, 500), "resumed")
+    const quitter = plain(stage)
+    world.after(300, () => world.thaw(a.process))
+    if (await responseTo(stage, quitter, a, 8_000) !== "new") assert.equal(await responseTo(stage, quitter, a), "new")
+    heal()
+    await world.advance(12_000)
+    assert.equal(await responseTo(stage, client, b), "new")
+  },
+
   "PAUSE: a node notices a second pause that begins before its next tick": async (stage) => {
     const { a, b, world } = stage
     const { resync } = a.broker.clusteredNode.takeover.options.reconciler
@@ -527,6 +542,19 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     publisher.publish("data", "early", 1)
     for (let tries = 0; tries < 100 && !publisher.isConnected; tries++) await stage.visit(publisher, b, 100)
     await world.advance(4_000)
+    assert.deepEqual([await responseTo(stage, client, a), receivedBy(client)], ["resumed", ["early"]])
+  },
+
+  "MEET: an empty node takes no client while its peers keep the links of its last start": async (stage) => {
+    const { a, b, world } = stage
+    const client = await sleeper(stage, a, "sub0", "data")
+    b.losePower()
+    b.replaceDisk()
+    b.start()
+    const publisher = Object.assign(plain(stage), { id: "pub0", reconnects: true, nodes: [b.name] })
+    publisher.publish("data", "early", 1)
+    for (let tries = 0; tries < 100 && !publisher.isConnected; tries++) await stage.visit(publisher, b, 100)
+    await world.advance(6_000)
     assert.deepEqual([await responseTo(stage, client, a), receivedBy(client)], ["resumed", ["early"]])
   },
 

@@ -54,6 +54,13 @@ export class GossipClaim {
     return !this.request.cleanStart && isOfClient(this.request.clientId)
   }
 
+  /** After a pause, a clean start has a token from before it. An absent member may have resumed the session since. */
+  private get mayBeUndone(): boolean {
+    const { askedAt, cleanStart, clientId } = this.request
+    const { reconciler } = this.parts
+    return cleanStart && isOfClient(clientId) && askedAt < reconciler.resync.doubtsBefore
+  }
+
   // --- the steps ---------------------------------------------------------------------------------------------------
 
   /** A complete index names the holder. Only the first attempt trusts it, because the session may have moved on. */
@@ -88,6 +95,9 @@ export class GossipClaim {
     const found = locator.locate(request.clientId, poll)
     const mayWait = this.waitsForMembers || now() < this.deadline
     if (this.isContested || (found._tag === "Changing" && mayWait)) return this.wait()
+    if (this.mayBeUndone && (found._tag === "Absent" || found._tag === "Lost")) {
+      return this.finish({ _tag: "Unavailable", reason: "its CONNECT has waited through a failure" })
+    }
     if (!request.resume) return this.endAll(poll)
     if (found._tag === "Held") return found.node === bus.self.name ? this.grant() : this.fetch(found.node)
     if (found._tag === "Absent" && this.waitsForMembers) return this.wait(found.node)
