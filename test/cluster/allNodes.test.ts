@@ -66,7 +66,9 @@ describe("the HTTP API of a cluster", { timeout: 120_000 }, () => {
     apiRequests.respond = {
       value: async (...request) => {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_500)
-        await new Promise((resume) => setTimeout(resume, 200))
+        const { requests } = nodes[0]!.broker.clusteredNode!
+        const { tickedAt } = requests
+        await until("a tick has seen the pause", () => requests.tickedAt > tickedAt + 2_400)
         return respond(...request)
       }
     }
