@@ -1,6 +1,6 @@
 // Single sign-on against a real provider, with the requests of the page. test/dashboard/sso.test.ts uses a browser.
 import { assert, describe, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Latch } from "effect"
 import { SignJWT } from "jose"
 import { generateKeyPairSync } from "node:crypto"
 import * as fs from "node:fs"
@@ -9,6 +9,7 @@ import * as path from "node:path"
 import { onTestFinished } from "vitest"
 import { leaseMillis } from "../../src/access/accounts/RecheckLeases.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
+import { awaitBatch } from "../../src/store/whenCommitted.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { WorkerNode } from "../cli/WorkerNode.ts"
 import { ApiClient, withHttp } from "../cluster/ApiClient.ts"
@@ -358,6 +359,18 @@ describe("the recheck", { timeout: 120_000 }, () => {
     assert.strictEqual(await whoIs(url, login), 401)
   })
 
+  it("waits until the rotated refresh token is on disk, or reports that it is not", async () => {
+    const { broker, logInAs, pass, url } = await start()
+    const login = await logInAs("ann")
+    const { engine } = broker.broker
+    const [commit, disk] = [engine.commit.bind(engine), Latch.makeUnsafe()]
+    engine.commit = (changes) => disk.whenOpen(Effect.suspend(() => commit(changes)))
+    onTestFinished(() => void disk.openUnsafe())
+    pass(15 * minute)
+    assert.strictEqual(await whoIs(url, login), ann)
+    await eventually("the warning", () => broker.lines.join().includes("not on disk yet"))
+  })
+
   it("works on a full disk, and so does the login", async () => {
     const { alerts, broker, logInAs, pass, refreshes, url } = await start()
     const { engine } = broker.broker
@@ -506,6 +519,10 @@ describe("several processes", { timeout: 240_000 }, () => {
     for (const round of [1, 2]) {
       lapse()
       assert.deepStrictEqual([await everywhere(urls, stays), refreshes()], [[ann, ann, ann], round])
+    }
+    // A request waits only for the disk of its own node, and only for two seconds.
+    for (const { broker: { services: { journal } } } of cluster.nodes.values()) {
+      await Effect.runPromise(awaitBatch(journal, journal.barrier()))
     }
     await Promise.all(["a", "b", "c"].map((name) => cluster.kill(name)))
     const later = await startAll()

@@ -57,7 +57,7 @@ export interface Login {
  * It also works while the store fails: then the operator needs the dashboard most. Returns false in that case.
  */
 export const settle = async (
-  { log, node: { clusteredNode, services: { journal } } }: SiteServices
+  { log, node: { clusteredNode, services: { journal } } }: Pick<SiteServices, "log" | "node">
 ): Promise<boolean> => {
   const stored = awaitBatch(journal, journal.barrier()).pipe(Effect.timeout(2_000), Effect.isSuccess)
   const [isStored] = await Promise.all([Effect.runPromise(stored), awaitReplicas(clusteredNode)])

@@ -1,12 +1,13 @@
 // Asks the provider again about the person behind a request, by a refresh. Providers send no logout for a person whom
 // they disable. Only a request has the cookie that decrypts the refresh token, and open streams repeat their check.
-// Invariant: a refresh token is used only under its lease, and the other nodes have its successor before the lease is over.
+// Invariant: a refresh token is used only under its lease. The disk and the other nodes have its successor before the
+// lease is over.
 import { setTimeout as sleep } from "node:timers/promises"
 import type { KeptTokens } from "../../access/accounts/PersonLogins.ts"
 import { SsoFailed } from "../../access/accounts/SsoFailed.ts"
 import { askForLease } from "../../manage/cluster/askForLease.ts"
-import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { getOrInsert } from "../../std/collections.ts"
+import { settle } from "../dashboard/login.ts"
 import { secretsInCookies } from "../loginCookie.ts"
 import type { SiteServices } from "../SiteRequest.ts"
 import { reportFailure, ssoClientOf } from "./ssoClientOf.ts"
@@ -52,7 +53,7 @@ export const recheckLogins = ({ log, node }: Pick<SiteServices, "log" | "node">)
       reportFailure(node, response)
       if (response.tokens !== undefined) await keepAndBackOff(secret, response.tokens)
     }
-    await awaitReplicas(node.clusteredNode)
+    await settle({ log, node })
     await askForLease(node.clusteredNode, people.leases, { version, isOver: true })
   }
 
