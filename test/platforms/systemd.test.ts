@@ -7,7 +7,6 @@ import packageJson from "../../package.json" with { type: "json" }
 import { writeDeb, writeRpm } from "../../scripts/release/packages.ts"
 import { packageTree } from "../../scripts/release/packageTree.ts"
 import { papers } from "../../scripts/release/papers.ts"
-import { onlyIf } from "../support/applicable.ts"
 import { brokerBinary, projectRoot } from "../support/brokerCommand.ts"
 import { eventually } from "../support/eventually.ts"
 import { debianRoot, formerRelease } from "./support/cached.ts"
@@ -78,12 +77,14 @@ describe.each(formats)("the .$format under systemd", canEnclose, ({ format, inst
   }, 1_800_000)
   afterAll(() => enclosure?.close())
 
-  it("has no error that lintian finds", onlyIf(format === "deb"), async () => {
-    // A release compresses the package.
-    const uncompressed = "uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball"
-    const command = `lintian --fail-on error --suppress-tags ${uncompressed} next/*.deb`
-    await outputOf(spawn("sh", ["-c", command], { cwd: enclosure.folder }))
-  })
+  if (format === "deb") {
+    it("has no error that lintian finds", async () => {
+      // A release compresses the package.
+      const uncompressed = "uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball"
+      const command = `lintian --fail-on error --suppress-tags ${uncompressed} next/*.deb`
+      await outputOf(spawn("sh", ["-c", command], { cwd: enclosure.folder }))
+    })
+  }
 
   it("installs a short settings file and an empty conf.d, and runs in its sandbox", async () => {
     await run(`${install} ${next}; systemctl start emqttd; emqttd ctl status`)
@@ -182,17 +183,19 @@ describe.each(formats)("the .$format under systemd", canEnclose, ({ format, inst
     })
   })
 
-  it("purges all that the broker has made, and nothing else", onlyIf(format === "deb"), async () => {
-    await run(`emqttd ctl cluster invite;
+  if (format === "deb") {
+    it("purges all that the broker has made, and nothing else", async () => {
+      await run(`emqttd ctl cluster invite;
       printf '[backup]\\ndirectory = "nightly"\\n' >/etc/emqttd/conf.d/mine.toml; systemctl restart emqttd
       cd /var/lib/emqttd; until ls nightly/*.sqlite; do sleep 0.2; done
       grep -rq 'PRIVATE KEY' files; test -s membership/secret
       touch store.sqlite.mine files/users.txt`)
-    await run("apt-get purge -y emqttd")
-    assert.sameMembers((await run("find /var/lib/emqttd /etc/emqttd ! -type d")).split("\n"), [
-      "/etc/emqttd/conf.d/mine.toml",
-      "/var/lib/emqttd/files/users.txt",
-      "/var/lib/emqttd/store.sqlite.mine"
-    ])
-  })
+      await run("apt-get purge -y emqttd")
+      assert.sameMembers((await run("find /var/lib/emqttd /etc/emqttd ! -type d")).split("\n"), [
+        "/etc/emqttd/conf.d/mine.toml",
+        "/var/lib/emqttd/files/users.txt",
+        "/var/lib/emqttd/store.sqlite.mine"
+      ])
+    })
+  }
 })
