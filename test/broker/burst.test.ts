@@ -5,6 +5,7 @@ import { Effect, Stream } from "effect"
 import { existsSync, readFileSync } from "node:fs"
 import { connect } from "node:net"
 import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { onTestFinished } from "vitest"
 import type { Broker } from "../../src/app/Broker.ts"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
@@ -212,7 +213,15 @@ describe("a burst arrives", options, () => {
     const [a, b] = await cluster.start("a", "b")
     await (await subscriber(a, "t", 1)).disconnect()
     await publishBurst(await a.connect(4), 1, burst)
-    await receiveBurst(await b.connect(4, { clientId: "reader", clean: false }), burst)
+    // A CONNECT gets "server unavailable" if the move takes long.
+    for (;; await sleep(200)) {
+      const reader = await TestClient.open(b.broker.addresses[0].port, 4)
+      b.clients.push(reader)
+      reader.sendConnect({ clientId: "reader", clean: false })
+      const { returnCode } = await reader.receive("connack")
+      if (returnCode === 0) return receiveBurst(reader, burst)
+      assert.strictEqual(returnCode, 3)
+    }
   })
 
   it.each([["out", 0], ["out", 1], ["in", 0], ["in", 1]] as const)(

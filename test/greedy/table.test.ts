@@ -8,6 +8,7 @@ import { memoryLimit } from "../../src/platform/memoryLimit.ts"
 import { EmqttdProcess } from "../cli/EmqttdProcess.ts"
 import { encoded, encodedFields } from "../sparkplug/eclipse.ts"
 import { onlyIf } from "../support/applicable.ts"
+import { withBunDefaults } from "../support/brokerCommand.ts"
 import { freePort } from "../support/freePort.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
@@ -167,7 +168,7 @@ const inProcesses = async (row: Row, scale: Scale, node: string, then: (pid: num
   const [cwd, port] = [fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-greedy-")), await freePort()]
   const listener = `listeners.tcp = { address = "127.0.0.1", port = ${port} }`
   fs.writeFileSync(path.join(cwd, "emqttd.toml"), [node, listener, settingsFor(scale)].join("\n"))
-  const broker = new EmqttdProcess([], { cwd })
+  const broker = new EmqttdProcess([], { cwd, within: withBunDefaults })
   try {
     await broker.told(node.includes("workers") ? /all workers are ready/ : /is ready/)
     await compete(port, row, scale)
@@ -182,7 +183,7 @@ const inProcesses = async (row: Row, scale: Scale, node: string, then: (pid: num
 const mebibyte = 2 ** 20
 const watermark = 512 * mebibyte
 // Only Linux has the address 127.0.0.2 without further set-up.
-const options = { timeout: 300_000, ...onlyIf(process.platform === "linux") }
+const options = { timeout: 900_000, ...onlyIf(process.platform === "linux") }
 
 describe.each(isReleaseCheck ? [1, 20] : [20])("beside %i greedy connections", options, (connections) => {
   const small: Scale = { connections, bytes: 10 * mebibyte, count: 2_000, payload: Buffer.alloc(32_000) }

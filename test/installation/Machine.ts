@@ -5,17 +5,12 @@ import * as path from "node:path"
 import { tryOr } from "../../src/std/errors.ts"
 import { Service } from "../cluster/failover/Service.ts"
 import { RecordedDisk, someSectors } from "../crash/RecordedDisk.ts"
+import { withBunDefaults } from "../support/brokerCommand.ts"
 import { freePort } from "../support/freePort.ts"
 import { childrenOf } from "../support/serverProcess.ts"
 import { SmallDisk } from "../support/SmallDisk.ts"
 
 const diskBytes = 400 * 1024 * 1024
-
-/** The tests turn down Bun's compilers and its collector. An installation has the defaults. */
-const withDefaults = [
-  "env",
-  ...Object.keys(process.env).filter((name) => /^(BUN_JSC|BUN_GC|MIMALLOC)_/.test(name)).flatMap((name) => ["-u", name])
-]
 
 export class Machine {
   readonly name: string
@@ -55,7 +50,7 @@ export class Machine {
       EMQTTD_CLUSTER__WAIT_AFTER_CRASH: "true"
     }
     this.node.start(
-      { environment, within: withDefaults, ...executable === undefined ? {} : { executable } },
+      { environment, within: withBunDefaults, ...executable === undefined ? {} : { executable } },
       cluster.map(({ node }) => node),
       `[listeners.mtls]\naddress = "127.0.0.1"\nport = ${this.tlsPort}\nproxy_protocol = true\n${this.tables}`
     )

@@ -28,7 +28,7 @@ console.error("the broker is ready")`
 
 // The tests choose their runtimes themselves. On a busy machine, npm may need minutes.
 const isDeno = process.versions["deno"] !== undefined
-describe("the npm package", { timeout: 600_000, ...onlyIf(!isDeno) }, () => {
+describe("the npm package", { timeout: 1_800_000, ...onlyIf(!isDeno) }, () => {
   let folder = ""
   let packed = ""
   let postgres: PostgresDatabase | undefined

@@ -26,3 +26,9 @@ export const sourceProgram = (file: string): Program => ({
 export const brokerProgram: Program = brokerBinary === undefined
   ? sourceProgram("src/main.ts")
   : { command: brokerBinary, args: [] }
+
+/** The tests turn down Bun's compilers and its collector. This wrapper gives a process the defaults. */
+export const withBunDefaults = [
+  "env",
+  ...Object.keys(process.env).filter((name) => /^(BUN_JSC|BUN_GC|MIMALLOC)_/.test(name)).flatMap((name) => ["-u", name])
+]

@@ -150,7 +150,10 @@ export class Party {
           method: operation.method,
           headers: this.key
         })
-        return [response.status, steady(JSON.parse(await response.text() || "null"))]
+        const body = JSON.parse(await response.text() || "null")
+        // A list names a worker that has not responded in time.
+        if (operation.method === "GET" && body?.missing?.length > 0) return this.carryOut(operation)
+        return [response.status, steady(body)]
       }
       default:
         return operation satisfies never

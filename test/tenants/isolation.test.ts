@@ -9,6 +9,7 @@ import * as path from "node:path"
 import { WorkerNode } from "../cli/WorkerNode.ts"
 import { Random } from "../mqtt/generators.ts"
 import { socketCall } from "../support/adminCall.ts"
+import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { basic } from "../support/httpBroker.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
@@ -105,7 +106,11 @@ const withWorkers = async (): Promise<Node> => {
     port: node.port,
     url: `http://127.0.0.1:${httpPort}`,
     // This request crosses the link between the workers in both directions.
-    settle: async () => void await socketCall(node.directory, "GET", "/api/v1/clients/?limit=1"),
+    settle: () =>
+      eventually("both workers respond", async () => {
+        const { body } = await socketCall(node.directory, "GET", "/api/v1/clients/?limit=1")
+        return body.missing.length === 0
+      }),
     restart: async () => {
       node.process.signal("SIGTERM")
       await node.process.ended

@@ -1,6 +1,5 @@
 // The nodes behind HAProxy are restarted one after the other under load. No device misses anything, with either store.
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
-import { isReleaseCheck } from "../../support/releaseCheck.ts"
 import { failoverCase, sharing } from "./failoverCase.ts"
 
 failoverCase({
@@ -17,7 +16,6 @@ failoverCase({
 failoverCase({
   name: "sqlite-restart",
   title: "a rolling restart with SQLite",
-  isSample: isReleaseCheck,
   play: async ({ site }) => {
     await site.begin({})
     await site.roll({})

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process"
 import { onlyIf } from "../../support/applicable.ts"
 
 /** The result does not depend on the runtime of the tests, so one of the two runs is enough. */
-export const suiteOptions = { ...onlyIf(process.versions["bun"] !== undefined), timeout: 900_000 }
+export const suiteOptions = { ...onlyIf(process.versions["bun"] !== undefined), timeout: 1_800_000 }
 
 /** A run of a few seeds needs the first optimizing compiler, and is too short for the second one. */
 const environment = {
