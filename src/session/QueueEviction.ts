@@ -116,9 +116,9 @@ export class QueueEviction implements SpaceUser {
   private *candidates(): Iterable<Candidate> {
     const { groups, scheduler: { now } } = this.services
     for (const session of this.sessions.ofClients()) {
-      const { clientId, connected, durable, isLeaving, lazyOutgoing, leftAt, owed, services: { settings } } = session
+      const { clientId, connected, durable, isLeaving, leftAt, owed, services: { settings } } = session
       if (durable === null || owed === 0 || isLeaving || settings.queue.capacity > 0) continue
-      const load = lazyOutgoing ?? { storedMessages: owed, storedBytes: durable.storedBytes }
+      const load = session.storedLoad
       if (load.storedMessages <= 0) continue
       const absentMillis = connected ? undefined : now - leftAt
       const tenant = tenantOfOwner(session.owner)

@@ -47,7 +47,7 @@ import { hasClusterColumns, type MovingSession, SessionMove } from "./move/Sessi
 import { countDropped, recordEnd } from "./outgoing/DropLog.ts"
 import { costOf, sizeOf } from "./outgoing/MemoryHolder.ts"
 import { Outgoing } from "./outgoing/Outgoing.ts"
-import { burstCapacity, graceMillis } from "./outgoing/queueCapacity.ts"
+import { burstCapacity, graceMillis, storedSizeOf } from "./outgoing/queueCapacity.ts"
 import { countDrop } from "./outgoing/ZoneDrops.ts"
 import { reportDrops } from "./reportDrops.ts"
 import type { SessionServices } from "./SessionServices.ts"
@@ -765,10 +765,12 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   /** Ends the session without its will and without giving messages back. Returns the batch of its end. */
   discard(): number {
     this.lastWill = null
+    const bytes = storedSizeOf(this.storedLoad)
     this.lazyOutgoing?.release()
     this.lazyOutgoing = null
     setStored(this, 0)
     const batch = this.durable?.end() ?? 0
+    if (this.durable !== null) this.services.budget.queueEnded(bytes)
     this.conclude()
     return batch
   }
@@ -815,8 +817,14 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (this.isOfClient) this.services.counters.sessions_ended_total++
   }
 
+  get storedLoad(): Pick<Outgoing, "storedBytes" | "storedMessages"> {
+    const { durable, lazyOutgoing, stored } = this
+    return lazyOutgoing ?? { storedMessages: stored, storedBytes: stored > 0 ? durable?.storedBytes ?? 0 : 0 }
+  }
+
   private dropMessages(): void {
     this.durable?.leave()
+    if (this.durable !== null) this.services.budget.queueEnded(storedSizeOf(this.storedLoad))
     countDropped(this, this.owed, () => this.lazyOutgoing?.countPromised() ?? this.stored)
     setStored(this, 0)
     // Without a store of its own, the session may have records of the queue of a shared group.

@@ -206,6 +206,11 @@ export class Journal implements Task {
     else this.ending.push(session)
   }
 
+  /** All sessions that have ended so far are deleted with this batch at the latest. */
+  get batchOfEndings(): number {
+    return this.batch + Math.ceil(this.ending.length / endingsAtOnce)
+  }
+
   subscription(row: SubscriptionRow): number {
     this.forming.subscribe(row)
     return this.changed()

@@ -2,7 +2,7 @@
 // long queues and history give way first. Then the broker refuses messages that it would have to store. Stored ones can
 // still be delivered, acknowledged and deleted. The log gets one line when the store is full, and one when it has space.
 import { goodNews } from "../metrics/generalAlerts.ts"
-import { sumOf } from "../std/collections.ts"
+import { increment, sumOf } from "../std/collections.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { storeFull } from "./alerts.ts"
@@ -35,6 +35,8 @@ export class SpaceBudget {
   private readonly parts: SpaceBudgetParts
   /** The batch with the last deletions. The size of the store does not show them before its commit. */
   private freeingBatch = 0
+  /** The bytes of queues that have ended, by the batch that deletes them. */
+  private readonly ended = new Map<number, number>()
   /** 0 while the disk has been full since the start. */
   private largestLimit = 0
 
@@ -79,17 +81,29 @@ export class SpaceBudget {
     return isNear ? `The store is ${Math.round(100 * usedBytes / limitBytes)} % full.` : undefined
   }
 
+  /** Call it when the journal has the end of the queue. Nothing else then gives way for its space. */
+  queueEnded(bytes: number): void {
+    if (bytes > 0) increment(this.ended, this.parts.journal.batchOfEndings, bytes)
+  }
+
   /** Called after each commit and at each tick. `committed` is the last batch that the engine has. */
   check(committed: number): void {
     const { engine, journal } = this.parts
     for (const user of this.users) user.follow?.(committed)
+    for (const batch of this.ended.keys()) if (batch <= committed) this.ended.delete(batch)
     if (engine?.space === undefined || engine.usedBytes === undefined) return
     const { space: { isReserveLow, limitBytes, maxWriteBytes }, usedBytes } = engine
     journal.maxWriteBytes = maxWriteBytes
     journal.isReserveLow = isReserveLow
     if (usedBytes < limitBytes || !this.isLimitedByDisk) this.largestLimit = Math.max(this.largestLimit, limitBytes)
     const excess = usedBytes - highWatermarkOf(limitBytes)
-    if (excess >= 0 && committed >= this.freeingBatch) this.free(excess + slackPart * this.headroomBytes)
+    const endedBytes = excess < 0 ? 0 : sumOf(this.ended.values(), (bytes) => bytes)
+    if (endedBytes > 0) journal.barrier()
+    if (excess >= endedBytes && committed >= this.freeingBatch) {
+      this.free(excess - endedBytes + slackPart * this.headroomBytes)
+    }
+    // Other queues may share those messages. Only the commit shows whether the store is full.
+    if (excess >= 0 && excess < endedBytes && !isReserveLow) return
     const leavingBytes = excess < 0 || isReserveLow ? 0 : sumOf(this.users, ({ evictableBytes = 0 }) => evictableBytes)
     const isFull =
       usedBytes - leavingBytes >= limitBytes - (journal.isOverQuota ? recoveryPart * this.headroomBytes : 0)

@@ -177,6 +177,31 @@ describe("abandoned sessions", options, () => {
     expect(node.broker.counters.store_failures_total).toBe(0)
   })
 
+  it.each(["t", "$share/g/t"])(
+    "that expire at the start of a full store make room before another queue gives way: %s",
+    async (filter) => {
+      let toml = ""
+      const node = await start("", (all) => fromToml(toml)(all).settings)
+      // Their ends take several batches.
+      for (let at = 0; at < 600; at++) await abandon(node, `idle-${at}`, "nothing")
+      await abandon(node, "app", filter)
+      await abandon(node, "historian", "plant")
+      const publisher = await node.connect(5)
+      await publishMany(publisher, "plant", Array.from({ length: 1_500 }, () => "x".repeat(500)))
+      await flood(publisher, 3_000, 1_000)
+      await node.restart()
+      const { usedBytes } = node.broker.services.budget
+      toml = `store.max_size = ${usedBytes + 100_000}`
+      for (const session of node.broker.sessions.ofClients()) {
+        if (session.clientId !== "historian") Object.assign(session, { expiresAt: Date.now() - day }).save()
+      }
+      await node.restart()
+      await eventually("the space is free", () => node.broker.services.budget.usedBytes < usedBytes / 2)
+      expect(node.broker.sessions.get("historian")?.owed).toBe(1_500)
+      expect(dropsOf(node)).toEqual(noDrops)
+    }
+  )
+
   it("leave most of the store to a stream", async () => {
     const node = await start(`store.max_size = "4MiB"\nstreams.all.filters = ["t"]`)
     await abandon(node, "app", "t")

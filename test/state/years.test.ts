@@ -164,11 +164,12 @@ it.for(runs)(
     // Queues give way, so a full disk would hide a leak. Without the app and its sessions, the store has to shrink.
     const node = await boot(program, disk.directory, home.now + 100 * dayMillis)
     await home.returnOfHistorian(node)
-    // The limit is in the broker's time, so a busy machine cannot reach it.
+    // The limit is in the broker's time, so a busy machine cannot reach it. A large store shrinks in many steps.
+    const mostHours = 1_000 + diskBytes / 500_000
     for (let hours = 0;; hours++) {
       const { sessions, storeBytes } = await node.ask("figures")
       if (sessions === 1 && storeBytes < diskBytes / 4) break
-      expect(hours, `hours with ${sessions} sessions and a store of ${storeBytes} bytes`).toBeLessThan(1_000)
+      expect(hours, `hours with ${sessions} sessions and a store of ${storeBytes} bytes`).toBeLessThan(mostHours)
       await node.ask(3_600_000)
     }
   }

@@ -2,6 +2,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
 import type { Engine } from "../../src/store/Engine.ts"
+import { defaultLimits } from "../../src/store/log/limits.ts"
+import { highWatermarkOf } from "../../src/store/Space.ts"
+import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import { PostgresServer } from "../support/PostgresServer.ts"
 import { changes, message, numbers, packetOf, queued, session } from "./rows.ts"
 import { inSqlite, withPostgres } from "./TestStore.ts"
@@ -22,6 +25,22 @@ const tidyUp = Effect.fnUntraced(function* (engine: Engine, afterStep: () => voi
 
 const addSessions = (engine: Engine, count: number) =>
   engine.commit(changes({ sessions: numbers(count).map((number) => session(number)) }), 1)
+
+inSqlite("a commit in a full store waits only until there is room again", function* ({ folder: { file } }) {
+  const maxBytes = 2 * 1024 * 1024
+  const watermark = highWatermarkOf(maxBytes)
+  const options = { file, maxBytes, log: () => {}, limits: { ...defaultLimits, ...limits } }
+  const engine = yield* openSqlite({ ...options, durability: "process" })
+  yield* addSessions(engine, 10)
+  for (let first = 1; engine.usedBytes < maxBytes; first += 500) {
+    yield* engine.commit(queued(numbers(500, first), () => numbers(10), 10), 1)
+  }
+  yield* engine.commit(changes({ sessionsEnded: numbers(10) }), 1)
+  assert.isBelow(engine.usedBytes, watermark)
+  assert.isAbove(engine.usedBytes, watermark / 2)
+  yield* tidyUp(engine)
+  assert.isBelow(engine.usedBytes, constantBytes)
+})
 
 describe("a sleeping client with one old message", () => {
   for (const [kind, receivers] of [["its own", [1]], ["a shared", [1, 2, 3]]] as const) {

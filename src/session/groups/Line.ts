@@ -18,7 +18,7 @@ import { spillAbsent } from "../outgoing/eviction.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
 import { type Delivery, surplusFactor } from "../outgoing/OutgoingQueue.ts"
-import type { QueueLoad } from "../outgoing/queueCapacity.ts"
+import { type QueueLoad, storedSizeOf } from "../outgoing/queueCapacity.ts"
 import type { Audience } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { limitOf, type Limits, type Member, type Members } from "./Members.ts"
@@ -272,9 +272,12 @@ export class Line implements Subscriber, Waiter {
     this.isOver = true
     // The store must get no later change of these deliveries.
     for (const loan of this.loans) loan.done = true
+    const bytes = storedSizeOf(this.outgoing)
     this.outgoing.release()
     this.settle()
-    if (this.isSaved) this.state?.end()
+    if (!this.isSaved || this.state === null) return
+    this.state.end()
+    this.services.budget.queueEnded(bytes)
   }
 }
 

@@ -117,7 +117,7 @@ export class StoreFile {
     this.isBatchPending = false
     // Far from the limit an estimate is enough, and the acknowledgements need not wait for the exact size.
     this.usedBytes += batch.length
-    if (this.isNearLimit) this.maintain((opened) => this.checkpointAll(opened))
+    if (this.isNearLimit) this.maintain((opened) => this.reclaim(opened))
     return this.usedBytes
   }
 
@@ -130,7 +130,7 @@ export class StoreFile {
       if (this.isWalCheckpointDue(opened)) {
         this.walCheckpointAt = walCheckpointPages
         this.checkpointWalNow(opened)
-        this.measure(opened)
+        this.reclaim(opened)
       } else if (store.isCheckpointDue) this.checkpointStep(opened)
     })
   }
@@ -144,8 +144,7 @@ export class StoreFile {
   watchDisk(): void {
     if (!this.isInPlace) return
     const watch = (opened: Opened) => {
-      this.measure(opened)
-      if (this.isNearLimit) this.checkpointAll(opened)
+      this.reclaim(opened)
       while (!this.isBatchPending && this.reserve.grow(opened)) {
         this.checkpointWalNow(opened)
         this.measure(opened)
@@ -176,7 +175,7 @@ export class StoreFile {
       else if (this.missingPages(statements) <= 0) return false
       // The steps of one checkpoint write many of the same pages, and the database needs only their last state.
       if (!store.wantsCheckpoint || this.isWalCheckpointDue(opened)) this.checkpointWalNow(opened)
-      this.measure(opened)
+      this.reclaim(opened)
       // A quiet broker does not need the pages of a checkpoint in its cache.
       if (hasWork) statements.exec("PRAGMA shrink_memory")
       return hasWork || this.surplusPages(statements) > 0
@@ -320,7 +319,6 @@ export class StoreFile {
     this.guard.close()
   }
 
-  /** Then each commit is checkpointed at once. So the budget acts on a size without finished messages. */
   private get isNearLimit(): boolean {
     return this.usedBytes >= highWatermarkOf(this.space.limitBytes)
   }
@@ -365,6 +363,18 @@ export class StoreFile {
   private checkpointAll(opened: Opened): void {
     while (!opened.store.isEmpty) this.checkpointStep(opened)
     this.measure(opened)
+  }
+
+  /**
+   * Measures the size, and checkpoints while it is near the limit. So the budget acts on a size without finished
+   * messages. The rest of a large deletion follows between the commits.
+   */
+  private reclaim(opened: Opened): void {
+    this.measure(opened)
+    while (this.isNearLimit && !opened.store.isEmpty) {
+      this.checkpointStep(opened)
+      this.measure(opened)
+    }
   }
 
   /** Returns some free pages to the file system. */
