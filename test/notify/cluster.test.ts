@@ -178,6 +178,8 @@ describe("the notifiers of a cluster", () => {
     await hurry("no member is down", () => !["a", "b", "c"].some(isDown), 0)
     const ends = () => inbox.received.flatMap(({ ended }) => ended.map(({ subject }) => subject))
     await hurry("the ends", () => ends().length >= 3)
+    // If minutes passed before the webhook's response, the other nodes would take over.
+    await told(inbox.received.length)
     await allLines("c")
     assert.sameMembers(ends(), ["a", "b", "c"])
   })
