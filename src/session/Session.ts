@@ -206,6 +206,12 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     return this.lazyOutgoing?.owed ?? this.stored
   }
 
+  /** The part of its queue that is in the store. */
+  get storedLoad(): Pick<Outgoing, "storedBytes" | "storedMessages"> {
+    const { durable, lazyOutgoing, stored } = this
+    return lazyOutgoing ?? { storedMessages: stored, storedBytes: stored > 0 ? durable?.storedBytes ?? 0 : 0 }
+  }
+
   /** For the management API and for the parts of the session, which only read. */
   get client(): ClientConnection | null {
     return this.connection
@@ -815,11 +821,6 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
     this.timer = undefined
     if (this.isOfClient) this.services.counters.sessions_ended_total++
-  }
-
-  get storedLoad(): Pick<Outgoing, "storedBytes" | "storedMessages"> {
-    const { durable, lazyOutgoing, stored } = this
-    return lazyOutgoing ?? { storedMessages: stored, storedBytes: stored > 0 ? durable?.storedBytes ?? 0 : 0 }
   }
 
   private dropMessages(): void {

@@ -23,7 +23,7 @@ import { promisify } from "node:util"
 import { expect, it, onTestFinished } from "vitest"
 import { threads } from "../../scripts/release/threads.ts"
 import { onlyIf } from "../support/applicable.ts"
-import { projectRoot } from "../support/brokerCommand.ts"
+import { projectRoot, withBunDefaults } from "../support/brokerCommand.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { canMount, SmallDisk } from "../support/SmallDisk.ts"
 import { TestClient } from "../support/TestClient.ts"
@@ -48,9 +48,6 @@ const warmUpMonths = 4
 const noise = randomBytes(stateBytes).toString("base64")
 const historian = { clientId: "historian", clean: false, properties: { sessionExpiryInterval: 0xffff_ffff } }
 
-/** The test run delays Bun's collector and allocator. This broker needs their defaults, as its memory is measured. */
-const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:BUN|MIMALLOC)_/.test(name)))
-
 const median = (values: ReadonlyArray<number>): number =>
   values.toSorted((one, other) => one - other)[values.length >> 1] ?? NaN
 
@@ -68,7 +65,9 @@ const bundle = async (): Promise<string> => {
 }
 
 const boot = async (program: string, data: string, bootedAt: number) => {
-  const child = spawn(bun, [program, data], { env: { ...environment, BOOTED_AT: String(bootedAt) } })
+  // Its memory is measured.
+  const [command, ...args] = [...withBunDefaults, bun, program, data]
+  const child = spawn(command, args, { env: { ...process.env, BOOTED_AT: String(bootedAt) } })
   const ended = once(child, "close")
   const cutPower = async () => void (child.kill("SIGKILL"), await ended)
   onTestFinished(cutPower)
