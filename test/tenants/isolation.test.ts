@@ -101,15 +101,17 @@ const inProcess = async (dataDir = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd
 const withWorkers = async (): Promise<Node> => {
   const httpPort = await freePort()
   const settings = ["http.enabled=true", `http.port=${httpPort}`, "authentication.links=users"]
+  const url = `http://127.0.0.1:${httpPort}`
   const nodeOf = (node: WorkerNode): Node => ({
     dataDir: node.directory,
     port: node.port,
-    url: `http://127.0.0.1:${httpPort}`,
+    url,
     // This request crosses the link between the workers in both directions.
     settle: () =>
       eventually("both workers respond", async () => {
-        const { body } = await socketCall(node.directory, "GET", "/api/v1/clients/?limit=1")
-        return body.missing.length === 0
+        const response = await fetch(`${url}/api/v1/clients/?limit=1`, { headers: basic(`settle:${secret}`) })
+        const { missing } = await response.json()
+        return response.ok && missing.length === 0
       }),
     restart: async () => {
       node.process.signal("SIGTERM")
@@ -124,7 +126,9 @@ const withWorkers = async (): Promise<Node> => {
       node.close()
     }
   })
-  return nodeOf(await WorkerNode.start(...settings.flatMap((one) => ["--set", one])))
+  const first = nodeOf(await WorkerNode.start(...settings.flatMap((one) => ["--set", one])))
+  const { secret } = await create(first, "keys", { name: "settle", role: "administrator" })
+  return first
 }
 
 const create = async ({ dataDir }: Node, kind: string, body: object) => {
