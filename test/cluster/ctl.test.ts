@@ -94,4 +94,19 @@ describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
     await after.disconnect()
     await before.disconnect()
   })
+
+  it("a node that has restarted alone reports no majority", async () => {
+    const a = await farm.start("a@test")
+    const b = await farm.start("b@test", "--cluster", a.address)
+    await a.logged("cluster: link up", "node=b@test")
+    const sleeper = await (await TestClient.open(b.port, 4)).connect({ clientId: "sleeper", clean: false })
+    await sleeper.subscribe("data", 1)
+    await b.kill()
+    // The PUBACK waits for a commit, so the store then has the member.
+    const publisher = await (await TestClient.open(a.port, 5)).connect({ clientId: "publisher" })
+    await publisher.publish("data", "1", { qos: 1 })
+    await a.kill()
+    const again = await farm.start("a@test")
+    assert.match((await again.ctl("cluster", "status")).stdout, /^majority +NOT seen/m)
+  })
 })

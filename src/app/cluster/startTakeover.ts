@@ -11,7 +11,7 @@ import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.t
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
-import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
+import { isInMinority, type PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../startCore.ts"
@@ -145,8 +145,7 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
     ...sharedOptions(needs),
     table,
     databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
-    isAmongOthers: () =>
-      needs.clusteredNode.membership.seesMajority && needs.clusteredNode.lifecycle.recoveries.size === 0,
+    isAmongOthers: () => !isInMinority(needs.clusteredNode) && needs.clusteredNode.lifecycle.recoveries.size === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services
       if (failure === undefined) return log.info("cluster: the table of owners responds again", {})

@@ -108,7 +108,10 @@ export class Membership implements BusPart, Members {
   private tableAt = 0
   private majorityIsKnown = false
   private isLeaving = false
-  /** True if more than half of the machines have a member that is alive or suspect, this one included. */
+  /**
+   * True if more than half of the machines have a member that is alive or suspect, this one included. It omits members
+   * that are absent since this node's start, so decide by `isInMinority`.
+   */
   seesMajority = true
 
   constructor(options: MembershipOptions) {

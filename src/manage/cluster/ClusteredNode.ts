@@ -42,7 +42,7 @@ export const isOutOfCluster = (node: ClusteredNode | undefined): boolean =>
   node !== undefined && node.state !== "member"
 
 /** A node that has restarted during a split knows the other side only from its store. */
-export const isInMinority = ({ membership, routes }: ClusteredNode): boolean => {
+export const isInMinority = ({ membership, routes }: Pick<ClusteredNode, "membership" | "routes">): boolean => {
   const { absent, running } = membership.machines.count([membership.self, ...membership.present], routes.others())
   return !membership.seesMajority || running <= absent
 }

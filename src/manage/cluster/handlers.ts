@@ -31,7 +31,7 @@ import {
   type MembersRemoved,
   type Removal
 } from "./api.ts"
-import { type ClusteredNode, describeHeld, type HeldState } from "./ClusteredNode.ts"
+import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
 
 export const handlers: Handlers<typeof ClusterApi> = (node) => {
@@ -138,7 +138,7 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
     // The lower version of the handshake only serves to refuse old nodes.
     protocol: { lowest: links.self.version, highest: links.self.version },
     secrets: links.secrets.filter((secret) => secret !== "").length,
-    majority: membership.seesMajority,
+    majority: !isInMinority(clusteredNode),
     minority: settings.minority,
     members: [...table.members.values()]
       .filter(({ name, status }) => status !== "left" || name === self)

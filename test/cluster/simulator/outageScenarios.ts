@@ -35,7 +35,41 @@ const breakMove = async (stage: Stage, next: "a" | "b" | "c"): Promise<void> => 
   assert.deepEqual(payloadsOf(member).sort(), payloads)
 }
 
+/** All nodes stop, and c starts alone. So it knows the others only from its store. Returns the function that isolates c. */
+const startAlone = async ({ a, b, c, machines, network, world }: Stage) => {
+  for (const machine of machines) machine.stop(() => {})
+  await world.advance(15_000)
+  c.start()
+  await world.advance(4_000)
+  return () => network.cut([a.name, b.name, databaseHost].flatMap((name) => [[c.name, name], [name, c.name]]))
+}
+
 export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "HALF: a node that has started alone confirms no clean start without the database": async (stage) => {
+    const client = stage.client()
+    await stage.visit(client, stage.a)
+    const isolate = await startAlone(stage)
+    const heal = isolate()
+    client.terms = { cleanStart: true, isDurable: false }
+    await stage.visit(client, stage.c, 3_000)
+    assert.ok(!client.isConnected)
+    heal()
+    await stage.visit(client, stage.c, 5_000)
+    assert.ok(client.isConnected)
+  },
+
+  "HALF: a node that has started alone disconnects its clients when it loses the database": async (stage) => {
+    const { c, world } = stage
+    const isolate = await startAlone(stage)
+    const client = stage.client()
+    await stage.visit(client, c)
+    isolate()
+    await world.advance(10_000)
+    assert.ok(client.isConnected)
+    await world.advance(10_000)
+    assert.ok(!client.isConnected)
+  },
+
   ...Object.fromEntries((["a", "b", "c"] as const).map((next) => [
     `the copy of a broken move repeats no message of a group when its client goes to ${next}`,
     (stage: Stage) => breakMove(stage, next)

@@ -4,7 +4,7 @@
 // permits it.
 import { Effect } from "effect"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
-import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import { type ClusteredNode, isInMinority } from "../../../manage/cluster/ClusteredNode.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../otp/until.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
@@ -66,12 +66,16 @@ const inMajorityMillis = 60_000
  */
 const releaseClientsIfCutOff = (
   { listeners, services: { log } }: Broker,
-  { membership }: ClusteredNode,
+  node: ClusteredNode,
   lease: HeldLease
 ): Effect.Effect<never> => {
+  // A member has no status until this node has heard of it since its start.
+  const isAbsent = ({ name }: MemberRow) => {
+    const status = node.membership.status(name)
+    return status === undefined ? node.routes.others().has(name) : status === "dead"
+  }
   const isCutOff = () =>
-    lease.age >= (membership.seesMajority ? inMajorityMillis : inMinorityMillis) &&
-    lease.watch.members.some(({ name }) => membership.status(name) === "dead")
+    lease.age >= (isInMinority(node) ? inMinorityMillis : inMajorityMillis) && lease.watch.members.some(isAbsent)
   return Effect.forever(Effect.gen(function* () {
     yield* until(isCutOff, checkMillis)
     log.error(
