@@ -44,6 +44,8 @@ describe("the forms of the dashboard", patient, () => {
     await form.getByText("More settings").click()
     await ui.sees("expected a whole number from 1 to 10,000,000", errorAt("Maximum connections"))
     await ui.checkAccessibility("a listener with all fields")
+    // The last click came before or after the error. This one comes after it.
+    await form.getByText("More settings").click()
     await ui.press("Save")
     await form.locator("input:focus[aria-invalid=true]").waitFor()
     assert.isEmpty(await stored("listeners"))

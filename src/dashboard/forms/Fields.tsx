@@ -204,7 +204,7 @@ interface MoreProps {
   readonly title?: string
 }
 
-/** Folds all other fields away. They open by themselves if one of them has an error. */
+/** Folds all other fields away. They open by themselves and stay open while one of them has an error. */
 export const MoreFields = ({ besides, of, title = t.moreSettings }: MoreProps) => {
   const basis = useBasis()
   const errorsAt = useErrors(of)
@@ -218,12 +218,18 @@ export const MoreFields = ({ besides, of, title = t.moreSettings }: MoreProps) =
     !besides.includes(one.key) && (isOffered(one) || errorsAt(one.key).length > 0)
   )
   const set = others.filter(isSet).length
-  const isShown = isOpen || others.some(({ key }) => errorsAt(key).length > 0)
+  const hasError = others.some(({ key }) => errorsAt(key).length > 0)
+  const isShown = isOpen || hasError
+  // If the browser closed the element while `open` stays true, no render would open it again.
+  const toggle = (event: Event) => {
+    event.preventDefault()
+    setOpen(hasError || !isShown)
+  }
   return others.length === 0
     ? null
     : (
       <details class="more" open={isShown} onToggle={(event) => setOpen(event.currentTarget.open)}>
-        <summary>
+        <summary onClick={toggle}>
           {title} <span class="count">{t.howMany(others.length, set)}</span>
         </summary>
         {isShown && <Fields of={of} names={others.map(({ key }) => key)} />}
