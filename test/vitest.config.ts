@@ -30,8 +30,8 @@ export default defineConfig({
       BUN_JSC_numberOfGCMarkers: "1",
       BUN_JSC_useConcurrentGC: "0"
     },
-    // These end only tests that hang. A test that waits for an event may take long on a slow, busy machine.
-    testTimeout: 120_000,
-    hookTimeout: 120_000
+    // These end only tests that hang. Beside four other files on a slow machine, a test takes ten times as long as alone.
+    testTimeout: 300_000,
+    hookTimeout: 300_000
   }
 })

@@ -161,7 +161,7 @@ const rows: ReadonlyArray<readonly [string, Outcome, (given: Given) => Story | P
 const versions = ["TLSv1.2", "TLSv1.3"] as const
 
 // Deno cannot resume a session as a client. To try a broker on Deno, name a wrapper in EMQTTD_BINARY.
-describe.each([1, 2])("trust with %i worker(s)", { timeout: 240_000 }, (workers) => {
+describe.each([1, 2])("trust with %i worker(s)", (workers) => {
   const cwd = fs.mkdtempSync(join(tmpdir(), "emqttd-trust-"))
   const opened: Array<TlsClient> = []
   let broker: EmqttdProcess
@@ -284,7 +284,7 @@ describe.each([1, 2])("trust with %i worker(s)", { timeout: 240_000 }, (workers)
     broker.signal("SIGTERM")
     await broker.ended
     fs.rmSync(cwd, { recursive: true })
-  }, 240_000)
+  })
 
   const table = rows.map(([name, outcome], row) => ({ name, outcome, row }))
   const connectedOf = (row: number) => prepared[row]?.connected.flatMap(({ clients }) => clients) ?? []

@@ -15,7 +15,7 @@ afterEach((context) => {
   cluster = undefined
 })
 
-describe("a bridge in a cluster", { timeout: 120_000 }, () => {
+describe("a bridge in a cluster", () => {
   it("runs on one node, which sends the messages of all nodes once and in order", async () => {
     const { nodes } = cluster = await BridgedCluster.start(3)
     const runner = await cluster.runner()

@@ -11,7 +11,7 @@ import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 
-it("a moving queue waits while the store of the next node has no room", { timeout: 300_000 }, async () => {
+it("a moving queue waits while the store of the next node has no room", async () => {
   const bridge = bridgeSettings("far", `mqtt://127.0.0.1:${await freePort()}`, [{ filter: "load/#" }])
   const cluster = new BrokerCluster((settings) => ({
     ...settings,

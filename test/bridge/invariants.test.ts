@@ -66,7 +66,7 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
     }
   })
 
-  it("four brokers with random bridges deliver each message once", { timeout: 60_000 }, async () => {
+  it("four brokers with random bridges deliver each message once", async () => {
     const random = seeded(seed)
     const brokers = new BridgedBrokers()
     onTestFinished(() => brokers.stop())

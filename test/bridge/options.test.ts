@@ -17,7 +17,7 @@ const started = async (settings: string) => {
 
 const shown = (broker: RestartedBroker): string => broker.ctl("bridges", "show", "far", "--json")
 
-describe("a bridge", { timeout: 120_000 }, () => {
+describe("a bridge", () => {
   it.skipIf(opensslMissing !== undefined)("runs over TLS with a client certificate, and over WebSocket", async () => {
     const files = (name: string) =>
       Object.entries({ ca: "ca.crt", certificate: `${name}.crt`, key: `${name}.key` })

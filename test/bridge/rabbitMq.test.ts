@@ -68,7 +68,7 @@ describe("bridges to RabbitMQ", releaseOnly, () => {
       })
     }))
     await Promise.all([connectHere(), connectThere()])
-  }, 300_000)
+  })
 
   afterAll(async () => {
     await Promise.all([here?.endAsync(true), there?.endAsync(true), broker?.stop()])
@@ -87,7 +87,7 @@ describe("bridges to RabbitMQ", releaseOnly, () => {
     for (const { name } of bridges) await carriesBothWays(name, "second")
     const warned = broker.lines.filter((line) => line.includes("takes messages with a lower QoS"))
     expect(warned.map((line) => /v\dq\d/.exec(line)[0]).sort()).toEqual(["v3q2", "v5q2"])
-  }, 300_000)
+  })
 
   it("get the messages that RabbitMQ has kept while this broker restarts", async () => {
     await here.endAsync()

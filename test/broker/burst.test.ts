@@ -25,7 +25,6 @@ import { TestClient } from "../support/TestClient.ts"
 
 /** More than twice `session.mailbox_capacity`. */
 const burst = isReleaseCheck ? 100_000 : 10_000
-const options = { timeout: 300_000 }
 const MIB = 1024 * 1024
 
 const start = async (change?: (settings: Settings) => Settings) => {
@@ -42,7 +41,7 @@ const subscriber = async (node: Pick<DurableBroker, "connect">, filter: string, 
   return client
 }
 
-describe("a connected subscriber", options, () => {
+describe("a connected subscriber", () => {
   it.each(
     [
       ["t", 1, true, 100_000],
@@ -97,7 +96,7 @@ const stalledReader = async ({ broker }: DurableBroker, filter: string) => {
   return socket
 }
 
-describe("a subscriber that stalls", options, () => {
+describe("a subscriber that stalls", () => {
   it("stays within the memory, and only its own messages are dropped", async () => {
     const node = await start((all) => ({ ...all, queue: { ...all.queue, maxMemoryBytes: 4 * MIB } }))
     await stalledReader(node, "#")
@@ -134,7 +133,7 @@ describe("a subscriber that stalls", options, () => {
   })
 })
 
-describe.each(["t", "$share/g/t"])("an absent subscriber of %s", options, (filter) => {
+describe.each(["t", "$share/g/t"])("an absent subscriber of %s", (filter) => {
   const leave = async (node: DurableBroker, qos: 0 | 1 = 1) => {
     await (await subscriber(node, filter, qos)).disconnect()
     await eventually("the client has left", () => node.broker.sessions.get("reader")?.connected === false)
@@ -188,7 +187,7 @@ describe.each(["t", "$share/g/t"])("an absent subscriber of %s", options, (filte
   })
 })
 
-describe("a burst arrives", options, () => {
+describe("a burst arrives", () => {
   it.each([["t", 0], ["t", 1], ["t", 2], ["$share/g/t", 1]] as const)(
     "on another node: %s, QoS %i",
     async (filter, qos) => {

@@ -78,7 +78,6 @@ const attack = (inner: InnerBroker, random: (below: number) => number): Promise<
 describe("a flood of mutated packets", () => {
   it(
     `${packets} packets (seed ${seed}): two other clients lose nothing, memory is level`,
-    { timeout: 180_000 },
     async () => {
       const inner = await startInnerBroker((settings) => ({
         ...settings,

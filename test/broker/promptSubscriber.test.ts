@@ -6,7 +6,7 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { stopClock } from "../support/stopClock.ts"
 
-it("the subscriber's PUBACKs take the place of most commits", { timeout: 60_000 }, async () => {
+it("the subscriber's PUBACKs take the place of most commits", async () => {
   let commits = 0
   const open = Effect.map(openMemory, (engine) =>
     engineWith(engine, {

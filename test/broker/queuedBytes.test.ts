@@ -41,7 +41,7 @@ it("the memory does not grow with the messages of absent clients, and a full que
     await again.acknowledge(publish)
   }
   await again.expectNothing()
-}, 120_000)
+})
 
 describe("queue.max_memory", () => {
   it("leaves the messages of durable sessions on disk, and loses none of them", async () => {

@@ -19,7 +19,6 @@ import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { canMount, SmallDisk } from "../support/SmallDisk.ts"
 import type { TestClient } from "../support/TestClient.ts"
 
-const options = { timeout: 300_000 }
 const mebibyte = 1024 * 1024
 const day = 86_400_000
 
@@ -59,7 +58,7 @@ const flood = async (publisher: TestClient, count: number, size: number, atOnce 
   }
 }
 
-describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a day", options, (filter) => {
+describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a day", (filter) => {
   it("gets a long backlog, which takes no memory, also over a restart and a crash", async () => {
     const node = await start()
     await abandon(node, "reader", filter)
@@ -148,7 +147,7 @@ describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a 
   })
 })
 
-describe("abandoned sessions", options, () => {
+describe("abandoned sessions", () => {
   const outliveThem = async (node: DurableBroker, count: number, size: number, atOnce?: number) => {
     for (let at = 0; at < 10; at++) await abandon(node, `app-${at}`, "#", (at + 1) * day)
     await abandon(node, "device", "command", 20 * day)
@@ -220,7 +219,7 @@ describe("abandoned sessions", options, () => {
   })
 })
 
-describe("a store that cannot see its disk", options, () => {
+describe("a store that cannot see its disk", () => {
   /** Stores 3,000 messages. After a restart the store reports the `sums` of a larger queue. */
   const startWith = async (sums: Partial<StoredSession>) => {
     const engine = await Effect.runPromise(Effect.scoped(openMemory))
@@ -250,7 +249,7 @@ describe("a store that cannot see its disk", options, () => {
   })
 })
 
-it.each(["reconnects", "is handed over"])("a long queue stays whole when its session %s", options, async (way) => {
+it.each(["reconnects", "is handed over"])("a long queue stays whole when its session %s", async (way) => {
   const cluster = new BrokerCluster((all) => ({ ...all, cluster: { ...all.cluster, suspicionTimeoutMillis: 60_000 } }))
   onTestFinished(() => cluster.stop())
   const [a, b] = await cluster.start("a", "b")

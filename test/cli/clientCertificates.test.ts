@@ -12,7 +12,7 @@ import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 
-describe.skipIf(mosquittoMissing ?? opensslMissing)("client certificates", { timeout: 240_000 }, () => {
+describe.skipIf(mosquittoMissing ?? opensslMissing)("client certificates", () => {
   const cwd = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-clients-"))
   let port = 0
   let broker: EmqttdProcess
@@ -48,7 +48,7 @@ describe.skipIf(mosquittoMissing ?? opensslMissing)("client certificates", { tim
     const { stderr, stdout } = await run(["init", ...flags], { cwd, input: "secret\n" })
     assert.include(stdout, "Java refuses the host name my_host", stderr)
     await start()
-  }, 120_000)
+  })
   afterAll(async () => {
     await stop()
     fs.rmSync(cwd, { recursive: true })

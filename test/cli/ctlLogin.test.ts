@@ -13,7 +13,7 @@ import { OidcProvider } from "../support/OidcProvider.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { EmqttdProcess } from "./EmqttdProcess.ts"
 
-describe.skipIf(opensslMissing !== undefined)("ctl login", { timeout: 240_000 }, () => {
+describe.skipIf(opensslMissing !== undefined)("ctl login", () => {
   let provider: OidcProvider
   let node: FreshNode
   let ca = ""
@@ -36,7 +36,7 @@ describe.skipIf(opensslMissing !== undefined)("ctl login", { timeout: 240_000 },
       await response.text()
       return response.ok && !response.headers.has(missingHeader)
     })
-  }, 240_000)
+  })
   afterAll(() => Promise.all([node.remove(), provider.stop()]))
 
   /** One person's commands and files. */

@@ -33,7 +33,7 @@ const remote = async (
   return (...args: ReadonlyArray<string>) => run(["ctl", ...args], { environment, cwd: farm.directory })
 }
 
-describe("emqttd ctl --url", { timeout: 300_000 }, () => {
+describe("emqttd ctl --url", () => {
   it("asks one node for all, and names one that stands still", async () => {
     const port = await freePort()
     // The link to a node that stands still stays up for the time of the test.

@@ -9,7 +9,7 @@ it("adds up the rows that several workers have for one filter", () => {
   expect(oneRowPerFilter([row("a", 1), row("a", 2), row("b", 1)])).toEqual([row("a", 3), row("b", 1)])
 })
 
-it("shows each filter on one page, with the subscribers of all workers", { timeout: 120_000 }, async () => {
+it("shows each filter on one page, with the subscribers of all workers", async () => {
   const node = await WorkerNode.start()
   onTestFinished(() => node.close())
   const clients = await node.spread()

@@ -18,7 +18,7 @@ const newFolder = (): string => fs.mkdtempSync(path.join(root, "broker-"))
 const init = (cwd: string, ...flags: ReadonlyArray<string>) =>
   run(["init", "--user", "ann", ...flags], { cwd, input: `${password}\n` })
 
-it.skipIf(pebbleMissing)("a client verifies the certificate after init --acme", { timeout: 200_000 }, async (test) => {
+it.skipIf(pebbleMissing)("a client verifies the certificate after init --acme", async (test) => {
   const [cwd, pebble, port] = [newFolder(), await preparePebble({}), await freePort(3)]
   test.onTestFinished(pebble.remove)
   await pebble.start()

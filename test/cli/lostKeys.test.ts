@@ -9,7 +9,7 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 import { eventually } from "../support/eventually.ts"
 
-it("a certificate whose key is lost is revoked, or the command names it", { timeout: 120_000 }, async (test) => {
+it("a certificate whose key is lost is revoked, or the command names it", async (test) => {
   const cwd = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-lost-"))
   const socket = path.join(cwd, "real.sock")
   const node = new DurableBroker((settings) => ({ ...settings, admin: { ...defaultSettings.admin, socket } }))

@@ -30,7 +30,7 @@ const clientOfEach = async (node: WorkerNode) => {
   return [clients.get(1) ?? assert.fail(), clients.get(2) ?? assert.fail()] as const
 }
 
-it("workers refuse clients only while their sum is above the watermark", { timeout: 300_000 }, async () => {
+it("workers refuse clients only while their sum is above the watermark", async () => {
   const node = running = await WorkerNode.start(...[
     `node.memory_high_watermark=${watermark / memoryLimit()}`,
     "overload.max_event_loop_lag=0s",

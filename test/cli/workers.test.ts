@@ -78,7 +78,7 @@ describe("the settings of a worker", () => {
   })
 })
 
-describe("workers", { timeout: 300_000 }, () => {
+describe("workers", () => {
   it("are one broker: messages cross, ctl shows all of it, SIGTERM ends all of them with exit code 0", async () => {
     const node = await start()
     const all = await node.spread()

@@ -44,7 +44,7 @@ describe("PendingHandshakes", () => {
 })
 
 describe("300 silent connections of one address that are opened again and again", () => {
-  it("do not keep out a node of the same address, and the log names the setting", { timeout: 300_000 }, async () => {
+  it("do not keep out a node of the same address, and the log names the setting", async () => {
     const [a, b] = [await new LinkedNode("a").listen(), await new LinkedNode("b").listen()]
     nodes.push(a, b)
     let closed = 0

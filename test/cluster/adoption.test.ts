@@ -110,7 +110,6 @@ const interruptAdoption = async (own: PostgresStore, start: () => Promise<Cluste
 
 describe.skipIf(missingPostgres !== undefined).concurrent(
   `adoption ${missingPostgres ?? ""}`,
-  { timeout: 240_000 },
   () => {
     beforeAll(() => void (shared = PostgresDatabase.create()))
     afterAll(() => {

@@ -83,7 +83,6 @@ class Site {
 
 describe.skipIf(missingPostgres !== undefined).concurrent(
   `adoption by lease ${missingPostgres ?? ""}`,
-  { timeout: 240_000 },
   () => {
     afterAll(() => {
       for (const { farm } of sites) farm.close()

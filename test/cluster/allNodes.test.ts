@@ -13,7 +13,7 @@ beforeEach(async () => {
 })
 afterEach(() => cluster.stop())
 
-describe("the HTTP API of a cluster", { timeout: 120_000 }, () => {
+describe("the HTTP API of a cluster", () => {
   it("adds up figures of all nodes, and ?node= asks one of them", async () => {
     await Promise.all(nodes.map((node) => node.connect(5, { clientId: `on-${node.name}` })))
     const status = await http.call("GET", "/api/v1/status", { role: "viewer" })

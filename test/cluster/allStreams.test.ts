@@ -37,7 +37,7 @@ class Events {
 const open = (path: string, role = "administrator") =>
   fetch(http.url + path, { headers: { authorization: `Basic ${btoa(`${role}:secret`)}` } })
 
-describe("a trace over HTTP", { timeout: 120_000 }, () => {
+describe("a trace over HTTP", () => {
   it("shows the packets of clients on every node, and says when a node is gone", async () => {
     const events = new Events(await open("/api/v1/trace?topic=t/%23"))
     await events.until(/following(.|\n)*following/)

@@ -9,7 +9,7 @@ const workers: { readonly [name: string]: number } = { a: 1, b: 2 }
 let cluster: BrokerCluster
 afterEach(() => cluster.stop())
 
-describe("askWorkers", { timeout: 120_000 }, () => {
+describe("askWorkers", () => {
   it("returns the responses of the other workers, and names those that do not run", async () => {
     cluster = new BrokerCluster((settings) => {
       const worker = workers[settings.node.name] ?? 0

@@ -109,7 +109,7 @@ class Stream {
   }
 }
 
-describe("messages between nodes", { timeout: 300_000 }, () => {
+describe("messages between nodes", () => {
   it("reach subscribers of other nodes with every QoS, once, with what the publisher sent", async () => {
     const [a, b, c] = await nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) return
@@ -368,7 +368,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
   }
 })
 
-describe("shared groups across nodes", { timeout: 300_000 }, () => {
+describe("shared groups across nodes", () => {
   const group = async (...brokers: ReadonlyArray<ClusteredBroker>): Promise<Array<TestClient>> => {
     const members: Array<TestClient> = []
     for (const [index, broker] of brokers.entries()) {

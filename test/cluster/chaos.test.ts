@@ -38,7 +38,7 @@ describeWhole(`kill -9 under load, seed ${seed}`, { timeout: 300_000 + rounds * 
   })
 })
 
-describeWhole(`a rolling restart under load, seed ${seed}`, { timeout: 180_000 }, () => {
+describeWhole(`a rolling restart under load, seed ${seed}`, () => {
   it.each([false, true])("each node in turn (it leaves first: %s)", async (leaves) => {
     run = new ChaosRun(seed)
     await run.begin(3)
@@ -53,7 +53,7 @@ describeWhole(`a rolling restart under load, seed ${seed}`, { timeout: 180_000 }
   })
 })
 
-describe("take-overs", { timeout: 180_000 }, () => {
+describe("take-overs", () => {
   it(`${races} of one client id racing on all nodes: one connection and one session are left`, async () => {
     run = new ChaosRun(seed)
     await run.begin(3)

@@ -55,7 +55,7 @@ const reachAll = async (port: number, data: ReadonlyArray<string>, clients: Read
   await Promise.all(clients.map((client, at) => client.receive("publish", { payload: ids[at] })))
 }
 
-describe("a crowd of new clients", { timeout: 240_000 }, () => {
+describe("a crowd of new clients", () => {
   it.each([
     { count: 5, where: "all cores", within: [] },
     { count: 6, where: "one core", within: onOneCore }

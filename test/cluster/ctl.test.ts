@@ -10,7 +10,7 @@ beforeEach(() => {
 })
 afterEach(() => farm.close())
 
-describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
+describe("emqttd ctl cluster", () => {
   it("says how to create a cluster on a node without one", async () => {
     const alone = await farm.start("a@test", "--set", "cluster.listen=", "--cluster-listen", "")
     const status = await alone.ctlInProcess("cluster", "status")

@@ -62,7 +62,7 @@ const sendConnect = async (node: ClusteredBroker, options: ConnectOptions = {}, 
   return client
 }
 
-describe.skipIf(missingPostgres)('cluster.ownership = "database"', { timeout: 60_000 }, () => {
+describe.skipIf(missingPostgres)('cluster.ownership = "database"', () => {
   beforeAll(() => void (shared = PostgresDatabase.create()), 60_000)
   afterEach(() => cluster.stop())
 

@@ -87,7 +87,7 @@ const begin = async (wait: ReadonlyArray<string> = []): Promise<void> => {
   await run.progress(50 + run.random(200))
 }
 
-describe(`failures under load, seed ${seed}`, { ...onlyIf(isWhole || isReleaseCheck), timeout: 300_000 }, () => {
+describe(`failures under load, seed ${seed}`, onlyIf(isWhole || isReleaseCheck), () => {
   it.each([3, 10, 30])("a node is frozen for %i s, and its clients keep their sessions", async (seconds) => {
     await begin(seconds < 30 ? [] : longWait)
     await run.freeze(run.pick(), seconds)

@@ -37,7 +37,7 @@ const rest = async (client: TestClient): Promise<ReadonlyArray<string>> => {
 
 const all = Array.from({ length: 40 }, (_, index) => `m${index}`)
 
-describe("subscribers that move out of the sight of the publisher's node", { timeout: 300_000 }, () => {
+describe("subscribers that move out of the sight of the publisher's node", () => {
   it.each([
     ["sees the former node first", ["a", "b"], false],
     ["sees the new node first", ["b", "a"], false],

@@ -36,7 +36,7 @@ const away = async (node: ClusteredBroker, clientId: string, topicFilter = jobs)
 const publish = async (node: ClusteredBroker, payloads: ReadonlyArray<string>, topicOf?: (payload: string) => string) =>
   publishJobs(await node.connect(5), payloads, topicOf)
 
-describe("the queue of a shared group in a cluster", { timeout: 60_000 }, () => {
+describe("the queue of a shared group in a cluster", () => {
   it("goes to a member on another node, ahead of new messages from any node", async () => {
     const [a, b, c] = await start()
     for (const [index, node] of [a, b, c].entries()) await away(node, `m${index}`)

@@ -33,7 +33,7 @@ const start = (strategy: SharedStrategy = "round_robin") => {
 const worker = (node: ClusteredBroker, clientId: string) =>
   node.connect(5, { clientId, username: "worker", clean: false, properties: { sessionExpiryInterval: 1_000 } })
 
-it.each(["the same", "another"])("the backlog outlives a stranger on %s node", { timeout: 60_000 }, async (where) => {
+it.each(["the same", "another"])("the backlog outlives a stranger on %s node", async (where) => {
   const [a, b] = await start()
   for (const clientId of ["one", "two", "three"]) {
     const member = await worker(a, clientId)
@@ -58,7 +58,6 @@ it.each(["the same", "another"])("the backlog outlives a stranger on %s node", {
 
 it.each(["round_robin", "hash_topic"] as const)(
   "a busy worker gets all messages beside a stranger on another node (%s)",
-  { timeout: 60_000 },
   async (strategy) => {
     const [a, b] = await start(strategy)
     const one = await a.connect(5, { username: "worker", properties: { receiveMaximum: 1 } })
@@ -72,7 +71,7 @@ it.each(["round_robin", "hash_topic"] as const)(
   }
 )
 
-it("a message that no member on any node may read is dropped, and the log says so", { timeout: 60_000 }, async () => {
+it("a message that no member on any node may read is dropped, and the log says so", async () => {
   const [a, b] = await start()
   for (const node of [a, b]) await (await node.connect(5, { username: "stranger" })).subscribe(jobs, 1)
   await cluster.settled()
@@ -82,7 +81,7 @@ it("a message that no member on any node may read is dropped, and the log says s
   expect([a, b].map(({ broker }) => broker.services.groups.waiting)).toEqual([0, 0])
 })
 
-it("a refused message goes to a member that has connected while it was on its way", { timeout: 60_000 }, async () => {
+it("a refused message goes to a member that has connected while it was on its way", async () => {
   const [a] = await start()
   const [one, two] = [await worker(a, "one"), await worker(a, "two")]
   for (const member of [one, two]) await member.subscribe(jobs, 1)
@@ -96,7 +95,6 @@ it("a refused message goes to a member that has connected while it was on its wa
 
 it(
   "a member that connects just as a stranger goes gets the parked messages",
-  { timeout: 60_000 },
   async () => {
     const [a, b] = await start()
     const one = await worker(a, "one")

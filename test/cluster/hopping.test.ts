@@ -25,7 +25,7 @@ describe("the history checker", () => {
   })
 })
 
-describe("hopping", { timeout: 120_000 }, () => {
+describe("hopping", () => {
   it.each(isReleaseCheck ? [1, 2] : [1])("between three nodes, in and out of their sessions (%i)", async (seed) => {
     run = new ClusterRun(seed)
     await run.begin(3)

@@ -100,7 +100,7 @@ for (const workers of isReleaseCheck ? [1, 2] : [1]) {
     assert.deepEqual(JSON.parse((await first.ctl("reload", "--json")).stdout).need_restart, [])
     assert.notInclude((await first.ctl("cluster", "invite")).stderr, "reconnect")
     assert.deepEqual([(await stop(joiner)).code, (await stop(inviter)).code], [0, 0])
-  }, 240_000)
+  })
 }
 
 it("restarts neither with changed settings, nor unasked with a store in memory", releaseOnly, async () => {
@@ -194,6 +194,6 @@ describe("two network namespaces", releaseOnly, () => {
         assert.include(/advertised=.*/.exec((await start()).stderr)?.[0], address(1, index + 1).replace(/\/.*/, ""))
       }
       await publishAcross("restarted")
-    }, 300_000)
+    })
   }
 })

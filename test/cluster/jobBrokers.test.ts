@@ -13,7 +13,7 @@ const start = (maxDeliveries: number) => {
   return cluster.start("a", "b")
 }
 
-it("the attempts follow a job to other members and nodes", { timeout: 60_000 }, async () => {
+it("the attempts follow a job to other members and nodes", async () => {
   const [a, b] = await start(4)
   const dead = await subscribe(a, "undertaker", "$dead/#")
   let member = await subscribe(a, "one", jobs)
@@ -34,7 +34,7 @@ it("the attempts follow a job to other members and nodes", { timeout: 60_000 }, 
   expect(await take(member, 1)).toEqual(["next"])
 })
 
-it("a dead letter for a node that is down survives a kill of its own node", { timeout: 60_000 }, async () => {
+it("a dead letter for a node that is down survives a kill of its own node", async () => {
   const [a, b] = await start(1)
   await subscribe(b, "undertaker", "$dead/#")
   const member = await subscribe(a, "one", jobs)

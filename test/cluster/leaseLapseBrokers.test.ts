@@ -47,4 +47,4 @@ it.skipIf(missingPostgres !== undefined)("durable clients and bridges wait for t
   expect(packets.map((one) => one.cmd === "publish" ? String(one.payload) : one.cmd).sort())
     .toEqual(["QoS 0", "QoS 1", "puback"])
   await behindBridge.receive("publish", { payload: "bridged" })
-}, 120_000)
+})

@@ -16,7 +16,7 @@ beforeEach(async () => {
 })
 afterEach(() => cluster.stop())
 
-describe("messages over HTTP in a cluster", { timeout: 120_000 }, () => {
+describe("messages over HTTP in a cluster", () => {
   it("a stream on one node has the messages that clients publish on another", async () => {
     const headers = { accept: "application/x-ndjson", authorization: `Basic ${btoa("administrator:secret")}` }
     const response = await fetch(`${http.url}/api/v1/messages?topic=t/%23`, { headers })

@@ -89,7 +89,7 @@ const isClosedUntil = async (young: ClusterNode, stop: () => Promise<void>) => {
   await eventually("clients are served", () => isServed(young))
 }
 
-describe("a new node beside an old one", { timeout: 120_000 }, () => {
+describe("a new node beside an old one", () => {
   it("disconnects and refuses its clients while the old node runs", async () => {
     farm = new NodeFarm()
     const young = await farm.start("new@test", ...args)

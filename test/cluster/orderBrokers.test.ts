@@ -12,7 +12,7 @@ const report = async (node: ClusteredBroker, readings: ReadonlyArray<string>): P
   sensor.drop()
 }
 
-describe("the messages for a node that restarts", { timeout: 60_000 }, () => {
+describe("the messages for a node that restarts", () => {
   beforeEach(() => void (cluster = new BrokerCluster()))
   afterEach(() => cluster.stop())
 

@@ -20,7 +20,7 @@ const kill = (name: string) => killAndWait(cluster, name)
 const keepsFor = ({ remote }: ClusteredBroker, peer: string, topic: string): boolean =>
   remote.routes.table.match(topic).nodes.includes(remote.routes.numberOf(peer))
 
-describe("messages for a dead node", { timeout: 120_000 }, () => {
+describe("messages for a dead node", () => {
   it("are kept only for the sessions that still need them", async () => {
     const [a, b, c] = await start()
     const filters = { moves: "moves/#", local: "local", ends: "ends", deaf: "deaf", one: "both/+", two: "both/+" }
@@ -110,7 +110,7 @@ describe("messages for a dead node", { timeout: 120_000 }, () => {
   })
 })
 
-describe("a flood in a full outbox", { timeout: 120_000 }, () => {
+describe("a flood in a full outbox", () => {
   it.each(
     [
       ["drop_oldest", "messages", false],

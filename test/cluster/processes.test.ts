@@ -20,7 +20,7 @@ const secretFile = (secret: string): string => {
   return file
 }
 
-describe("nodes", { timeout: 300_000 }, () => {
+describe("nodes", () => {
   it("form one cluster if each of three names one other, and a killed one is dead until it returns", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)

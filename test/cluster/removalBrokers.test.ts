@@ -32,7 +32,7 @@ const publish = async (node: ClusteredBroker, topic: string, ...payloads: Readon
 const dropLine = ({ broker }: ClusteredBroker) =>
   broker.services.log.lastLines.all.find(({ message }) => message.endsWith("is gone were dropped"))?.fields
 
-describe("the removal of a dead member", { timeout: 120_000 }, () => {
+describe("the removal of a dead member", () => {
   it("counts the messages of all nodes, and drops them", async () => {
     const [a, b, c] = await start({}, "a", "b", "c")
     await subscribe(c, "device", "t")

@@ -32,7 +32,7 @@ const retained = async (node: ClusterNode, expected: string): Promise<void> => {
   client.drop()
 }
 
-describe("users, rules and bans", { timeout: 300_000 }, () => {
+describe("users, rules and bans", () => {
   it("apply on all nodes after a change on one, and are deleted on all", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)
@@ -54,7 +54,7 @@ describe("users, rules and bans", { timeout: 300_000 }, () => {
   })
 })
 
-describe("retained messages between nodes", { timeout: 300_000 }, () => {
+describe("retained messages between nodes", () => {
   it("are on every node, also on one that joins later or was offline during a change", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)

@@ -43,7 +43,7 @@ const responseTo = async (node: ClusterNode, clientId: string): Promise<number |
   return reasonCode === 0 ? sessionPresent : reasonCode
 }
 
-describe("a planned restart", { timeout: 300_000 }, () => {
+describe("a planned restart", () => {
   it("of each node in turn refuses only the clients of that node, and keeps their sessions and messages", async () => {
     let a = await start("a@test")
     let b = await start("b@test", a)

@@ -34,7 +34,7 @@ const withSecret = (name: string, ...lines: ReadonlyArray<string>): ReadonlyArra
   return ["--cluster-secret-file", secretFile(name)]
 }
 
-describe("changes while the cluster runs", { timeout: 300_000 }, () => {
+describe("changes while the cluster runs", () => {
   it("a new secret, node by node: no acknowledged message is lost, and the old secret is refused afterwards", async () => {
     const names = ["a@test", "b@test", "c@test"] as const
     const a = await farm.start("a@test", ...withSecret("a@test", before))

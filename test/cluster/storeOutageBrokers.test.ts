@@ -56,7 +56,7 @@ const expectKept = async (node: ClusteredBroker, ...payloads: ReadonlyArray<stri
   await awake.expectNothing()
 }
 
-describe("while a store of a cluster is down", { timeout: 60_000 }, () => {
+describe("while a store of a cluster is down", () => {
   const cases = ["a", "b", "a and b"].flatMap((down) => [[down, "waits"], [down, "refuses"]] as const)
   it.each(cases)("clean sessions go on behind a durable QoS 2 message: the store of %s %s", async (down, state) => {
     const { a, b, subscriber } = await start(state === "waits" ? never : 300, { forwardTimeoutMillis: never })

@@ -26,7 +26,7 @@ const three = async () => {
   return [a, b, c] as const
 }
 
-describe("take-over between nodes", { timeout: 300_000 }, () => {
+describe("take-over between nodes", () => {
   it("the client finds its session and messages on any node, and its former connection is closed", async () => {
     const [a, b, c] = await three()
     const first = await connect(a, "s")

@@ -10,7 +10,7 @@ afterEach(() => cluster.stop())
 
 const filtersOf = ({ broker }: ClusteredBroker) => broker.sessions.get("s")?.subscriptions?.topicFilters()
 
-describe("a token is kept with its session", { timeout: 300_000 }, () => {
+describe("a token is kept with its session", () => {
   it("a client that went on elsewhere keeps its session when that node was restarted and the first one is back", async () => {
     const [, b, c] = await cluster.start("a", "b", "c")
     if (b === undefined || c === undefined) throw new Error()

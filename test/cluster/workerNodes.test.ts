@@ -23,7 +23,7 @@ afterEach(() => {
   farm.close()
 })
 
-describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
+describe("a node of two workers in a cluster", () => {
   it("leaves under load: its clients go on at the other machine, and nothing that was acknowledged is lost", async () => {
     const other = await farm.start("other@test", "--set", "queue.capacity=1000000")
     node = await WorkerNode.start(

@@ -92,7 +92,7 @@ class Machine implements Disposable {
   }
 }
 
-describe("the workers of a node", { timeout: 300_000, ...onlyIf(process.platform === "linux") }, () => {
+describe("the workers of a node", onlyIf(process.platform === "linux"), () => {
   it("accept clients after a power cut only when all have read their stores", async () => {
     using machine = await Machine.start()
     const { node } = machine

@@ -254,7 +254,7 @@ describe("the test of a token", () => {
   })
 })
 
-describe("the executable", { timeout: 180_000 }, () => {
+describe("the executable", () => {
   const folderWith = (files: Record<string, string>): string => {
     const cwd = mkdtempSync(join(tmpdir(), "emqttd-issuers-"))
     onTestFinished(() => rmSync(cwd, { recursive: true, force: true }))

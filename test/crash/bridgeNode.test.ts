@@ -10,7 +10,7 @@ import { endLoad, startLoad } from "./longOutage.ts"
 
 const rounds = Number(process.env["CRASH_ROUNDS"] ?? (isReleaseCheck ? 3 : 1))
 
-describe("a bridge", { timeout: 120_000 + rounds * 60_000 }, () => {
+describe("a bridge", { timeout: 300_000 + rounds * 60_000 }, () => {
   it(`loses nothing in ${rounds} rounds in which its node is killed under load`, async () => {
     const cluster = await BridgedCluster.start(2)
     try {

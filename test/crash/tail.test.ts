@@ -53,7 +53,7 @@ const expectTail = async (near: RestartedBroker, far: RestartedBroker, filter: s
   expect(staleRepeats(arrivals, ["open", "close", "end"]), arrivals.join()).toEqual([])
 }
 
-describe("[MQTT5-4.6.0-6] after a crash no message comes again without the later ones", { timeout: 120_000 }, () => {
+describe("[MQTT5-4.6.0-6] after a crash no message comes again without the later ones", () => {
   it.each([
     ["a session", "valve/set", false],
     ["a session that was away", "valve/set", true],

@@ -11,43 +11,44 @@ import { canRecord, missingRecorder, RecordedDisk } from "./RecordedDisk.ts"
 
 const ext4 = 0xef53
 
-it.runIf(canRecord)("a home syncs about once for each acknowledged message, and writes about one page", {
-  timeout: 120_000
-}, async ({ skip }) => {
-  if (missingRecorder !== undefined) skip(missingRecorder)
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-wear-"))
-  const [data, port] = [path.join(folder, "data"), await freePort()]
-  const disk = new RecordedDisk(data, folder)
-  disk.begin()
-  const flags = ["--host", "127.0.0.1", "--port", `${port}`, "--data", data, "--set", "listeners.ws.enabled=false"]
-  const broker = new EmqttdProcess(flags, { environment: disk.environment })
-  onTestFinished(async () => {
-    broker.kill()
-    await broker.ended
-    fs.rmSync(folder, { recursive: true })
-  })
-  await broker.told(/listening/)
-  const connect = async (clientId: string, sessionExpiryInterval: number) => {
-    const client = await TestClient.open(port, 5)
-    onTestFinished(() => client.drop())
-    return client.connect({ clientId, clean: false, keepalive: 0, properties: { sessionExpiryInterval } })
-  }
-  const [hub, device] = [await connect("hub", 3_600), await connect("device", 0)]
-  await hub.subscribe("home/#", 1)
-  const live = async (messages: number) => {
-    for (let sent = 0; sent < messages; sent++) {
-      const qos = sent % 10 === 9 ? 1 : 0
-      await device.publish(`home/${sent % 60}`, `${sent}`.padEnd(80), { qos, retain: true })
-      const packet = await hub.receive("publish")
-      if (qos === 1) await hub.acknowledge(packet)
+it.runIf(canRecord)(
+  "a home syncs about once for each acknowledged message, and writes about one page",
+  async ({ skip }) => {
+    if (missingRecorder !== undefined) skip(missingRecorder)
+    const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-wear-"))
+    const [data, port] = [path.join(folder, "data"), await freePort()]
+    const disk = new RecordedDisk(data, folder)
+    disk.begin()
+    const flags = ["--host", "127.0.0.1", "--port", `${port}`, "--data", data, "--set", "listeners.ws.enabled=false"]
+    const broker = new EmqttdProcess(flags, { environment: disk.environment })
+    onTestFinished(async () => {
+      broker.kill()
+      await broker.ended
+      fs.rmSync(folder, { recursive: true })
+    })
+    await broker.told(/listening/)
+    const connect = async (clientId: string, sessionExpiryInterval: number) => {
+      const client = await TestClient.open(port, 5)
+      onTestFinished(() => client.drop())
+      return client.connect({ clientId, clean: false, keepalive: 0, properties: { sessionExpiryInterval } })
     }
+    const [hub, device] = [await connect("hub", 3_600), await connect("device", 0)]
+    await hub.subscribe("home/#", 1)
+    const live = async (messages: number) => {
+      for (let sent = 0; sent < messages; sent++) {
+        const qos = sent % 10 === 9 ? 1 : 0
+        await device.publish(`home/${sent % 60}`, `${sent}`.padEnd(80), { qos, retain: true })
+        const packet = await hub.receive("publish")
+        if (qos === 1) await hub.acknowledge(packet)
+      }
+    }
+    await live(300)
+    const first = disk.steps
+    await live(1_000)
+    const { bytes, fdatasyncs, fsyncs } = disk.totalsSince(first)
+    expect(fsyncs + fdatasyncs).toBeGreaterThanOrEqual(100)
+    expect(fsyncs + fdatasyncs).toBeLessThan(150)
+    if (fs.statfsSync(data).type === ext4) expect(fdatasyncs).toBeGreaterThanOrEqual(100)
+    expect(bytes).toBeLessThan(100 * 9_000)
   }
-  await live(300)
-  const first = disk.steps
-  await live(1_000)
-  const { bytes, fdatasyncs, fsyncs } = disk.totalsSince(first)
-  expect(fsyncs + fdatasyncs).toBeGreaterThanOrEqual(100)
-  expect(fsyncs + fdatasyncs).toBeLessThan(150)
-  if (fs.statfsSync(data).type === ext4) expect(fdatasyncs).toBeGreaterThanOrEqual(100)
-  expect(bytes).toBeLessThan(100 * 9_000)
-})
+)

@@ -75,4 +75,4 @@ it.skipIf(terminalMissing !== undefined)("the first steps of the README work as 
       broker = await startBroker()
     }
   }
-}, 300_000)
+})

@@ -48,7 +48,7 @@ time_limit = "60s"
 in_process = true
 `
   ).finally(() => vi.unstubAllEnvs())
-}, 300_000)
+})
 afterAll(async () => {
   await broker?.stop()
   fs.rmSync(directory, { recursive: true, force: true })
@@ -118,7 +118,7 @@ const usedBytes = async (witness: TestClient): Promise<number> => {
 }
 
 describe("10,000 wrong passwords", () => {
-  it("others keep their service, who knows the password comes in, memory stays", { timeout: 300_000 }, async () => {
+  it("others keep their service, who knows the password comes in, memory stays", async () => {
     const witness = await connected("witness")
     await witness.subscribe("w/#", 1)
     let served = 0

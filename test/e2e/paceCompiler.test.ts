@@ -31,7 +31,7 @@ const start = (memoryMib: number, ...args: ReadonlyArray<string>) => {
   return { broker, policies }
 }
 
-describe("the compiler", { ...onlyIf(runtime === "bun" && process.platform !== "win32"), timeout: 120_000 }, () => {
+describe("the compiler", onlyIf(runtime === "bun" && process.platform !== "win32"), () => {
   it("waits on a small machine, except while the broker is busy", async () => {
     const { broker, policies } = start(1_024)
     expect(await policies(2)).toEqual([starting, quiet])

@@ -27,12 +27,10 @@ const sleepsByThread = (pid: number): Map<string, number> =>
 
 const isLinux = process.platform === "linux"
 
-const options = { ...onlyIf(isLinux), timeout: 240_000 }
-
 // While a socket is open, Bun has timers of its own.
 it.concurrent.each([[0, 2], [60, 4]])(
   "an idle broker with %i clients wakes at most %i times a second",
-  options,
+  onlyIf(isLinux),
   async (size, most) => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-wake-ups-"))
     // Bun reaches this interval by itself, after half a minute.

@@ -97,7 +97,7 @@ const resume = async (pod: Pod, id: string, count = 1): Promise<string> => {
   return received
 }
 
-describe("the pods of the chart", { timeout: 240_000, ...onlyIf(isWanted) }, () => {
+describe("the pods of the chart", onlyIf(isWanted), () => {
   beforeAll(async () => {
     assert.isUndefined(kubernetesMissing ?? networkMissing ?? missingPostgres)
     server = new ApiServer()

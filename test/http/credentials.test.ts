@@ -128,7 +128,7 @@ describe("a key", () => {
     } finally {
       await cluster.stop()
     }
-  }, 120_000)
+  })
 })
 
 describe("http.keys_file", () => {

@@ -51,7 +51,7 @@ const fetched = async (client: KafkaClient, request: ReturnType<typeof fetchOf>)
   return { partition, batches, records }
 }
 
-describe.skipIf(missingKafka !== undefined)("the Kafka client", { timeout: 60_000 }, () => {
+describe.skipIf(missingKafka !== undefined)("the Kafka client", () => {
   let kafka: Kafka
   beforeAll(async () => void (kafka = await Kafka.shared()), kafkaStartMillis)
   afterAll(() => kafka?.stop())

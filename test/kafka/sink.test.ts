@@ -28,7 +28,7 @@ const numbered = (count: number, keys = 7): Array<ValueMap> =>
 
 const headersOf = ({ headers }: ConsumedRecord) => headers.map(([name, value]) => [name, value?.toString() ?? null])
 
-describe.skipIf(missingKafka !== undefined)("the sink for Kafka", { timeout: 90_000 }, () => {
+describe.skipIf(missingKafka !== undefined)("the sink for Kafka", () => {
   let kafka: Kafka
   beforeAll(async () => void (kafka = await Kafka.shared()), kafkaStartMillis)
   afterAll(() => kafka.stop())

@@ -37,7 +37,7 @@ const holdClaims = ({ broker: { sessions: { remote } } }: ClusteredBroker) => {
   }
 }
 
-describe("quotas in a cluster", { timeout: 60_000 }, () => {
+describe("quotas in a cluster", () => {
   it("count all nodes that run, and let a client move with its connection or its session", async () => {
     const cluster = makeCluster(withQuotas("connections = 1\nsessions = 2"))
     const [a] = await cluster.start("a")

@@ -27,7 +27,6 @@ it.skipIf(opensslMissing).for([
   { certificate: "all.pfx", key: "all.pfx" }
 ])(
   "a client that knows only the root accepts $certificate, also after a renewal",
-  { timeout: 120_000 },
   async (names, test) => {
     const files = new Certificates()
     const renew = (name: string) => execFileSync("sh", ["-ec", issue, "sh", name], { cwd: files.folder, stdio: "pipe" })

@@ -101,7 +101,7 @@ describe("an access rule", () => {
     const by_text = "access rule 1: deny publish to a/# for all clients"
     assert.include(await forPeople("denied"), `${sentence}: ${by_text}`)
     assert.include(JSON.parse(await asJson("denied")), { text: sentence, by_text })
-  }, 120_000)
+  })
 
   it("stays as it is if a change is invalid or out of date", async () => {
     await start()
@@ -185,7 +185,7 @@ describe("a user with own topics", () => {
     assert.include(refused, { code: 1, stdout: "" })
     assert.include(await add("bob", inner.broker.services.settings.node.dataDir), { code: 0, stdout: "added: bob\n" })
     assert.deepStrictEqual((await call("GET", "users")).body.users.map(({ name }) => name), ["bob"])
-  }, 120_000)
+  })
 
   it("is not added if the limit could not hold", async () => {
     await start((settings) => ({ ...settings, authorization: { ...settings.authorization, maxBuiltInRules: 1 } }))

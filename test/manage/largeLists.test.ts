@@ -42,7 +42,7 @@ const upload = async (inner: InnerBroker, bytes: Buffer, more = {}) =>
   (await adminCall(inner, "POST", "/api/v1/files", { ...payload(bytes), ...more })).body
 const namesOn = ({ broker }: InnerBroker) => broker.builtIn.uploads.all().map(({ name }) => name).sort()
 
-describe.skipIf(opensslMissing)("an uploaded CRL", { timeout: 120_000 }, () => {
+describe.skipIf(opensslMissing)("an uploaded CRL", () => {
   it("with 100,000 entries passes http.max_body and cluster.max_frame, and comes back from the store", async () => {
     const [address, secret] = [`127.0.0.1:${await freePort()}`, "s".repeat(32)]
     const cluster = { "cluster.secret": secret, "cluster.max_frame": "512KiB", "cluster.listen": address }

@@ -175,7 +175,7 @@ describe("the removal of a device", () => {
   })
 })
 
-describe("the removal of a device in a cluster", { timeout: 120_000 }, () => {
+describe("the removal of a device in a cluster", () => {
   let cluster: BrokerCluster, a, b
   beforeAll(async () => {
     cluster = new BrokerCluster((settings) =>

@@ -94,7 +94,7 @@ describe("a message of twice the size", () => {
       }
     }
     assert.isAbove(linear, seed * 0.7)
-  }, 120_000)
+  })
 
   // Steps that nobody charges would not be counted above, so these rules are also timed.
   it.each([

@@ -40,7 +40,6 @@ const haveSameRoutes = async ({ directory }: WorkerNode): Promise<boolean> => {
 
 it(
   "workers run rules and plugins once for each message, and ctl reaches all of them",
-  { timeout: 120_000 },
   () =>
     withService((_, response) => void response.end(), async (url, seen) => {
       const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-rules-"))

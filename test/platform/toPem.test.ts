@@ -106,7 +106,7 @@ describe.skipIf(opensslMissing)("a file", () => {
     ["openssl crl -in crl.pem -outform der | head -c 150", /DER, but cut/]
   ])("from `%s` is named", (command, name) => assert.match(errorOf(shell(command)).message, name))
 
-  it.skipIf(keytoolMissing)("in Java's format is refused with commands that convert it", { timeout: 60_000 }, () => {
+  it.skipIf(keytoolMissing)("in Java's format is refused with commands that convert it", () => {
     shell(`${pkcs12} -passout pass:secret -out java.p12`)
     const passwords = "-srcstorepass secret -deststorepass secret"
     shell(`keytool -importkeystore -srckeystore java.p12 -destkeystore java.jks -deststoretype jks ${passwords}`)

@@ -150,5 +150,5 @@ describe("a broker with random clients", () => {
     await checkStore(node.broker)
     const { services: { memory, router }, sessions } = node.broker
     assert.deepStrictEqual([sessions.size, router.filterCount, memory.used], [0, 0, 0])
-  }, 180_000)
+  })
 })

@@ -33,7 +33,7 @@ let files: ReadonlyArray<PackagedFile> = []
 beforeAll(async () => {
   folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-packages-"))
   if (brokerBinary !== undefined) files = packageTree(brokerBinary, await papers())
-}, 120_000)
+})
 afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 
 /** A package for tests that do not start the broker: its executable has 130 MB. */
@@ -49,7 +49,7 @@ describe("the .deb", () => {
     root = path.join(folder, "root")
     fs.mkdirSync(path.join(root, "var/lib/dpkg"), { recursive: true })
     for (const file of ["status", "available"]) fs.writeFileSync(path.join(root, "var/lib/dpkg", file), "")
-  }, 120_000)
+  })
   beforeEach((context) => {
     context.skip(brokerBinary === undefined, "EMQTTD_BINARY is not set: make test-binary")
     context.skip(!has("dpkg-deb"), "dpkg-deb not found")
@@ -222,7 +222,7 @@ describe("the .rpm", releaseOnly, () => {
     fs.mkdirSync(unpacked)
     run("sh", "-c", `cd '${unpacked}' && rpm2cpio '${rpm}' | cpio -idm --quiet`)
     assert.match(run(path.join(unpacked, "usr/bin/emqttd"), "--version"), /^emqttd \d/)
-  }, 120_000)
+  })
 })
 
 describe("the unit", () => {

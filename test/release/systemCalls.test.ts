@@ -85,4 +85,4 @@ it("every system call is let through", async () => {
     [...used].filter((call) => denied.has(call) || (!allowed.has(call) && !always.has(call))).toSorted(),
     []
   )
-}, 300_000)
+})

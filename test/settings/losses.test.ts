@@ -40,4 +40,4 @@ it("a dry run counts the messages that a change deletes", async () => {
     timeout: 30_000
   })
     .toMatch(/deletes 3 messages .* stream s\ndeletes at least 3 retained messages/)
-}, 60_000)
+})

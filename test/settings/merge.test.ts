@@ -188,5 +188,5 @@ describe("a merge of stored settings", () => {
         assert.include(all.map(({ value }) => value), nodes[0].values[key], `seed ${seed}, ${key}`)
       }
     }
-  }, 300_000)
+  })
 })

@@ -50,7 +50,7 @@ const ask = async (method: string, path: string, body?: unknown) => {
   return JSON.parse(await (await Effect.runPromise(requestHttpSocket(join(cwd, "data/emqttd.sock"), url, sent))).text())
 }
 
-describe("stored settings", { timeout: 120_000 }, () => {
+describe("stored settings", () => {
   it("are changed with ctl, and the other commands know them", async () => {
     const broker = await start()
     const bridge = [

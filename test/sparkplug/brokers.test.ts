@@ -48,7 +48,7 @@ beforeAll(async () => {
     await (await second.connect("other edge")).publishAsync(boilerTopic("DDATA"), boilerData(), { qos: 1 })
     return results.has("plant/boiler/Offset") && results.get("decoded")?.includes("Offset")
   })
-}, 120_000)
+})
 
 afterAll(() => Promise.all([first?.stop(), second?.stop()]))
 
@@ -98,7 +98,7 @@ describe("emqttd sub", () => {
     const lines = (await sub.ended).stdout.split("\n").filter((line) => line.startsWith("{"))
     const expected = { timestamp: 2_000, seq: 1, metrics: boilerMetrics }
     assert.deepEqual(lines.map((line) => JSON.parse(line)), [expected, expected])
-  }, 90_000)
+  })
 
   it("gives a script the bytes unless it asks, and says what it cannot decode", async () => {
     const older = boilerData(20, 999)
@@ -114,7 +114,7 @@ describe("emqttd sub", () => {
     assert.include(decoded.stdout.split("\n"), "{}")
     assert.include(decoded.stderr, "metrics have no names until a birth comes on spBv1.0/old/DBIRTH/n/d")
     assert.include(decoded.stderr, "spBv1.0/old/DDATA/n/text cannot be read as Sparkplug B")
-  }, 90_000)
+  })
 })
 
 it("a broker retains no birth unasked, and reports a birth that it cannot keep and a payload that is none", async () => {

@@ -61,7 +61,7 @@ const start = async (dataDir: string, payloads: ReadonlyArray<string>, backup: P
 
 const large = (count: number) => Array.from({ length: count }, (_, at) => `${at}`.padEnd(100_000))
 
-describe("a backup on a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
+describe("a backup on a small disk", onlyIf(canMount), () => {
   it("is refused if it fits only into the space that the store needs, and so is an export", async () => {
     const { directory } = diskOf(32)
     const node = await start(directory, large(100))
@@ -103,7 +103,7 @@ describe("a backup on a small disk", { ...onlyIf(canMount), timeout: 120_000 }, 
   })
 })
 
-describe("a store on a read-only file system", { ...onlyIf(canMount), timeout: 120_000 }, () => {
+describe("a store on a read-only file system", onlyIf(canMount), () => {
   const readOnly = (folder: string): string => {
     const view = newFolder()
     execFileSync("mount", ["--bind", "-o", "ro", folder, view])
@@ -144,7 +144,7 @@ describe("a store on a read-only file system", { ...onlyIf(canMount), timeout: 1
   })
 })
 
-describe("scheduled backups", { timeout: 120_000 }, () => {
+describe("scheduled backups", () => {
   const backupsIn = (directory: string) =>
     fs.existsSync(directory) ? fs.readdirSync(directory).filter((name) => name.endsWith("Z.sqlite")).sort() : []
   const lastAt = (node: DurableBroker) => node.broker.backupStatus()?.lastAt

@@ -58,7 +58,7 @@ const onSmallDisk = (node) => {
   node.data = join(node.disk.directory, "data")
 }
 
-describe.concurrent("the state of the dashboard", { timeout: 180_000 }, () => {
+describe.concurrent("the state of the dashboard", () => {
   it("survives each change of the number of workers", async (context) => {
     const { ban, bans, curve, node, url } = await start(context, () => {})
     const [made, former] = [[], await logIn(url, "boss")]

@@ -51,7 +51,7 @@ const untilHealth = (node: DurableBroker, ...reasons: ReadonlyArray<string>) =>
   eventually(`health: ${reasons.join()}`, () => nodeStatus(node.broker).health.reasons.join() === reasons.join())
 const diskIsFull = "the store refuses new messages, because the disk is full"
 
-describe("a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
+describe("a small disk", onlyIf(canMount), () => {
   it.each([0, 3 * mebibyte])("history gives way down to a quarter, with store.max_size %i", async (maxBytes) => {
     const disk = diskOf(5)
     const node = await start(() => disk.directory, { maxBytes })
@@ -205,7 +205,7 @@ describe("a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
   })
 })
 
-it("a node refuses messages for the sessions of a full peer, which still retains", { timeout: 120_000 }, async () => {
+it("a node refuses messages for the sessions of a full peer, which still retains", async () => {
   const cluster = new BrokerCluster((settings) => ({
     ...settings,
     queue: { ...settings.queue, capacity: 1_000 },

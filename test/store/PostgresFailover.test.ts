@@ -49,7 +49,7 @@ const setStandbys = async (server: PostgresServer, names: string): Promise<void>
   await eventually("the setting holds", () => server.query("SHOW synchronous_standby_names") === names)
 }
 
-describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", { timeout: 120_000 }, () => {
+describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", () => {
   it("lets publishers and durable CONNECTs wait for a restart of the server", async () => {
     const server = stoppedLater(PostgresServer.start())
     const { expectStored, failures, node, publish } = await startBroker(server.url("restart"))

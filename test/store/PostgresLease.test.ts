@@ -31,7 +31,7 @@ const test = (title: string, run: (server: PostgresDatabase) => Effect.Effect<vo
   it.live(title, (context) => {
     context.skip(missingPostgres !== undefined, missingPostgres)
     return server === undefined ? Effect.void : Effect.scoped(run(server))
-  }, 120_000)
+  })
 
 const pooled = (
   title: string,
@@ -42,7 +42,7 @@ const pooled = (
     context.skip(missingPgBouncer !== undefined, missingPgBouncer)
     const schema = `pooled_${++schemas}`
     return server === undefined || pooler === undefined ? Effect.void : Effect.scoped(run(pooler.url(schema), server))
-  }, 120_000)
+  })
 let schemas = 0
 
 describe("the lease of a schema", () => {
@@ -183,5 +183,5 @@ describe("store.ca", () => {
       const missing = yield* Effect.flip(openPostgres({ url, ca: "/nowhere/ca.pem", durability: "fsync" }))
       assert.match(missing.message, /store\.ca: \/nowhere\/ca\.pem cannot be read/)
     }).pipe(Effect.scoped)
-  }, 120_000)
+  })
 })

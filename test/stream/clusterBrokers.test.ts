@@ -117,7 +117,6 @@ describe("the logs of a store that is given up", () => {
 
   it.concurrent.for(["gossip", "database"])(
     "move to the adopter of a dead member (ownership by %s)",
-    { timeout: 120_000 },
     async (ownership, context) => {
       context.skip(missingPostgres !== undefined, missingPostgres)
       const database = PostgresDatabase.create()

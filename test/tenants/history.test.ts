@@ -29,7 +29,7 @@ const start = async (...names: ReadonlyArray<string>) => {
   return [a, b ?? a] as const
 }
 
-describe("the history of tenants", { timeout: 60_000 }, () => {
+describe("the history of tenants", () => {
   it("and their queues show no Response Topic of another tenant", async () => {
     const [a] = await start("a")
     const sleeper = await device(a, "acme", "d")

@@ -57,7 +57,7 @@ const start = async (toml = "") => {
 const durable = { clean: false, properties: { sessionExpiryInterval: 1_000 } }
 const ann = { username: "ann", password: Buffer.from("secret") }
 
-describe("the principal of a tenant", { timeout: 120_000 }, () => {
+describe("the principal of a tenant", () => {
   it("knows its clients and topics by its own names", async () => {
     const { asAcme, site } = await start()
     const will = { topic: "last", payload: Buffer.from("bye"), qos: 0, retain: false } as const
@@ -314,7 +314,7 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
   })
 })
 
-describe("the operator", { timeout: 120_000 }, () => {
+describe("the operator", () => {
   it("sees the tenant beside the id, filters by it, and addresses its clients", async () => {
     const { asOperator, call, ctl, site } = await start()
     const own = await site.connect({ clientId: "dev1", ...ann })

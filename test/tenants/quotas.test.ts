@@ -48,7 +48,7 @@ const as = (tenant: string, user: string, clientId = user) => ({ clientId, ...lo
 const service = { clientId: "service", username: "ann", password: Buffer.from("secret") }
 const durable = { clean: false, properties: { sessionExpiryInterval: 1_000 } }
 
-describe("the quotas of a tenant", { timeout: 30_000 }, () => {
+describe("the quotas of a tenant", () => {
   it("count all its users, change at once, and raise an alert with its name", async () => {
     const inner = await start("tenant_quotas.connections = 1")
     expect(await codeOf(inner, as("acme", "a"))).toBe(0)

@@ -104,7 +104,7 @@ const lossesOf = ({ broker }: ClusteredBroker) =>
 const hasPurged = ({ broker: { services: { removals } } }: ClusteredBroker) =>
   removals.hasTenants && removals.unfinished.length === 0
 
-describe("the removal of a tenant", { timeout: 60_000 }, () => {
+describe("the removal of a tenant", () => {
   it("ends all its sessions before it deletes the rest, also on a busy node", async () => {
     // The wait for a commit would give the sessions their turns.
     const { a } = await start(
@@ -382,7 +382,7 @@ describe("the removal of a tenant", { timeout: 60_000 }, () => {
   })
 })
 
-describe("the removal of a user with its data", { timeout: 60_000 }, () => {
+describe("the removal of a user with its data", () => {
   it("reaches a node that was down, and spares other users", async () => {
     const { a, all, b } = await start(["a", "b"])
     await addOperator(a, "ann")

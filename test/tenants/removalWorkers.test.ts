@@ -10,7 +10,7 @@ afterAll(() => node.close())
 beforeAll(async () => {
   const settings = ["authentication.links=users", "streams.history.filters=#", "streams.history.per_tenant=true"]
   node = await WorkerNode.start(...settings.flatMap((one) => ["--set", one]))
-}, 60_000)
+})
 
 const addUser = (name: string, tenant: string) =>
   socketCall(node.directory, "POST", "/api/v1/users/", { name, password, tenant })
@@ -32,7 +32,7 @@ const fill = async (tenant: string) => {
   }
 }
 
-describe("removals with workers", { timeout: 60_000 }, () => {
+describe("removals with workers", () => {
   it("shows the counts of all workers, and removes only with a confirmation", async () => {
     await fill("acme")
     const preview = async () =>

@@ -66,7 +66,7 @@ const addRecorded = async (node: Node, name: string) => {
   await until("the recorder", () => node.broker.services.ledger.traffic.recorder.value !== undefined)
 }
 
-describe("the usage of tenants", { timeout: 120_000 }, () => {
+describe("the usage of tenants", () => {
   it("counts accepted and delivered messages, connections and stored bytes, as JSON, CSV and metrics", async () => {
     atNoon()
     const inner = await start("usage.metric_tenants = 1\ntenant_quotas.retained_messages = 1")

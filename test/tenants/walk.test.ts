@@ -28,11 +28,11 @@ const checkIsolation = async (site: Site) => {
   assert.isBelow((await ok(site, own.as, "GET /sessions")).total, 2)
 }
 
-it("a tenant's administrator sees and changes nothing of others", { timeout: 180_000 }, async () => {
+it("a tenant's administrator sees and changes nothing of others", async () => {
   await checkIsolation(await startAlone())
 })
 
-it("the same holds with workers", { timeout: 300_000 }, async (context) => {
+it("the same holds with workers", async (context) => {
   skipUnless(
     context,
     process.platform === "linux" && process.versions["deno"] === undefined,
@@ -50,7 +50,7 @@ it("the same holds with workers", { timeout: 300_000 }, async (context) => {
   })
 })
 
-it("the walk finds an endpoint that is opened without scoping", { timeout: 180_000 }, async () => {
+it("the walk finds an endpoint that is opened without scoping", async () => {
   const { operations, walk } = await prepareWalk(await startAlone())
   const opened = (id: string) => {
     const [group = "", name = ""] = id.split(".")

@@ -12,7 +12,7 @@ import { eventually } from "../support/eventually.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { OidcProvider } from "../support/OidcProvider.ts"
 
-describe("an access token", { timeout: 120_000 }, () => {
+describe("an access token", () => {
   let provider: OidcProvider
   let broker: HttpBroker
 
@@ -33,7 +33,7 @@ describe("an access token", { timeout: 120_000 }, () => {
   beforeAll(async () => {
     provider = await OidcProvider.start()
     broker = await startHttpBroker(withSso())
-  }, 120_000)
+  })
   afterAll(async () => {
     await broker.stop()
     await provider.stop()

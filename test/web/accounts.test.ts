@@ -6,7 +6,7 @@ import { adminCall } from "../support/adminCall.ts"
 import { begin, logIn, password, send, statusAt, tryLogin } from "../support/browserLogin.ts"
 import { basic, type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 
-describe("accounts", { timeout: 120_000 }, () => {
+describe("accounts", () => {
   let broker: HttpBroker
   const add = (name: string, role?: string, given = password) =>
     adminCall(broker, "POST", "/api/v1/accounts", { name, password: given, role })
@@ -17,7 +17,7 @@ describe("accounts", { timeout: 120_000 }, () => {
     }))
     await add("boss")
     await add("wall", "viewer")
-  }, 120_000)
+  })
   afterAll(() => broker.stop())
 
   it("are managed by administrators only", async () => {

@@ -107,7 +107,7 @@ describe("health checks", () => {
     } finally {
       await cluster.stop()
     }
-  }, 120_000)
+  })
 
   it.skipIf(missingPostgres !== undefined)(
     "fail without the shared database, also with nothing to commit",

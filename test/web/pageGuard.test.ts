@@ -50,7 +50,7 @@ describe("a host name", () => {
   })
 })
 
-describe.skipIf(missing !== undefined)("in a real browser", { timeout: 300_000 }, () => {
+describe.skipIf(missing !== undefined)("in a real browser", () => {
   it("only a page of an allowed origin reads and changes something", async () => {
     const browser = await Browser.start()
     const broker = await startHttpBroker()

@@ -165,7 +165,7 @@ describe("a login by proxy", () => {
     const later = vi.spyOn(performance, "now").mockImplementation(() => now() + 15 * 60_000)
     onTestFinished(() => later.mockRestore())
     await second
-  }, 120_000)
+  })
 
   it.each([
     [{ login_proxies: [] }, /emqttd\.toml:\d+.*login_proxies: missing/],

@@ -69,7 +69,7 @@ const start = async (options: ProviderOptions = {}, flags: Readonly<Record<strin
   }
 }
 
-describe("a login by single sign-on", { timeout: 120_000 }, () => {
+describe("a login by single sign-on", () => {
   it("has the role of a group or of a role in the access token, and the audit log names the person", async () => {
     const { broker, logInAs, url } = await start()
     const [asAnn, asBob] = [await logInAs("ann"), await logInAs("bob")]
@@ -244,7 +244,7 @@ describe("a login by single sign-on", { timeout: 120_000 }, () => {
   })
 })
 
-describe("the recheck", { timeout: 120_000 }, () => {
+describe("the recheck", () => {
   it("uses each refresh token once, until the login ends after a week", async () => {
     const { logInAs, pass, refreshes, url } = await start()
     const login = await logInAs("ann")
@@ -413,7 +413,7 @@ describe("the recheck", { timeout: 120_000 }, () => {
   })
 })
 
-describe("a logout", { timeout: 120_000 }, () => {
+describe("a logout", () => {
   it("at the dashboard leads to that of the provider, and back", async () => {
     const { logInAs, provider, url } = await start()
     const cookies = new Map()
@@ -475,7 +475,7 @@ describe("a logout", { timeout: 120_000 }, () => {
   })
 })
 
-describe("local logins", { timeout: 120_000 }, () => {
+describe("local logins", () => {
   it("work while the provider is down. If they are switched off, only the link and the API do", async () => {
     const { broker, change, provider, url } = await start()
     provider.isDown = true
@@ -491,7 +491,7 @@ describe("local logins", { timeout: 120_000 }, () => {
   })
 })
 
-describe("several processes", { timeout: 240_000 }, () => {
+describe("several processes", () => {
   it("share a login, its refresh token and its logout, also after a crash of all", async () => {
     const provider = await startProvider()
     const broker = await startHttpBroker(fromToml("", flagsOf(provider)))

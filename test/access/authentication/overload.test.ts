@@ -72,7 +72,7 @@ const withService = async (authentication: Partial<Settings["authentication"]> =
   }
 }
 
-describe("logins under overload", { timeout: 120_000 }, () => {
+describe("logins under overload", () => {
   it("cost one hash for each device of a fleet behind one address, and no device is paused or banned", async () => {
     const devices = 24
     const broker = inner = await startInnerBroker((settings) => ({

@@ -134,7 +134,7 @@ const dns01 = ({ dnsUrl, folder }: Pebble) => {
 const dnsCalls = ({ folder }: Pebble) => fs.readFileSync(path.join(folder, "calls"), "utf8").split("\n").slice(0, -1)
 
 // These mostly wait, so they run at the same time.
-describe.skipIf(pebbleMissing)("ACME on one node", { timeout: 150_000, concurrent: true }, () => {
+describe.skipIf(pebbleMissing)("ACME on one node", { concurrent: true }, () => {
   it("orders and renews by HTTP-01 under traffic, for TLS, WSS and HTTPS, although many nonces are rejected", async (test) => {
     const { pebble, start } = await setUp(test, { ...short, rejectedNoncesPercent: 40 })
     await pebble.start()
@@ -324,7 +324,7 @@ describe.skipIf(pebbleMissing)("ACME on one node", { timeout: 150_000, concurren
   })
 })
 
-describe.skipIf(pebbleMissing)("ACME with several processes", { timeout: 150_000 }, () => {
+describe.skipIf(pebbleMissing)("ACME with several processes", () => {
   it.for(["http-01", "dns-01"])(
     "on three nodes by %s: one orders, all use it, and another takes over",
     async (challenge, test) => {

@@ -27,7 +27,7 @@ import {
   values
 } from "./sourceScene.ts"
 
-describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", { timeout: 120_000 }, () => {
+describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
   let kafka: Kafka
   beforeAll(async () => void (kafka = await Kafka.shared()), kafkaStartMillis)
   afterAll(() => kafka.stop())

@@ -40,7 +40,7 @@ it("keeps the listeners and the logins of the app, and names the users that are 
   }
   const as = (password: string) => connects({ username: "plug", password: Buffer.from(password) })
   assert.deepStrictEqual([await as("public"), await as("wrong"), await connects({})], [true, false, false])
-}, 120_000)
+})
 
 it("keeps an acl_file and required client certificates beside the plugin", () => {
   const tls = ["listener 8883", "cafile /ca", "certfile /c", "keyfile /k", "require_certificate true"]

@@ -53,7 +53,7 @@ describe("imported rules of EMQX", () => {
     // A copy of the copy would come before this one.
     await writer.publish("b", "x", { qos: 0 })
     await reader.receive("publish", { topic: "copy/b", qos: 0, retain: false })
-  }, 120_000)
+  })
 
   const newer = (server: string) =>
     `connectors.mqtt.c { server = "${server}", proto_ver = v5 }

@@ -158,7 +158,7 @@ describe.skipIf(mosquittoMissing !== undefined || plugin === undefined)("an impo
     const expected = await observe(await startMosquitto(lines), wanted)
     assert.isTrue(expected.some((line) => /receives \S+ /.test(line)))
     assert.deepStrictEqual(await observe((await startImported(() => lines)).port, wanted), expected)
-  }, 120_000)
+  })
 })
 
 /** Accepts a bridge of MQTT 3.1.1, and records what it says. */
@@ -233,7 +233,7 @@ describe.skipIf(mosquittoMissing !== undefined)("an imported bridge", () => {
       first.stop()
       second.stop()
     }
-  }, 120_000)
+  })
 
   it("renames topics if it leads to its own broker", async () => {
     const { broker, port } = await startImported((own) => [
@@ -245,5 +245,5 @@ describe.skipIf(mosquittoMissing !== undefined)("an imported bridge", () => {
     client.send({ cmd: "publish", topic: "old/door", payload: "open", qos: 0, dup: false, retain: false })
     await client.receive("publish", { topic: "new/door" })
     client.drop()
-  }, 120_000)
+  })
 })

@@ -194,4 +194,4 @@ it.each(formats)("$file grants no more than its source, and can start", async ({
   } finally {
     await folder.remove()
   }
-}, 300_000)
+})

@@ -94,7 +94,7 @@ export const failoverCase = (one: FailoverCase): void => {
   const missing = missingHaProxy ?? mosquittoMissing ?? one.missing
   const isWanted = isWhole ? chosen.includes(one.name) : one.isSample === true
   for (const seed of one.expect === undefined ? seeds : seeds.slice(0, 1)) {
-    it(`${one.name}, seed ${seed}: ${one.title}`, { ...onlyIf(isWanted), timeout: 300_000 }, ({ skip }) => {
+    it(`${one.name}, seed ${seed}: ${one.title}`, onlyIf(isWanted), ({ skip }) => {
       if (missing !== undefined) return isWhole ? assert.fail(missing) : skip(missing)
       return runOnce(one, seed)
     })

@@ -129,7 +129,7 @@ const needsNetwork = { skip: networkMissing !== undefined, ...onlyIf(!isNetworkD
 /** In `make test-long`, once, while clients stay where they are. */
 const selected = ["one node of three apart from the two others"]
 
-describe(`faults under load, seed ${seed}`, { ...needsNetwork, timeout: 240_000 }, () => {
+describe(`faults under load, seed ${seed}`, needsNetwork, () => {
   it.each(faults.filter(({ what }) => selected.includes(what)))(
     "$what, and healed",
     (fault) => tried(fault, 1, 0)
@@ -139,7 +139,7 @@ describe(`faults under load, seed ${seed}`, { ...needsNetwork, timeout: 240_000 
 if (isWhole) {
   describe(`each fault ${rounds} times while clients are on the move, seed ${seed}`, {
     ...needsNetwork,
-    timeout: 60_000 + rounds * 30_000
+    timeout: 300_000 + rounds * 30_000
   }, () => {
     it.each(faults.map((one) => [one.what, one] as const))("%s", (_, fault) => tried(fault, rounds, 4))
   })

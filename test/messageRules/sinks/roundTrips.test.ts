@@ -117,7 +117,7 @@ describe.skipIf(missingPostgres !== undefined)("a round trip through PostgreSQL"
         return byTarget(columns.length, server.query(all.join(" UNION ALL ")))
       }
     )
-  }, 180_000)
+  })
 })
 
 /** MySQL sorts the keys of an object. */
@@ -219,7 +219,7 @@ const throughMysql = (product: MysqlProduct, mode: string) => () => {
         return byTarget(columns.length, server.query(`SET time_zone = '+00:00'; ${all.join(" UNION ALL ")}`))
       }
     )
-  }, 180_000)
+  })
 }
 
 describe.skipIf(mariaDb.missing)(
@@ -252,7 +252,7 @@ describe.skipIf(missingRedis !== undefined)("a round trip through Redis", () => 
     } finally {
       await server.stop()
     }
-  }, 180_000)
+  })
 })
 
 describe.skipIf(missingInflux !== undefined)("a round trip through InfluxDB", () => {
@@ -293,5 +293,5 @@ describe.skipIf(missingInflux !== undefined)("a round trip through InfluxDB", ()
     } finally {
       await server.stop()
     }
-  }, 180_000)
+  })
 })

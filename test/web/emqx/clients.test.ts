@@ -155,7 +155,7 @@ it("the workers of a node have the name of the node, and nodes with similar name
   assert.deepStrictEqual(["m-1@h", "m-2@h"].map(nameOf([])), ["m-1@h", "m-2@h"])
 })
 
-it("one node shows and disconnects the clients of all", { timeout: 120_000 }, async () => {
+it("one node shows and disconnects the clients of all", async () => {
   const cluster = new BrokerCluster(withHttp)
   try {
     const [a, b] = await cluster.start("a", "b")
@@ -186,7 +186,7 @@ it("one node shows and disconnects the clients of all", { timeout: 120_000 }, as
   }
 })
 
-it("a client's node forgets the responses about access rules", { timeout: 120_000 }, async () => {
+it("a client's node forgets the responses about access rules", async () => {
   const scope = Scope.makeUnsafe()
   const service = await Effect.runPromise(Effect.provideService(TestServer.start(), Scope.Scope, scope))
   const cluster = new BrokerCluster((settings) => ({

@@ -48,7 +48,7 @@ describe("the local time zone", () => {
     assert.deepEqual(JSON.parse(output), {
       x: ["2025-06-15T17:06:40+02:00", "2025-01-01T01:00:00.000000001+01:00", 1743294600, 1743298200]
     })
-  }, 60_000)
+  })
 })
 
 describe("now_timestamp", () => {
