@@ -13,12 +13,13 @@
 
 struct device {
     uint64_t due; /* the time of its next attempt */
+    uint32_t abandoned; /* attempts that have timed out, and may still take over a later connection */
     bool back, reached;
 };
 
 static struct conn *conns;
 static struct device *devices;
-static uint32_t count, back, absent, reached;
+static uint32_t count, back, absent, reached, taken_over;
 
 /* Each line is NAME:PASSWORD. The last one belongs to the connected client. */
 static void read_users(void)
@@ -131,6 +132,19 @@ static void retry_later(struct worker *w, struct conn *c)
     devices[c->id].due = w->now + SEC + (uint64_t)(drand48() * 4 * SEC);
 }
 
+/* A busy broker can read an abandoned CONNECT after the next one, and then closes the later connection. */
+static void on_down(struct worker *w, struct conn *c)
+{
+    struct device *d = &devices[c->id];
+    if (d->back && d->abandoned) {
+        d->abandoned--;
+        taken_over++;
+    }
+    back -= d->back;
+    d->back = false;
+    retry_later(w, c);
+}
+
 static void on_message(struct worker *w, struct conn *c, const struct message *m)
 {
     (void)w, (void)m;
@@ -155,6 +169,7 @@ static bool connect_until(struct worker *w, uint32_t goal, uint64_t deadline)
                     retry_later(w, c);
             } else if (c->state != CONN_CLOSED && c->state != CONN_UP && c->opened_at + CONNECT_TIMEOUT < now) {
                 w->n.refused++;
+                devices[i].abandoned++;
                 conn_close(w, c, false);
                 retry_later(w, c);
             }
@@ -175,7 +190,7 @@ static void reach_all(struct worker *w, struct worker *sender)
 
 int mode_resume(void)
 {
-    static const struct handlers on = {.up = on_up, .down = retry_later, .subscribed = on_back, .message = on_message};
+    static const struct handlers on = {.up = on_up, .down = on_down, .subscribed = on_back, .message = on_message};
     read_users();
     struct worker *w = xcalloc(1, sizeof *w);
     worker_init(w, 0, opt.server, &on, NULL);
@@ -200,11 +215,11 @@ int mode_resume(void)
     uint64_t lost = (all ? count - reached : 0) + (latency.count ? 0 : 1);
     out_num("back", counted);
     out_num("back_ms", (double)(after.at - before.at) / 1e6);
-    out_num("retries", (double)w->n.refused);
+    out_num("retries", (double)(w->n.refused + taken_over));
     out_num("never_back", count - back);
     out_num("sessions_absent", absent);
     out_num("lost", (double)lost);
-    out_num("conn_lost", (double)(w->n.lost_conns + prober->n.lost_conns));
+    out_num("conn_lost", (double)(w->n.lost_conns + prober->n.lost_conns - taken_over));
     out_num("sub_failures", (double)w->n.sub_failures);
     out_latency("latency", &latency);
     out_used(&before, &after, "conns", counted);
