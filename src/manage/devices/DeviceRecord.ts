@@ -97,6 +97,15 @@ const timesStart = 4
 const timeBytes = 6
 const textsStart = timesStart + timeFields.length * timeBytes
 const scratch = Buffer.allocUnsafeSlow(textsStart + 5 * (3 * longestText + 1))
+const scratchView = new DataView(scratch.buffer, scratch.byteOffset)
+
+/** `index` is the place in `timeFields`. On Bun, `writeUIntBE` is a native call. */
+const writeTime = (index: number, millis: number): void => {
+  const time = Math.max(0, Math.min(2 ** 48 - 1, Math.round(millis)))
+  const at = timesStart + index * timeBytes
+  scratchView.setUint16(at, time / 2 ** 32)
+  scratchView.setUint32(at + 2, time)
+}
 
 /** Most devices leave for one of a few reasons. The number 0 means that the reason stands among the texts. */
 const reasons = [""]
@@ -125,10 +134,11 @@ export const pack = (record: DeviceRecord, isStored: boolean): string => {
   scratch[1] = record.protocol
   scratch[2] = record.owner_slot
   scratch[3] = number
-  let at = timesStart
-  for (const field of timeFields) {
-    at = scratch.writeUIntBE(Math.max(0, Math.min(2 ** 48 - 1, Math.round(record[field]))), at, timeBytes)
-  }
+  writeTime(0, record.first_seen_at)
+  writeTime(1, record.connected_at)
+  writeTime(2, record.disconnected_at)
+  writeTime(3, record.message_at)
+  writeTime(4, record.refused_at)
   return scratch.toString("latin1", 0, textsStart + length)
 }
 
