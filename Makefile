@@ -296,7 +296,7 @@ help-all: help ## also list the other targets
 # The appended line end takes the place of `touch`, which is no built-in command.
 $(READY): package-lock.json
 	@command -v npm >/dev/null || { echo 'npm is missing: install Node.js 20 or later, which brings it' >&2; exit 1; }
-	@npm ci --prefer-offline --no-audit --no-fund
+	@npm ci --prefer-offline --no-audit --no-fund --script-shell=$(SHELL)
 	@$(BUN) --version >/dev/null 2>&1 || (cd node_modules/bun && node install.js) || { \
 	  echo 'Bun could not be set up: node_modules/bun/install.js failed, see above' >&2; exit 1; }
 	@echo >>$@
