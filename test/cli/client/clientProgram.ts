@@ -50,8 +50,8 @@ export const start = (
     stderr += chunk.toString("latin1")
     look()
   })
-  const ended = new Promise<Ended>((resolve) =>
-    child.once("close", (code) => {
+  const ended = new Promise<Ended>((resolve, reject) =>
+    child.once("error", reject).once("close", (code) => {
       isOver = true
       look()
       resolve({ code, stdout, stderr })

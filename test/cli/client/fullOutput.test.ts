@@ -11,7 +11,10 @@ beforeAll(async () => void (inner = await startInnerBroker()))
 afterAll(() => inner.stop())
 
 const onFullDisk = (...words: ReadonlyArray<string | number>) =>
-  run({ command: "sh", args: ["-c", '"$@" >/dev/full', "sh", brokerProgram.command, ...brokerProgram.args] }, words)
+  run(
+    { command: "/bin/sh", args: ["-c", '"$@" >/dev/full', "sh", brokerProgram.command, ...brokerProgram.args] },
+    words
+  )
 const failure = { code: 74, stderr: expect.stringMatching(/^emqttd: cannot write to standard output: .+\n$/) }
 
 describe("on a full disk", onlyIf(existsSync("/dev/full")), () => {
