@@ -6,6 +6,7 @@ import type { AuthHttpSettings } from "../../src/access/authenticators/http/decl
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { type Asked, TestServer } from "../access/http/TestServer.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { stopAllClocks } from "../support/stopClock.ts"
 
 let inner: InnerBroker | undefined
 let scope = Scope.makeUnsafe()
@@ -174,8 +175,10 @@ describe("access rules of an HTTP service", () => {
     await Effect.runPromise(server.askedTimes(2))
     const other = await broker.connect(5, { username: "u", clientId: "cut" })
     const many = Array.from({ length: 100 }, (_, index) => ({ topic: `never/${index}`, qos: 0 as const }))
+    // The broker asks about the filters of one time slice. A pause of this process could end it before the fourth.
+    const resumeClocks = stopAllClocks()
     other.send({ cmd: "subscribe", messageId: 1, subscriptions: many })
-    await Effect.runPromise(server.askedTimes(6))
+    await Effect.runPromise(server.askedTimes(6)).finally(resumeClocks)
     const again = await broker.connect(5, { username: "u", clientId: "cut" })
     assert.strictEqual((await other.receive("disconnect")).reasonCode, 0x8e)
     open()
@@ -260,11 +263,13 @@ describe("access rules of an HTTP service", () => {
       client.sendConnect({ clientId: "s", clean: false, username, properties })
       return client
     }
+    // Both filters have to fit into one time slice.
+    const resumeClocks = stopAllClocks()
     const second = await connecting("v")
     await Effect.runPromise(server.askedTimes(asked + 2))
     assert.isFalse(broker.session("s").connected)
     const third = await connecting("v")
-    await Effect.runPromise(server.askedTimes(asked + 4))
+    await Effect.runPromise(server.askedTimes(asked + 4)).finally(resumeClocks)
     open()
     // Of two that wait the later one is served.
     assert.notStrictEqual((await second.receive("connack")).reasonCode, 0)
