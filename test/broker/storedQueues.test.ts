@@ -110,7 +110,9 @@ describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a 
     await abandon(node, "old", filter)
     const publisher = await node.connect(4)
     for (let sent = 0; sent < 20_000; sent += 500) await publishBurst(publisher, 1, 500, sent)
-    expect(node.broker.services.ledger.held.queued_bytes.total / 1024).toSatisfy((kib: number) => kib > 45 && kib < 65)
+    const queuedKib = () => node.broker.services.ledger.held.queued_bytes.total / 1024
+    await eventually("the queue has settled", () => queuedKib() < 65)
+    expect(queuedKib()).toBeGreaterThan(45)
     expect(node.broker.counters.quota_exceeded_total).toBe(0)
   })
 
