@@ -291,11 +291,13 @@ export class Broker {
         settings: stored.state,
         access: access.builtIn.state
       }
-      store.budget.users.push(...Object.values(state).flatMap(({ expendable }) => expendable ?? []))
       const shutdown = new Shutdown(core, clusteredNode)
       shutdown.onBegin.listen(storedDevices.onStop)
       offerShutdown?.(shutdown.run)
       yield* recovery.beginSessions
+      // Nothing may give way for the space of expired sessions. Their ends are urgent tasks, so this one follows them.
+      const spaceUsers = Object.values(state).flatMap(({ expendable }) => expendable ?? [])
+      core.services.scheduler.enqueue({ run: () => store.budget.users.push(...spaceUsers) })
       health.joined(clusteredNode)
       yield* Effect.forkScoped(reportDisplacedFiles(store))
       health.watchStores(store, clusteredNode, settings)

@@ -274,7 +274,7 @@ const makeServices = (
  * readers ends with the scope.
  */
 const startStreams = Effect.fnUntraced(function* (
-  { access, foundation: { clock, ledger, log, settings }, store: { engine, journal } }: CoreParts,
+  { access, foundation: { clock, ledger, log, settings }, store: { budget, engine, journal } }: CoreParts,
   router: Router
 ) {
   const { removals, tenants } = access.builtIn
@@ -289,7 +289,8 @@ const startStreams = Effect.fnUntraced(function* (
   }
   // oxlint-disable-next-line no-restricted-properties -- The timestamps of streams are calendar time.
   const clocks = { now: () => Date.now(), steadyNow: () => clock.now() }
-  const limits = { ledger, memoryLimit: queueMemory(settings), removals, tenants }
+  const onExpired = (bytes: number) => budget.willFree(bytes)
+  const limits = { ledger, memoryLimit: queueMemory(settings), onExpired, removals, tenants }
   const streams = new Streams({ ...clocks, ...limits, node: settings.node.name, router, journal, engine, log, fork })
   tenants.changed.listen(({ before }) => before && streams.ofTenants.follow(keyOfTenant(before)))
   removals.learned.listen((of) => of === "tenant" && streams.topics.forget())

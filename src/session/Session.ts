@@ -776,7 +776,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.lazyOutgoing = null
     setStored(this, 0)
     const batch = this.durable?.end() ?? 0
-    if (this.durable !== null) this.services.budget.queueEnded(bytes)
+    if (this.durable !== null) this.services.budget.willFree(bytes)
     this.conclude()
     return batch
   }
@@ -825,7 +825,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   private dropMessages(): void {
     this.durable?.leave()
-    if (this.durable !== null) this.services.budget.queueEnded(storedSizeOf(this.storedLoad))
+    if (this.durable !== null) this.services.budget.willFree(storedSizeOf(this.storedLoad))
     countDropped(this, this.owed, () => this.lazyOutgoing?.countPromised() ?? this.stored)
     setStored(this, 0)
     // Without a store of its own, the session may have records of the queue of a shared group.

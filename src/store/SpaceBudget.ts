@@ -35,7 +35,7 @@ export class SpaceBudget {
   private readonly parts: SpaceBudgetParts
   /** The batch with the last deletions. The size of the store does not show them before its commit. */
   private freeingBatch = 0
-  /** The bytes of queues that have ended, by the batch that deletes them. */
+  /** The bytes of ended queues and expired data, by the batch that deletes them. */
   private readonly ended = new Map<number, number>()
   /** 0 while the disk has been full since the start. */
   private largestLimit = 0
@@ -81,8 +81,8 @@ export class SpaceBudget {
     return isNear ? `The store is ${Math.round(100 * usedBytes / limitBytes)} % full.` : undefined
   }
 
-  /** Call it when the journal has the end of the queue. Nothing else then gives way for its space. */
-  queueEnded(bytes: number): void {
+  /** Call it when the journal has the deletion. Nothing else then gives way for its space. */
+  willFree(bytes: number): void {
     if (bytes > 0) increment(this.ended, this.parts.journal.batchOfEndings, bytes)
   }
 
@@ -97,11 +97,11 @@ export class SpaceBudget {
     journal.isReserveLow = isReserveLow
     if (usedBytes < limitBytes || !this.isLimitedByDisk) this.largestLimit = Math.max(this.largestLimit, limitBytes)
     const excess = usedBytes - highWatermarkOf(limitBytes)
-    const endedBytes = excess < 0 ? 0 : sumOf(this.ended.values(), (bytes) => bytes)
+    const mayFree = excess >= 0 && committed >= this.freeingBatch
+    if (mayFree) { for (const user of this.users) user.dropExpired?.(excess - this.endedBytes) }
+    const endedBytes = excess < 0 ? 0 : this.endedBytes
     if (endedBytes > 0) journal.barrier()
-    if (excess >= endedBytes && committed >= this.freeingBatch) {
-      this.free(excess - endedBytes + slackPart * this.headroomBytes)
-    }
+    if (mayFree && excess >= endedBytes) this.free(excess - endedBytes + slackPart * this.headroomBytes)
     // Other queues may share those messages. Only the commit shows whether the store is full.
     if (excess >= 0 && excess < endedBytes && !isReserveLow) return
     const leavingBytes = excess < 0 || isReserveLow ? 0 : sumOf(this.users, ({ evictableBytes = 0 }) => evictableBytes)
@@ -110,6 +110,10 @@ export class SpaceBudget {
     if (isFull === journal.isOverQuota) return
     journal.isOverQuota = isFull
     this.report()
+  }
+
+  private get endedBytes(): number {
+    return sumOf(this.ended.values(), (bytes) => bytes)
   }
 
   private get headroomBytes(): number {

@@ -46,6 +46,8 @@ export type StateKind = (typeof stateKinds)[number]
 export interface SpaceUser {
   /** Deletes about `bytes` of the oldest data, but keeps `keepBytes`. Returns the bytes that the next commits delete. */
   freeSpace(bytes: number, keepBytes: number): number
+  /** Deletes more than `bytes` of expired data if it has that much, and tells the budget. It precedes each `freeSpace`. */
+  dropExpired?(bytes: number): void
   /** Called at each check of the budget, with the last batch that the engine has. */
   follow?(committed: number): void
   /** While deletions take several commits: the most that they can free. */

@@ -38,6 +38,8 @@ export interface StreamParts extends LogParts {
   readonly log: EventLog
   /** True for a message of a removed tenant. No reader gets it. */
   readonly isRemoved: (message: Published) => boolean
+  /** The journal has the deletion of an expired segment. */
+  readonly onExpired: (bytes: number) => void
 }
 
 /** Gets the offset of the first matching message. That message may not be committed yet. */
@@ -271,7 +273,12 @@ export class Stream implements Subscriber {
 
   // --- old messages ------------------------------------------------------------------------------------------------
 
-  /** Called every second. */
+  get hasExpired(): boolean {
+    for (const log of this.logs.values()) if (log.bytes > 0 && keptAt(log.oldest) < this.oldestAllowed) return true
+    return false
+  }
+
+  /** Called every second, and when the store is short of space. */
   expire(): void {
     if (this.moving !== undefined) return
     const { oldestAllowed, own } = this
@@ -289,7 +296,9 @@ export class Stream implements Subscriber {
         left > 0 && log.segments.length > 0 && keptAt(log.oldest) < oldestAllowed;
         left--
       ) {
+        const { bytes } = log.oldest
         this.totals.deletedByAge += log.deleteOldest()
+        this.parts.onExpired(bytes)
         if (log.row.droppedUntil > 0) log.change({ droppedUntil: 0 })
       }
     }

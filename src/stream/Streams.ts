@@ -39,7 +39,7 @@ import { forever, type Start } from "./streamFilter.ts"
 import { tenantOfStream } from "./tenantStreamNames.ts"
 import { type StreamTenants, TenantStreams } from "./TenantStreams.ts"
 
-export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
+export interface StreamsOptions extends Pick<StreamParts, "now" | "onExpired" | "steadyNow"> {
   readonly node: string
   readonly router: Pick<Router, "others" | "subscribe" | "unsubscribe">
   readonly journal: Journal
@@ -74,11 +74,12 @@ export class Streams {
   private mayHaveOrphans = false
 
   constructor(options: StreamsOptions) {
-    const { engine, fork, journal, log, node, now, steadyNow } = options
+    const { engine, fork, journal, log, node, now, onExpired, steadyNow } = options
     const blocks = new BlockStore(journal, engine)
     this.options = options
     const isRemoved = options.removals.hides
-    this.parts = { journal, blocks, log, now, steadyNow, isRemoved, onHurry: (one) => this.ofTenants.hurry(one) }
+    const onHurry = (one: StreamLog) => this.ofTenants.hurry(one)
+    this.parts = { journal, blocks, log, now, steadyNow, isRemoved, onExpired, onHurry }
     this.ofTenants = new TenantStreams(this.parts, options.tenants, (name) => this.streamOf(name))
     const segments = new SegmentReader(journal, blocks)
     this.local = new LocalSource({
@@ -117,6 +118,20 @@ export class Streams {
 
   get bytes(): number {
     return sumOf(this.byName.values(), ({ bytes }) => bytes) + this.ofTenants.bytes
+  }
+
+  /** See `SpaceUser`. After a long outage, `onSecond` would come too late. */
+  dropExpired(bytes: number): void {
+    let left = bytes
+    for (const stream of this.withParts()) {
+      while (left >= 0 && stream.hasExpired) {
+        const before = stream.bytes
+        stream.expire()
+        this.ofTenants.recount(stream)
+        if (stream.bytes >= before) break
+        left -= before - stream.bytes
+      }
+    }
   }
 
   /** See `SpaceUser`. The largest stream gives way first, so a busy stream does not erase a quiet one. */

@@ -1,10 +1,11 @@
 // With the automatic capacity, a persistent session or a group stores a long backlog. When the store is short of space,
 // abandoned queues give way, and no publisher is refused.
 import { Effect } from "effect"
-import { describe, expect, it, onTestFinished } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
 import type { Broker } from "../../src/app/Broker.ts"
 import { storedCapacity } from "../../src/config/sections/queue.ts"
 import type { Settings } from "../../src/config/Settings.ts"
+import { Session } from "../../src/session/Session.ts"
 import type { StoredSession } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
@@ -186,7 +187,7 @@ describe("abandoned sessions", () => {
       // Their ends take several batches.
       for (let at = 0; at < 600; at++) await abandon(node, `idle-${at}`, "nothing")
       await abandon(node, "app", filter)
-      await abandon(node, "historian", "plant")
+      await abandon(node, "historian", "plant", 20 * day)
       const publisher = await node.connect(5)
       await publishMany(publisher, "plant", Array.from({ length: 1_500 }, () => "x".repeat(500)))
       await flood(publisher, 3_000, 1_000)
@@ -196,12 +197,39 @@ describe("abandoned sessions", () => {
       for (const session of node.broker.sessions.ofClients()) {
         if (session.clientId !== "historian") Object.assign(session, { expiresAt: Date.now() - day }).save()
       }
+      // On a slow machine, commits return between the ends.
+      const { terminate } = Session.prototype
+      const ends = vi.spyOn(Session.prototype, "terminate").mockImplementation(function (this: Session, ...cause) {
+        this.services.budget.check(this.services.journal.committed)
+        terminate.apply(this, cause)
+      })
+      onTestFinished(() => ends.mockRestore())
       await node.restart()
       await eventually("the space is free", () => node.broker.services.budget.usedBytes < usedBytes / 2)
       expect(node.broker.sessions.get("historian")?.owed).toBe(1_500)
       expect(dropsOf(node)).toEqual(noDrops)
     }
   )
+
+  it("keep their messages at the start of a full store, if expired history makes enough room", async () => {
+    let toml = `streams.all.filters = ["t"]`
+    const node = await start("", (all) => fromToml(toml)(all).settings)
+    await abandon(node, "historian", "plant")
+    const publisher = await node.connect(5)
+    await publishMany(publisher, "plant", Array.from({ length: 3_000 }, () => "x".repeat(500)))
+    await flood(publisher, 2_000, 1_000)
+    const expiresAt = Date.now() + 1_100
+    await node.restart()
+    const { usedBytes } = node.broker.services.budget
+    toml += `\nstreams.all.max_age = "1s"\nstore.max_size = ${usedBytes + 100_000}`
+    await eventually("the history has expired", () => Date.now() > expiresAt)
+    await node.restart()
+    const { budget, journal } = node.broker.services
+    budget.check(journal.committed)
+    await eventually("the space is free", () => budget.usedBytes < usedBytes * 0.7)
+    expect(node.broker.sessions.get("historian")?.owed).toBe(3_000)
+    expect(dropsOf(node)).toEqual(noDrops)
+  })
 
   it("leave most of the store to a stream", async () => {
     const node = await start(`store.max_size = "4MiB"\nstreams.all.filters = ["t"]`)

@@ -277,7 +277,7 @@ export class Line implements Subscriber, Waiter {
     this.settle()
     if (!this.isSaved || this.state === null) return
     this.state.end()
-    this.services.budget.queueEnded(bytes)
+    this.services.budget.willFree(bytes)
   }
 }
 
