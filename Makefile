@@ -107,7 +107,7 @@ test-cluster: $(READY) #- kill, restart and split real clusters under load; CLUS
 
 test-upgrade: build #- run mixed clusters and rolling upgrades with the previous release; FORMER=/path/to/emqttd
 	@$(FIND_FORMER) && \
-		FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=2 $$(grep -rl 'env\["FORMER"\]' test) $(ARGS)
+		FAILOVER=1 RELEASE_CHECK=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=2 $$(grep -rl 'env\["FORMER"\]' test) $(ARGS)
 
 test-failover: build #- kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3
 	@FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=3 test/cluster/failover $(ARGS)

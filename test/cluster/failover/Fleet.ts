@@ -127,6 +127,7 @@ export class Fleet {
       payloads: subscriber.order,
       wants,
       qos,
+      moves: line.attempts.slice(1).map(({ from, to }) => ({ from, to: to + moveMillis })),
       keepsOrder: !filters[0].startsWith("$share/") &&
         !line.attempts.slice(1).some(({ from, to }) => failures.some((at) => from < at && at < to + moveMillis))
     }))

@@ -10,6 +10,8 @@ export interface Sent {
   readonly topic: string
   readonly qos: 1 | 2
   readonly delaySeconds: number
+  /** From the PUBLISH to its response, on the monotonic clock. */
+  readonly wait: { readonly from: number; to: number }
   isAcknowledged: boolean
   /** The message was also sent on a later connection, which may have led to another node. */
   isResent: boolean
@@ -61,7 +63,8 @@ export class Sender {
     if (this.client?.closed !== false) return undefined
     const stream = `${this.name}.${this.connections}`
     const payload = `${stream}:${this.sent.length + 1}`
-    const message = { stream, payload, topic, delaySeconds, qos: this.qos, isAcknowledged: false, isResent: false }
+    const [{ qos }, wait] = [this, { from: performance.now(), to: Infinity }]
+    const message = { stream, payload, topic, delaySeconds, qos, wait, isAcknowledged: false, isResent: false }
     this.sent.push(message)
     this.inFlight.set(messageId, message)
     this.send(messageId, message)
@@ -78,6 +81,7 @@ export class Sender {
     const { cmd, messageId = 0, reasonCode = 0 } = packet
     const message = this.inFlight.get(messageId)
     if (message === undefined) return
+    message.wait.to = Math.min(message.wait.to, performance.now())
     if (cmd !== "pubcomp") message.isAcknowledged = reasonCode < 0x80
     if (cmd === "pubrec" && message.isAcknowledged) client.send({ cmd: "pubrel", messageId })
     else this.inFlight.delete(messageId)

@@ -1,6 +1,7 @@
 // Compares the messages of the publishers with those that each receiver got. It is a pure function, and it knows only
 // what the clients have seen.
 import { check, type Findings, type Published } from "../History.ts"
+import type { Attempt } from "./Line.ts"
 import type { Sent } from "./Sender.ts"
 
 export interface Receiver {
@@ -11,6 +12,8 @@ export interface Receiver {
   /** With 1, any message may come twice. */
   readonly qos: 1 | 2
   readonly keepsOrder: boolean
+  /** The times in which its session may have moved. */
+  readonly moves?: ReadonlyArray<Attempt>
 }
 
 export interface Verdict extends Findings {
@@ -29,20 +32,28 @@ const streamsOf = (sent: ReadonlyArray<Sent>): ReadonlyArray<Published> =>
 const hasOneWay = ({ delaySeconds, isResent, topic }: Sent): boolean =>
   !isResent && delaySeconds === 0 && topic.startsWith("local/")
 
+/** A move waits this long for the messages of a publisher's node. */
+const barrierMillis = 1_000
+
+/** The manual's exception "interrupted move": the message's node held it for a whole barrier of the move. */
+const hasMissed = ({ wait }: Sent, move: Attempt): boolean =>
+  wait.from < move.to && wait.to - Math.max(wait.from, move.from) > barrierMillis
+
 /** `early` has the messages that were published before the subscriptions were known everywhere. They may be missing. */
 export const verify = (
   sent: ReadonlyArray<Sent>,
   early: ReadonlySet<Sent>,
   receivers: ReadonlyArray<Receiver>
 ): Verdict => {
-  const verdicts = receivers.map(({ keepsOrder, name, payloads, qos, wants }): Verdict => {
+  const verdicts = receivers.map(({ keepsOrder, moves = [], name, payloads, qos, wants }): Verdict => {
     const wanted = sent.filter(({ topic }) => wants(topic))
     const owed = wanted.filter((message) => !early.has(message))
     const known = new Set(wanted.map(({ payload }) => payload))
+    const ordered = owed.filter((message) => hasOneWay(message) && !moves.some((move) => hasMissed(message, move)))
     const received = [{ name, payloads, grantedQoS: qos }]
     return {
       ...check(streamsOf(owed), received),
-      disordered: keepsOrder ? check(streamsOf(owed.filter(hasOneWay)), received).disordered : [],
+      disordered: keepsOrder ? check(streamsOf(ordered), received).disordered : [],
       stray: payloads.filter((payload) => !known.has(payload)).map((payload) => `${name}: ${payload}`)
     }
   })
