@@ -57,8 +57,9 @@ test-deno: $(READY) ## run the tests on Deno that depend on the runtime; ARGS=te
 release-check: ## run the slow checks that a release needs beside CI: packages, Helm, other platforms, long chaos runs
 	@.ci/run --release
 
-# Builds the last release once, unless FORMER names an executable.
-FIND_FORMER = export FORMER=$${FORMER:-$$($(BUN) -p 'require("./scripts/bench/lastRelease.ts").lastRelease()' | tail -n 1)} && test -x "$$FORMER"
+# Builds a release once, unless the variable names an executable.
+find_release = export $(1)=$${$(1):-$$($(BUN) -p 'require("./scripts/bench/lastRelease.ts").$(2)()' | tail -n 1)} && test -x "$$$(1)"
+FIND_FORMER = $(call find_release,FORMER,lastRelease)
 
 test-release: dist/emqttd #- run the test files of the release check on Bun
 	@$(FIND_FORMER) && TEST_PART=release RELEASE_CHECK=1 HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
@@ -106,8 +107,8 @@ test-cluster: $(READY) #- kill, restart and split real clusters under load; CLUS
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
 
 test-upgrade: build #- run mixed clusters and rolling upgrades with the previous release; FORMER=/path/to/emqttd
-	@$(FIND_FORMER) && \
-		FAILOVER=1 RELEASE_CHECK=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=2 $$(grep -rl 'env\["FORMER"\]' test) $(ARGS)
+	@$(FIND_FORMER) && $(call find_release,OLDER,olderRelease) && \
+		FAILOVER=1 RELEASE_CHECK=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=2 $$(grep -rlE 'env\["(FORMER|OLDER)"\]' test) $(ARGS)
 
 test-failover: build #- kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3
 	@FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=3 test/cluster/failover $(ARGS)

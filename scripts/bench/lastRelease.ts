@@ -8,17 +8,23 @@ import { projectRoot } from "./brokers.ts"
 
 /** 0.3.0. Set it to the new commit after each release. */
 export const lastReleaseCommit = "c9556edf"
+/** The release before it. A cluster refuses its nodes. */
+const olderReleaseCommit = "e6fc523"
 
-export const lastRelease = (): string => {
-  const program = path.join(cacheFolder(), "releases", `emqttd-${lastReleaseCommit}`)
+export const lastRelease = (): string => executableOf(lastReleaseCommit)
+
+export const olderRelease = (): string => executableOf(olderReleaseCommit)
+
+const executableOf = (commit: string): string => {
+  const program = path.join(cacheFolder(), "releases", `emqttd-${commit}`)
   if (fs.existsSync(program)) return program
-  console.log(`building the last release (${lastReleaseCommit}) into ${program}`)
+  console.log(`building the release ${commit} into ${program}`)
   fs.mkdirSync(path.dirname(program), { recursive: true })
   const folder = fs.mkdtempSync(`${program}-`)
   const run = (command: string, cwd: string, ...args: ReadonlyArray<string>) =>
     execFileSync(command, args, { cwd, stdio: "inherit", env: { ...process.env, MAKEFLAGS: "" } })
   try {
-    run("git", projectRoot, "archive", "--output", path.join(folder, "source.tar"), lastReleaseCommit)
+    run("git", projectRoot, "archive", "--output", path.join(folder, "source.tar"), commit)
     run("tar", folder, "-xf", "source.tar")
     run("make", folder, "-s", "build")
     fs.renameSync(path.join(folder, "dist/emqttd"), program)
