@@ -233,6 +233,8 @@ describe("the disk", () => {
         yield* process.next
         yield* commitAll(process, numbers(60))
         yield* Effect.promise(() => eventually("the file has all pages", () => hasAllPages(folder.file)))
+        // The same step pads the write-ahead log. A commit waits for its end.
+        yield* commitAll(process, [-1])
         process.fault("filled")
         yield* commitAll(process, numbers(59).flatMap((number) => [-number, -number]))
       }))
