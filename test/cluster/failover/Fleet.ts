@@ -122,15 +122,12 @@ export class Fleet {
 
   /** `failures` has the times at which a node was killed or frozen. They excuse the order of a move that they met. */
   receivers(failures: ReadonlyArray<number>): ReadonlyArray<Receiver> {
-    return [this.atRemote, ...this.devices].map(({ filters, line, qos, subscriber, wants }) => ({
-      name: subscriber.name,
-      payloads: subscriber.order,
-      wants,
-      qos,
-      moves: line.attempts.slice(1).map(({ from, to }) => ({ from, to: to + moveMillis })),
-      keepsOrder: !filters[0].startsWith("$share/") &&
-        !line.attempts.slice(1).some(({ from, to }) => failures.some((at) => from < at && at < to + moveMillis))
-    }))
+    return [this.atRemote, ...this.devices].map(({ filters, line, qos, subscriber, wants }) => {
+      const moves = line.attempts.slice(1).map(({ from, to }) => ({ from, to: to + moveMillis }))
+      const keepsOrder = !filters[0].startsWith("$share/") &&
+        !moves.some(({ from, to }) => failures.some((at) => from < at && at < to))
+      return { name: subscriber.name, payloads: subscriber.order, wants, qos, moves, keepsOrder }
+    })
   }
 
   sleep(): void {
