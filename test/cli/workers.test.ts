@@ -259,6 +259,24 @@ describe("workers", () => {
     }
   )
 
+  it(
+    "a parent that is killed before it has read their reports leaves none behind",
+    onlyIf(process.platform === "linux"),
+    async () => {
+      node = await WorkerNode.begin()
+      const { process: parent } = node
+      await until(() => node?.processes.length === 2)
+      const pids = node.processes
+      onTestFinished(() => pids.filter(isAlive).forEach((pid) => process.kill(pid, "SIGKILL")))
+      parent.signal("SIGSTOP")
+      await parent.told(/is ready" worker=[^]*is ready" worker=/)
+      parent.signal("SIGKILL")
+      await eventually("the workers end", () => !pids.some(isAlive))
+      await parent.ended
+      expect(parent.stderr.match(/msg="stopped" worker=/g)).toHaveLength(2)
+    }
+  )
+
   it("SIGTERM ends one that does not respond after node.shutdown_timeout and two seconds, with a line in the log", async () => {
     const node = await start("--set", "node.shutdown_timeout=1s")
     const pids = (await node.status()).workers.map((one) => one.process)

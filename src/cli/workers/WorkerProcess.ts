@@ -122,11 +122,20 @@ export class WorkerProcess {
   }
 }
 
-/** Runs in the worker. Stops it when its parent has ended. */
+const parentCheckMillis = 1_000
+
+/** Runs in the worker, before its first message. Stops it when its parent has ended. */
 export const endWithParent = (): void => {
-  const end = () => process.kill(process.pid, "SIGTERM")
+  if (process.send === undefined) return
+  const { ppid } = process
+  // A parent that ends with unread messages resets the channel, and Deno has no event for that.
+  const check = setInterval(() => process.ppid !== ppid && end(), parentCheckMillis).unref()
+  const end = () => {
+    clearInterval(check)
+    process.kill(process.pid, "SIGTERM")
+  }
   process.once("disconnect", end)
-  if (process.send !== undefined && !process.connected) end()
+  if (!process.connected) end()
 }
 
 /** Runs in the worker. Returns a function that says whether the parent has reported the start of all workers. */
