@@ -106,6 +106,31 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(payloadsOf(member), ["first"])
   },
 
+  "a client that returns during a slow move is refused with that reason, and resumes afterwards": async (stage) => {
+    const { a, c, world } = stage
+    const client = stage.client()
+    await stage.visit(client, c)
+    const { takeover, takeover: { ownership } } = c.broker.clusteredNode
+    takeover.onTransition = (_, __, event) => {
+      if (event === "detached") a.process.frozen = []
+    }
+    await stage.visit(client, a, 100)
+    const reasons: Array<string> = []
+    const claim = ownership.claim.bind(ownership)
+    ownership.parts.claimMillis = 300
+    ownership.claim = (request, respond) =>
+      claim(request, (claimed) => {
+        reasons.push(claimed.reason)
+        respond(claimed)
+      })
+    await stage.visit(client, c)
+    assert.deepEqual(reasons, ["an earlier move of its session has not ended"])
+    world.thaw(a.process)
+    await world.advance(1_000)
+    await stage.visit(client, c)
+    assert.equal(client.visits.at(-1).sessionPresent, true)
+  },
+
   "a stream reader gets QoS 2 messages once, although it gives up its CONNECT on a slow node": async (stage) => {
     const { a, b, c, world } = stage
     await keepData(stage)

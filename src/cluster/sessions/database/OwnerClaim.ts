@@ -337,9 +337,13 @@ export class OwnerClaim {
   }
 
   private get unavailable(): Claimed {
-    const reason = this.awaitsDatabase
-      ? "the database does not respond"
-      : `its session is on ${this.owner}, which is out of reach`
-    return { _tag: "Unavailable", reason }
+    return { _tag: "Unavailable", reason: this.obstacle }
+  }
+
+  private get obstacle(): string {
+    const { awaitsDatabase, clientId, owner, parts: { bus, takeover } } = this
+    if (awaitsDatabase) return "the database does not respond"
+    if (owner !== bus.self.name) return `its session is on ${owner}, which is out of reach`
+    return takeover.departures.has(clientId) ? "an earlier move of its session has not ended" : "the database is slow"
   }
 }
