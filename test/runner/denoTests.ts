@@ -57,8 +57,7 @@ const wholes = {
     "messageRules/sinks/{sinks,*Sink,mysqlLogin}"
   ],
   "the event loop": ["otp/*", "broker/clock"],
-  "the bundler of the dashboard": ["dashboard/everyPart"],
-  "files that skip themselves on Deno": ["cluster/simulator/simulator", "e2e/paceCompiler", "release/npmPackage"]
+  "the bundler of the dashboard": ["dashboard/everyPart"]
 }
 
 const filesOf = (groups: Record<string, Array<string>>) =>

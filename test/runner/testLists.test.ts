@@ -26,7 +26,10 @@ it("the lists for Deno have each test that asks for its runtime", () => {
   const asksForRuntime = /\b(runtimeName|onBun|canInterruptThreads)\b|process\.versions\[/
   const known = new Set([
     ...[...denoTests, ...denoTestsOfRelease].flatMap(alternativesOf).flatMap(filesOf),
-    "test/runner/testLists.test.ts"
+    "test/runner/testLists.test.ts",
+    // These ask only to skip themselves on Deno.
+    "test/e2e/paceCompiler.test.ts",
+    "test/release/npmPackage.test.ts"
   ])
   const missing = filesOf("test/**/*.test.ts")
     .filter((file) => !known.has(file) && asksForRuntime.test(fs.readFileSync(path.join(root, file), "utf8")))
