@@ -65,6 +65,8 @@ export interface Finding {
 export class Alerts {
   /** An alert has begun, returned or ended. This can be within the turn of any actor, so a listener only takes note. */
   readonly changed = new Signal<[Alert]>()
+  /** An active alert about lost messages has counted more. */
+  readonly grown = new Signal<[Alert]>()
   /** The log has a line about a kind that a check finds. */
   readonly suspected = new Signal<[AlertKind]>()
   /** The starts and ends for `$SYS`, message rules and the host program (manage/alerts/announceAlerts.ts). */
@@ -92,11 +94,12 @@ export class Alerts {
     return [...this.history]
   }
 
-  /** Counts an event. A full queue calls this for each dropped message, so a repeat allocates nothing. */
+  /** Counts an event. A full queue calls this for each dropped message, so a repeat has to be cheap. */
   report(kind: AlertKind, subject: string, detail: string, count = 1): Alert {
     const known = this.find(kind, subject)
     const alert = known ?? this.begin(kind, subject, this.clock())
     alert.count += count
+    if (known !== undefined && isLoss(known)) this.grown.emit(known)
     return this.seen(alert, detail, known === undefined)
   }
 

@@ -94,6 +94,18 @@ describe("a broker", () => {
     expect([node.broker.services.log.alerts.ended.length, losses().length]).toEqual([0, 1])
   })
 
+  it("names each lost message after a crash, not only the first ones", async () => {
+    await start()
+    // Neither the age of this alert nor the size of the further loss makes its count due.
+    node.broker.services.log.alerts.report(queueFull, "meter", "earlier", 1_000).startedAt -= 86_400_000
+    await committed()
+    await overflow(22)
+    await committed()
+    expect(losses()).toMatchObject([{ count: 1_020 }])
+    await node.crash()
+    expect(losses()).toMatchObject([{ count: 1_020 }])
+  })
+
   it("stores a loss when its store takes changes again, and while it is full", async () => {
     const memory = await Effect.runPromise(Effect.scoped(openMemory))
     let isBroken = false
@@ -153,6 +165,7 @@ describe("the records", () => {
       }
     }
     let beforeBatch
+    let isAnnounced = false
     const change = (key, value?) => {
       state.writes++
       state.commits.add(state.now)
@@ -162,7 +175,7 @@ describe("the records", () => {
     const journal = {
       enabled: true,
       failing: null,
-      announce: () => {},
+      announce: () => isAnnounced = true,
       beforeBatch: (listener) => beforeBatch = listener,
       putRecordLazily: (_kind, key, value) => change(key, value),
       deleteRecordLazily: (_kind, key) => change(key)
@@ -172,13 +185,18 @@ describe("the records", () => {
     const alerts = new Alerts(clock.now)
     early(alerts)
     const stored = await Effect.runPromise(StoredAlerts.restore(alerts, { engine: { readRecords }, journal }, clock))
-    const pass = (millis: number) => {
+    const commit = () => {
+      isAnnounced = false
       beforeBatch(false)
+    }
+    /** Nothing else uses the store meanwhile. */
+    const pass = (millis: number) => {
+      if (isAnnounced) commit()
       state.now += millis
       alerts.settle()
       stored.saveDue()
     }
-    return { alerts, state, pass, stop: () => beforeBatch(true) }
+    return { alerts, state, commit, pass, stop: () => beforeBatch(true) }
   }
   const contentOf = (records: Map<string, Uint8Array>) =>
     Array.from(records.values(), (value) => JSON.parse(Buffer.from(value).toString()))
@@ -213,6 +231,41 @@ describe("the records", () => {
     }
     pass(10_000)
     expect(contentOf(records)).toMatchObject([{ count: 5_000 }])
+  })
+
+  it("have the count of a later burst after the next round", async () => {
+    const records = new Map()
+    const { alerts, pass } = await run(records)
+    alerts.report(queueFull, "meter", "full", 100_000)
+    pass(day)
+    alerts.report(queueFull, "meter", "full")
+    pass(10_000)
+    alerts.report(queueFull, "meter", "full", 100)
+    pass(10_000)
+    expect(contentOf(records)).toMatchObject([{ count: 100_101 }])
+  })
+
+  it("add a bounded number of counts to the commits of a flood, and leave no alert behind", async () => {
+    const records = new Map()
+    const { alerts, commit, state } = await run(records)
+    for (let millis = 0; millis < 2_000; millis++) {
+      for (let meter = 0; meter < 100; meter++) alerts.report(queueFull, `meter-${meter}`, "full")
+      state.now++
+      commit()
+    }
+    expect(state.writes).toBeLessThanOrEqual(100 + 3 * 500)
+    expect(Math.min(...contentOf(records).map(({ count }) => count))).toBeGreaterThan(1_750)
+  })
+
+  it("do not bring back an alert that another member has taken", async () => {
+    const records = new Map()
+    const { alerts, commit } = await run(records)
+    alerts.report(queueFull, "meter", "full")
+    commit()
+    alerts.remove(alerts.report(queueFull, "meter", "full"))
+    commit()
+    commit()
+    expect(contentOf(records)).toEqual([])
   })
 
   it.for([["is not set", -epoch], ["is a year ahead", 365 * day], ["is a day behind", -day]] as const)(

@@ -1,6 +1,6 @@
 // Keeps the alerts of this node and their history as records of its store. It has no timer, and nothing waits for it,
 // so a broken store stops no alert. Lasting and frequent alerts cost a memory card next to nothing. All times are in ms.
-// Invariant: a new alert about lost messages joins the batch that has the loss, and its end is committed at once.
+// Invariant: an alert about lost messages joins the batch that has the loss, and its end is committed at once.
 import { Effect } from "effect"
 import { type Alert, type Alerts, isLoss } from "../../metrics/Alerts.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
@@ -16,6 +16,10 @@ const spareMillis = 60 * 60_000
 /** The longest periods between two writes of a count: 70 minutes for losses, and 19 hours for other events. */
 const lossPeriod = 2 ** 22
 const eventPeriod = 2 ** 26
+/** This many further losses are worth a commit of their own. */
+const lossesPerCommit = 100
+/** Counts of losses join batches up to this rate, so that many full queues do not slow each commit. */
+const countsPerSecond = 500
 /** A deletion makes the store run a checkpoint, so displaced entries of the history are deleted together. */
 const deletionsAtOnce = 100
 
@@ -32,6 +36,9 @@ export class StoredAlerts {
   /** By the ids of the alerts. */
   private readonly saved = new Map<string, Saved>()
   private readonly urgent = new Set<Alert>()
+  /** Alerts with further losses, the longest waiting first. They join the next batch, but begin none. */
+  private readonly grown = new Set<Alert>()
+  private readonly countRate: TokenBucket
   private isAllUrgent = false
   /** The last time at which the store had all starts and ends. */
   private completeAt: number
@@ -46,6 +53,7 @@ export class StoredAlerts {
     this.clock = clock
     this.completeAt = clock.now()
     this.spare = new TokenBucket(1000 / spareMillis, spareWrites, clock.now())
+    this.countRate = new TokenBucket(countsPerSecond, 0, clock.now())
   }
 
   /** Merges the stored alerts with those that the start has raised so far. The broker's clock has to be set. */
@@ -98,20 +106,25 @@ export class StoredAlerts {
     }
     for (const alert of alerts.active) if (alert.count !== this.saved.get(alert.id)?.count) hurry(alert)
     alerts.changed.listen(hurry)
+    alerts.grown.listen((alert) => this.grown.add(alert))
     alerts.moved.listen(() => {
       this.isAllUrgent = true
       journal.announce(true)
     })
     journal.beforeBatch((needsAll) => {
       if (needsAll || this.isAllUrgent) this.saveAll()
-      else if (this.urgent.size > 0) this.saveUrgent()
+      else if (this.urgent.size + this.grown.size > 0) this.saveLosses()
       return false
     })
   }
 
-  private saveUrgent(): void {
+  private saveLosses(): void {
     for (const alert of this.urgent) this.save(alert)
     this.urgent.clear()
+    for (const alert of this.grown) {
+      if (!this.countRate.take(1, this.clock.now())) return
+      this.save(alert)
+    }
   }
 
   private saveAll(): void {
@@ -123,6 +136,7 @@ export class StoredAlerts {
     }
     this.deleteOthers(all)
     this.urgent.clear()
+    this.grown.clear()
     this.isAllUrgent = false
   }
 
@@ -133,19 +147,20 @@ export class StoredAlerts {
     return saved?.started_at !== started_at || saved.ended_at !== ended_at
   }
 
-  /** The count of a loss is written the more rarely the older its alert is. A check finds its own again. */
+  /** An idle store gets the count of a loss the more rarely the older its alert is. A check finds its own again. */
   private isCountDue(alert: Alert, now: number): boolean {
     const saved = this.saved.get(alert.id)
     if (saved === undefined || saved.count === alert.count || alert.kind.ends === "check") return false
     if (!isLoss(alert)) return isNewPeriod(eventPeriod, saved.at, now)
     const period = Math.min(lossPeriod, 2 ** Math.floor(Math.log2(1 + Math.max(0, now - alert.startedAt) / 4)))
-    return alert.count >= 2 * saved.count || isNewPeriod(period, saved.at, now)
+    return alert.count - saved.count >= Math.min(saved.count, lossesPerCommit) || isNewPeriod(period, saved.at, now)
   }
 
   private save(alert: Alert): void {
     const record = recordOfAlert(alert, this.clock)
     this.journal.putRecordLazily(alertRecordKind, alert.id, alertCodec.encode(record))
     this.noteSaved(record)
+    this.grown.delete(alert)
   }
 
   private noteSaved({ count, ended_at, id, last_at, started_at }: AlertRecord): void {
