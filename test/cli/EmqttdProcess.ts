@@ -96,6 +96,11 @@ export class EmqttdProcess {
     return this.#child.pid ?? 0
   }
 
+  /** After that, `pid` may be the id of another process. */
+  get hasExited(): boolean {
+    return this.#child.exitCode !== null || this.#child.signalCode !== null
+  }
+
   /** Avoids `child.kill`, after which Deno reports the signal instead of the exit code. */
   signal(name: NodeJS.Signals): void {
     if (this.#child.pid !== undefined && !this.#isOver) process.kill(this.#child.pid, name)

@@ -13,13 +13,16 @@ export type WorkersStatus = Status & {
   readonly missing: ReadonlyArray<{ readonly worker: number; readonly reason: string }>
 }
 
-export const isAlive = (pid: number): boolean => {
+/** Returns false if the process has ended. */
+const signal = (pid: number, name: "SIGKILL" | 0): boolean => {
   try {
-    return process.kill(pid, 0)
+    return process.kill(pid, name)
   } catch {
     return false
   }
 }
+
+export const isAlive = (pid: number): boolean => signal(pid, 0)
 
 /** `wanted`: has the next turn of the event loop a try, until it holds. */
 export const until = async (wanted: () => boolean | Promise<boolean>): Promise<void> => {
@@ -117,7 +120,10 @@ export class WorkerNode {
 
   close(): void {
     for (const client of this.clients.splice(0)) client.drop()
+    // Workers that only lose their parent would rescue their stores into the directory while it is removed.
+    const workers = this.process.hasExited ? [] : this.processes
     this.process.kill()
-    fs.rmSync(this.directory, { recursive: true, force: true })
+    for (const pid of workers) signal(pid, "SIGKILL")
+    fs.rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 })
   }
 }
