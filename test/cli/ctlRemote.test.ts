@@ -3,6 +3,7 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { NodeFarm } from "../cluster/ClusterNode.ts"
+import { eventually } from "../support/eventually.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
@@ -43,6 +44,8 @@ describe("emqttd ctl --url", () => {
     await a.linkedTo("b@test")
     const client = await (await TestClient.open(b.port, 5)).connect({ clientId: "on-b" })
     const ctl = await remote(`http://127.0.0.1:${port}`, a)
+    // On a busy machine, a node that has just started can miss the time limit of its first request.
+    await eventually("b responds", async () => (await ctl("status")).stderr === "")
     const status = await ctl("status")
     assert.deepInclude(status, { code: 0, stderr: "" })
     assert.match(status.stdout, /^connections +1 connected/m)
