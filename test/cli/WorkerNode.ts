@@ -4,6 +4,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import type { Status } from "../../src/manage/node/api.ts"
 import { freePort } from "../support/freePort.ts"
+import { signal } from "../support/signal.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, type Ended, run } from "./EmqttdProcess.ts"
 import { runInProcess } from "./runInProcess.ts"
@@ -11,15 +12,6 @@ import { runInProcess } from "./runInProcess.ts"
 export type WorkersStatus = Status & {
   readonly workers: ReadonlyArray<Status & { readonly worker: number }>
   readonly missing: ReadonlyArray<{ readonly worker: number; readonly reason: string }>
-}
-
-/** Returns false if the process has ended. */
-const signal = (pid: number, name: "SIGKILL" | 0): boolean => {
-  try {
-    return process.kill(pid, name)
-  } catch {
-    return false
-  }
 }
 
 export const isAlive = (pid: number): boolean => signal(pid, 0)

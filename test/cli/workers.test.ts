@@ -9,6 +9,7 @@ import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { nodeOfWorker, workersError, workerSettings } from "../../src/config/workerSettings.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
+import { signal } from "../support/signal.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 import { runInProcess } from "./runInProcess.ts"
 import { isAlive, until, WorkerNode } from "./WorkerNode.ts"
@@ -267,7 +268,7 @@ describe("workers", () => {
       const { process: parent } = node
       await until(() => node?.processes.length === 2)
       const pids = node.processes
-      onTestFinished(() => pids.filter(isAlive).forEach((pid) => process.kill(pid, "SIGKILL")))
+      onTestFinished(() => pids.forEach((pid) => signal(pid, "SIGKILL")))
       parent.signal("SIGSTOP")
       await parent.told(/is ready" worker=[^]*is ready" worker=/)
       parent.signal("SIGKILL")

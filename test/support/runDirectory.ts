@@ -4,6 +4,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { errorCode } from "../../src/std/errors.ts"
+import { signal } from "./signal.ts"
 
 const variable = "TEST_RUN_DIRECTORY"
 const patienceMillis = 120_000
@@ -12,16 +13,6 @@ const waitUntil = (what: string, holds: () => boolean): void => {
   for (const begun = performance.now(); !holds();) {
     if (performance.now() - begun > patienceMillis) throw new Error(`never happened: ${what}`)
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
-  }
-}
-
-/** Returns false if the process has ended. */
-const signal = (pid: number, name: NodeJS.Signals): boolean => {
-  try {
-    return process.kill(pid, name)
-  } catch (error) {
-    if (errorCode(error) === "ESRCH") return false
-    throw error
   }
 }
 
