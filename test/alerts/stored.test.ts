@@ -257,6 +257,32 @@ describe("the records", () => {
     expect(Math.min(...contentOf(records).map(({ count }) => count))).toBeGreaterThan(1_750)
   })
 
+  it("add few counts to the commits of queues that stay full, and none is 100 behind", async () => {
+    const records = new Map()
+    const { alerts, commit, state } = await run(records)
+    const [queues, messages] = [30, 2_000]
+    for (let sent = 1; sent <= messages; sent++) {
+      for (let app = 0; app < queues; app++) alerts.report(queueFull, `app-${app}`, "full")
+      state.now += 3_000
+      commit()
+      expect(Math.min(...contentOf(records).map(({ count }) => count))).toBeGreaterThan(sent - 100)
+    }
+    expect(state.writes).toBeLessThan(queues * messages / 50)
+  })
+
+  it("have the count of each rare loss with its commit, also after frequent ones", async () => {
+    const records = new Map()
+    const { alerts, commit, state } = await run(records)
+    const lose = (afterMillis: number) => {
+      state.now += afterMillis
+      const { count } = alerts.report(queueFull, "meter", "full")
+      commit()
+      return count
+    }
+    for (let sent = 0; sent < 1_000; sent++) lose(10)
+    for (let sent = 0; sent < 200; sent++) expect(lose(minute)).toBe(contentOf(records)[0].count)
+  })
+
   it("do not bring back an alert that another member has taken", async () => {
     const records = new Map()
     const { alerts, commit } = await run(records)

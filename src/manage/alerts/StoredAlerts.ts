@@ -1,6 +1,6 @@
 // Keeps the alerts of this node and their history as records of its store. It has no timer, and nothing waits for it,
 // so a broken store stops no alert. Lasting and frequent alerts cost a memory card next to nothing. All times are in ms.
-// Invariant: an alert about lost messages joins the batch that has the loss, and its end is committed at once.
+// Invariant: a new alert about lost messages joins the batch that has the loss, and its end is committed at once.
 import { Effect } from "effect"
 import { type Alert, type Alerts, isLoss } from "../../metrics/Alerts.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
@@ -18,6 +18,9 @@ const lossPeriod = 2 ** 22
 const eventPeriod = 2 ** 26
 /** This many further losses are worth a commit of their own. */
 const lossesPerCommit = 100
+/** Fewer losses join this many batches at once, and then one in each period. A full queue has a loss in each batch. */
+const smallCountsAtOnce = 100
+const smallCountMillis = 60_000
 /** Counts of losses join batches up to this rate, so that many full queues do not slow each commit. */
 const countsPerSecond = 500
 /** A deletion makes the store run a checkpoint, so displaced entries of the history are deleted together. */
@@ -36,9 +39,10 @@ export class StoredAlerts {
   /** By the ids of the alerts. */
   private readonly saved = new Map<string, Saved>()
   private readonly urgent = new Set<Alert>()
-  /** Alerts with further losses, the longest waiting first. They join the next batch, but begin none. */
+  /** Alerts with further losses, the longest waiting first. They may join the next batch, but begin none. */
   private readonly grown = new Set<Alert>()
   private readonly countRate: TokenBucket
+  private readonly smallCountRate: TokenBucket
   private isAllUrgent = false
   /** The last time at which the store had all starts and ends. */
   private completeAt: number
@@ -54,6 +58,7 @@ export class StoredAlerts {
     this.completeAt = clock.now()
     this.spare = new TokenBucket(1000 / spareMillis, spareWrites, clock.now())
     this.countRate = new TokenBucket(countsPerSecond, 0, clock.now())
+    this.smallCountRate = new TokenBucket(1000 / smallCountMillis, smallCountsAtOnce, clock.now())
   }
 
   /** Merges the stored alerts with those that the start has raised so far. The broker's clock has to be set. */
@@ -121,9 +126,12 @@ export class StoredAlerts {
   private saveLosses(): void {
     for (const alert of this.urgent) this.save(alert)
     this.urgent.clear()
+    const now = this.clock.now()
     for (const alert of this.grown) {
-      if (!this.countRate.take(1, this.clock.now())) return
-      this.save(alert)
+      const isSmall = alert.count - (this.saved.get(alert.id)?.count ?? 0) < lossesPerCommit
+      if (isSmall && !this.smallCountRate.take(1, now)) this.grown.delete(alert)
+      else if (this.countRate.take(1, now)) this.save(alert)
+      else return
     }
   }
 
