@@ -85,6 +85,8 @@ export class Keycloak {
     const keycloak = new Keycloak(await freePort(), publicUrl)
     try {
       await keycloak.listening()
+      // On a busy machine, a token of one minute can expire within one command of kcadm.sh.
+      await keycloak.asAdministrator("PUT", "/master", { accessTokenLifespan: 1_800 })
       await keycloak.asAdministrator("POST", "", realm)
       return keycloak
     } catch (error) {
