@@ -11,7 +11,9 @@ import { fromToml } from "../../support/fromToml.ts"
 import { liveBytes } from "../../support/liveBytes.ts"
 import { hurry, jump } from "./fastClock.ts"
 
-const loaded = fromToml(`[streams.home]\nfilters = ["home/#"]`, { "listeners.ws.enabled": "false" })({
+/** Virtual time also passes while the thread of the store waits for a busy machine. */
+const overrides = { "listeners.ws.enabled": "false", "store.refuse_after": "10m" }
+const loaded = fromToml(`[streams.home]\nfilters = ["home/#"]`, overrides)({
   ...defaultSettings,
   node: { ...defaultSettings.node, dataDir: process.argv[2] ?? "" }
 })
