@@ -3,6 +3,7 @@
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
 import process from "node:process"
+import { setTimeout as delay } from "node:timers/promises"
 import { workerDirectory } from "../../src/config/workerSettings.ts"
 import { EmqttdProcess } from "../cli/EmqttdProcess.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
@@ -38,6 +39,17 @@ const open = async (port: number): Promise<TestClient> => {
 
 const subscribed = async (port: number, clientId: string): Promise<TestClient> => {
   const client = await (await open(port)).connect({ clientId })
+  await client.subscribe(`to/${clientId}`, 0)
+  return client
+}
+
+/** A node that has paused may refuse a client that comes from another one (docs/reference/cluster.md). */
+const movedTo = async (port: number, clientId: string, retries = 3): Promise<TestClient> => {
+  const client = await open(port)
+  client.sendConnect({ clientId })
+  const { reasonCode } = await client.receive("connack")
+  if (reasonCode === 0x88 && retries > 0) return delay(1_000).then(() => movedTo(port, clientId, retries - 1))
+  assert.strictEqual(reasonCode, 0, clientId)
   await client.subscribe(`to/${clientId}`, 0)
   return client
 }
@@ -97,9 +109,8 @@ describe("a crowd of new clients", () => {
       nodes.push(await farm.start(`n${at}@here`, "--cluster", nodes[0].address, ...patient))
     }
     for (const node of nodes) for (const other of nodes) if (other !== node) await node.linkedTo(other.name)
-    const crowd = (shift: number) => Promise.all(ids.map((id, at) => subscribed(nodes[(at + shift) % 5].port, id)))
-    const earlier = await crowd(0)
-    const clients = await crowd(1)
+    const earlier = await Promise.all(ids.map((id, at) => subscribed(nodes[at % 5].port, id)))
+    const clients = await Promise.all(ids.map((id, at) => movedTo(nodes[(at + 1) % 5].port, id)))
     await Promise.all(earlier.map((client) => client.receive("disconnect", { reasonCode: 0x8e })))
     await reachAll(nodes[1].port, nodes.map(({ name }) => `${farm.directory}/${name}`), clients)
   })

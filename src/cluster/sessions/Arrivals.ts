@@ -76,6 +76,11 @@ export class Arrivals {
     return this.of(name).some(({ onArrival }) => onArrival !== null)
   }
 
+  /** True if a claim waits for any move of the session from this peer. */
+  awaitsFrom(peer: string, clientId: string): boolean {
+    return this.moves.of(clientId).some((move) => move.peer === peer && move.onArrival !== null)
+  }
+
   // --- events ------------------------------------------------------------------------------------------------------
 
   /** A claim waits for the session of the node `from`. That session may have begun to arrive. */

@@ -12,7 +12,7 @@ const setUp = (state = {}) => {
     respond: (_, __, isWanted) => responses.push(isWanted),
     sessions: { get: () => state.session && { move: state.session } },
     directory: { isClaiming: () => state.isClaiming === true, isClaimingForUser: () => state.hasMark === true },
-    arrivals: { isAwaited: ({ token }) => token === state.awaited }
+    arrivals: { isAwaited: ({ token }) => token === state.awaited, awaitsFrom: (peer) => peer === state.from }
   })
   return { responses, confirmations }
 }
@@ -21,7 +21,7 @@ describe("Confirmations", () => {
   it.each([
     ["nothing", {}, "a", false],
     ["a claim that waits for this move", { awaited: 9 }, "a", true],
-    ["a claim that waits for another move", { awaited: 8 }, "a", false],
+    ["a claim that waits for a move from another node", { awaited: 8, from: "c" }, "a", false],
     ["an open claim for one user", { isClaiming: true, hasMark: true }, "a", true],
     ["a newer session", { session: { token: 6 } }, "c", true],
     ["an older session", { session: { token: 4 } }, "a", false],
@@ -32,6 +32,18 @@ describe("Confirmations", () => {
     const { responses, confirmations } = setUp(state)
     confirmations.onQuestion(peer, question)
     assert.deepStrictEqual(responses, [isWanted])
+  })
+
+  it("does not refuse a second order of its claim while the peer still has the session", () => {
+    const state = { awaited: 8, from: "a" }
+    const { responses, confirmations } = setUp(state)
+    confirmations.onQuestion("a", question)
+    confirmations.onQuestion("a", { ...question, token: 8 })
+    confirmations.look()
+    assert.deepStrictEqual(responses, [true])
+    Object.assign(state, { awaited: undefined, from: undefined })
+    confirmations.look()
+    assert.deepStrictEqual(responses, [true, false])
   })
 
   it("waits for the response to an open claim, but not if the order is a merge", () => {

@@ -20,7 +20,7 @@ interface ConfirmationsOptions {
   readonly respond: (peer: string, question: WantedQuestion, isWanted: boolean) => void
   readonly sessions: Pick<Sessions, "get">
   readonly directory: Pick<Directory, "isClaiming" | "isClaimingForUser">
-  readonly arrivals: Pick<Arrivals, "isAwaited">
+  readonly arrivals: Pick<Arrivals, "isAwaited" | "awaitsFrom">
 }
 
 /**
@@ -31,7 +31,7 @@ interface ConfirmationsOptions {
  */
 export class Confirmations {
   private readonly options: ConfirmationsOptions
-  /** Questions that wait for the response to a claim of this node. The claim's time limit ends this wait too. */
+  /** Questions that wait for a claim of this node, or for its move. Their time limits end this wait too. */
   private readonly waiting: Array<readonly [peer: string, question: WantedQuestion]> = []
 
   constructor(options: ConfirmationsOptions) {
@@ -44,7 +44,9 @@ export class Confirmations {
     const isWanted = arrivals.isAwaited({ clientId, token, peer }) || this.hasNewerSession(peer, question) ||
       (isForClaim && directory.isClaimingForUser(clientId))
     // The question can overtake the response to the claim, because that response comes from a third node.
-    if (!isWanted && isForClaim && directory.isClaiming(clientId)) return void this.waiting.push([peer, question])
+    // After a no to a second order, the peer would raise its token above that of the connection that waits here.
+    const isEarly = directory.isClaiming(clientId) || arrivals.awaitsFrom(peer, clientId)
+    if (!isWanted && isForClaim && isEarly) return void this.waiting.push([peer, question])
     respond(peer, question, isWanted)
   }
 
