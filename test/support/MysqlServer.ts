@@ -97,8 +97,6 @@ export class MysqlServer {
   }
 
   static async start(chosen: MysqlProduct, certificates?: ServerCertificates): Promise<MysqlServer> {
-    // Unbundled, the driver can load for seconds. That must not count towards the time-out of the first request.
-    await import("../../src/access/backends/openMysql.ts")
     const running = new MysqlServer(chosen, certificates === undefined ? 0 : await freePort(), certificates)
     initialize(chosen, running.directory)
     await running.resume()

@@ -38,8 +38,6 @@ export class RedisServer {
   }
 
   static async start(certificates?: ServerCertificates): Promise<RedisServer> {
-    // Unbundled, the driver can load for seconds. That must not count towards the time-out of the first request.
-    await import("../../src/access/backends/openRedis.ts")
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-redis-"))
     const running = new RedisServer(directory, certificates === undefined ? 0 : await freePort(), certificates)
     await running.resume()

@@ -87,6 +87,7 @@ export interface PoolOptions<S extends DatabaseConnection> {
   /** "postgres" */
   readonly name: string
   readonly settings: PoolSettings
+  /** It runs within the time-out of a request. So load the driver beforehand. */
   readonly open: Effect.Effect<S, BackendFailure, Scope.Scope>
   readonly host: BackendHost
 }

@@ -213,11 +213,8 @@ export const makeAuthenticator: AuthenticatorFactory = Effect.fnUntraced(functio
   if (settings.bindDn !== "" && reach.password === "") {
     return yield* Effect.fail(["auth_ldap.password: needed with bind_dn"])
   }
-  const open = Effect.flatMap(
-    Effect.promise(() => import("./openLdap.ts")),
-    ({ openLdap }) => openLdap("ldap", reach)
-  )
-  const pool = new BackendPool({ name: "ldap", settings, open, host })
+  const { openLdap } = yield* Effect.promise(() => import("./openLdap.ts"))
+  const pool = new BackendPool({ name: "ldap", settings, open: openLdap("ldap", reach), host })
   yield* Effect.addFinalizer(() => pool.close)
   return new LdapAuthenticator(settings, reach.password, pool)
 })

@@ -1,4 +1,4 @@
-// The authenticator and the source of access rules "postgres". The driver is loaded with the first connection.
+// The authenticator and the source of access rules "postgres".
 import { makeSqlBackend } from "../../backends/makeSqlBackend.ts"
 import { fromDatabase } from "../databaseAuthenticator.ts"
 

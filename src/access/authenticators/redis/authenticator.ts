@@ -83,11 +83,8 @@ export const makeBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntraced(fun
     parseCommandTemplate
   )
   const reach = yield* readReachSettings("auth_redis", settings)
-  const open = Effect.flatMap(
-    Effect.promise(() => import("../../backends/openRedis.ts")),
-    ({ openRedis }) => openRedis("redis", reach)
-  )
-  const pool = new BackendPool({ name: "redis", settings, open, host })
+  const { openRedis } = yield* Effect.promise(() => import("../../backends/openRedis.ts"))
+  const pool = new BackendPool({ name: "redis", settings, open: openRedis("redis", reach), host })
   yield* Effect.addFinalizer(() => pool.close)
   /** Gives null if the command is missing, or if there is nothing to ask for. */
   const ask = (setting: keyof typeof templates, names: Names): Effect.Effect<unknown, BackendFailure> => {
