@@ -8,16 +8,21 @@ import * as net from "node:net"
 class Direction {
   /** QoS 2 messages that were sent again after their PUBREL. No receiver can recognize those. */
   repeatsAfterPubrel = 0
+  /** Numbered messages that followed a higher number on their connection. */
+  outOfOrder = 0
   readonly published = new Set<string>()
   private readonly payloads = new Map<number | undefined, string>()
   private readonly released = new Set<string | undefined>()
 
   watch(socket: net.Socket, label: string, protocolVersion: number): void {
+    let previous = 0
     const packets = parser({ protocolVersion }).on("packet", (packet) => {
       if (process.env["TRACE"] === "1") trace(label, packet)
       if (packet.cmd === "pubrel") this.released.add(this.payloads.get(packet.messageId))
       if (packet.cmd !== "publish") return
       if (this.released.has(`${packet.payload}`)) this.repeatsAfterPubrel++
+      if (Number(`${packet.payload}`) < previous) this.outOfOrder++
+      previous = Number(`${packet.payload}`)
       this.published.add(`${packet.payload}`)
       this.payloads.set(packet.messageId, `${packet.payload}`)
     })

@@ -15,6 +15,8 @@ export interface Counts {
   readonly lost: number
   readonly doubled: number
   readonly outOfOrder: number
+  /** The library has sent these in the wrong order. They do not count as out of order. */
+  readonly reordered?: number
   /** Sent by the publisher, or by the broker to the subscriber. These copies do not count as doubled. */
   readonly repeatsAfterPubrel: number
   /** Beyond those that the test has caused. */
@@ -147,14 +149,16 @@ export class Trial {
     const published = countsOf(this.sent, this.witnessed)
     const received = countsOf(this.sent, this.subscriber.received)
     const added = (kind: keyof typeof received) => Math.max(0, received[kind] - published[kind])
-    const { published: onWire, repeatsAfterPubrel: repeats } = this.links.publisher.toBroker
+    const { outOfOrder, published: onWire, repeatsAfterPubrel: repeats } = this.links.publisher.toBroker
+    const reordered = Math.min(outOfOrder, published.outOfOrder)
     const unsent = this.sent.filter((payload) => !onWire.has(payload)).length
     return {
       publisher: {
-        ...published,
         unsent,
         lost: published.lost - unsent,
         doubled: Math.max(0, published.doubled - repeats),
+        outOfOrder: published.outOfOrder - reordered,
+        reordered,
         repeatsAfterPubrel: repeats,
         reconnects: reconnects("publisher")
       },

@@ -42,7 +42,14 @@ export const defects: ReadonlyArray<Defect> = [
     variants: ["Paho Go 3"],
     situations: restarts,
     qos: [1, 2],
-    excuses: ["publisher outOfOrder"]
+    excuses: ["publisher reordered"]
+  },
+  {
+    cause: "It resends in the order of its packet identifiers, also if they have wrapped around",
+    variants: ["rumqttc 3", "rumqttc 5"],
+    situations: restarts,
+    qos: [1, 2],
+    excuses: ["publisher reordered"]
   },
   {
     cause: "It does not store that it has sent a PUBREL, and resends the PUBLISH",
