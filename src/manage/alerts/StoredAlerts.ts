@@ -18,7 +18,7 @@ const lossPeriod = 2 ** 22
 const eventPeriod = 2 ** 26
 /** This many further losses are worth a commit of their own. */
 const lossesPerCommit = 100
-/** Fewer losses join this many batches at once, and then one in each period. A full queue has a loss in each batch. */
+/** This many smaller counts join their batches, and then one in each period. A full queue has a loss in each batch. */
 const smallCountsAtOnce = 100
 const smallCountMillis = 60_000
 /** Counts of losses join batches up to this rate, so that many full queues do not slow each commit. */
