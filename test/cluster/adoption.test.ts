@@ -3,8 +3,7 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { noChanges } from "../../src/store/Engine.ts"
-import { readMemberStores } from "../../src/store/postgres/MemberStores.ts"
-import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
+import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
 import { PostgresStore } from "../store/TestStore.ts"
@@ -13,6 +12,7 @@ import { eventually } from "../support/eventually.ts"
 import { importStore } from "../support/importStore.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { untilStoresKnown } from "../support/untilStoresKnown.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 import { enough } from "./ClusterRun.ts"
 
@@ -50,9 +50,7 @@ const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = 
   const nodes: Array<ClusterNode> = []
   for (const name of names) nodes.push(await start(name, ...nodes.flatMap(({ address }) => ["--cluster", address])))
   for (const { name } of nodes) {
-    const reader = openPostgresReader(shared.url(`${test}_${name.replace("@test", "")}`))
-    const known = Effect.scoped(Effect.flatMap(reader, readMemberStores))
-    await eventually("the stores are known", async () => (await Effect.runPromise(known)).size === names.length)
+    await untilStoresKnown(shared.url(`${test}_${name.replace("@test", "")}`), names.length)
   }
   const subscriber = new Subscriber("meter")
   await subscriber.connect(nodes.at(-1).door)

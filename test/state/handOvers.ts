@@ -1,13 +1,11 @@
 // The events in which the state of a node moves into another store. The test then reads from that store. Outboxes for an
 // absent member cannot move: the operation has to say so, and the test reads from the former store.
-import { Effect } from "effect"
 import * as fs from "node:fs"
 import { join } from "node:path"
 import { assert, expect } from "vitest"
-import { readMemberStores } from "../../src/store/postgres/MemberStores.ts"
-import { openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
+import { untilStoresKnown } from "../support/untilStoresKnown.ts"
 import { StateNode } from "./StateNode.ts"
 
 const column = "leave, adoption, fewer workers"
@@ -72,8 +70,7 @@ export const handOvers = {
     prepare: inCluster({ "cluster.adopt_after": "2s" }),
     happen: async (node, kinds) => {
       const receiver = await startReceiver(node)
-      const known = Effect.scoped(Effect.flatMap(openPostgresReader(receiver.settings["store.url"]), readMemberStores))
-      await eventually("the receiver knows the store", async () => (await Effect.runPromise(known)).has("own@test"))
+      await untilStoresKnown(receiver.settings["store.url"], 2)
       await node.stop("SIGKILL")
       await receiver.process.told(/member (not )?adopted/)
       assert.match(receiver.process.stderr, kinds.includes("outboxes") ? waitingOutbox : /member adopted/)

@@ -6,6 +6,7 @@ import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { connectDevice, StoredNode } from "../cluster/StoredNode.ts"
 import { eventually } from "../support/eventually.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { untilStoresKnown } from "../support/untilStoresKnown.ts"
 import { payloads, publishAll, readAll, withStream } from "./reading.ts"
 
 const numbers = (from: number, count: number) => Array.from({ length: count }, (_, index) => `${from + index}`)
@@ -140,6 +141,7 @@ describe("the logs of a store that is given up", () => {
         await (await subscribe(a.port)).disconnect()
         await publishAll((await connectDevice(b.port, "sensor")).client, "t/a", numbers(0, 5))
         await eventually("a has stored the member", () => a.count("cluster: member is alive", "") > 0)
+        if (ownership === "gossip") await untilStoresKnown(database.url("a"), 2)
         await b.kill()
         await a.logged("cluster: member adopted", "node=b@test")
         await readsOn(a.port, numbers(0, 5))
