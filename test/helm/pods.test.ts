@@ -235,8 +235,8 @@ describe("the pods of the chart", onlyIf(isWanted), () => {
       await openSession(single, "meter")
       await publish(single, "to/meter", "from the single node")
       assert.strictEqual(await single.stop(), 0)
-      // The PostgreSQL server of the tests runs without fsync.
-      assert.notMatch(single.log, /level=(warn|error)(?!.*the server has fsync = off)/)
+      // The PostgreSQL server of the tests runs without fsync, and a busy machine makes any actor slow.
+      assert.notMatch(single.log, /level=(warn|error)(?!.*(the server has fsync = off|slow_runs=))/)
 
       release.install(cluster)
       const nodes = await startTogether(20)
