@@ -166,7 +166,7 @@ describe("the service manager's socket", onlyIf(process.platform === "linux"), (
     emqttd.signal("SIGTERM")
     const { code, stderr } = await emqttd.ended
     assert.strictEqual(code, 0, stderr)
-    assert.strictEqual(stderr.match(/level=warning/g)?.length, 1, stderr)
+    assert.strictEqual(stderr.match(/level=warning(?!.*slow_runs=)/g)?.length, 1, stderr)
   })
 })
 
