@@ -23,10 +23,10 @@ export const tryLogin = (url: string, name: unknown, password: unknown) =>
 
 /** Returns the headers that the page sends. `next` gets the first request after the login. */
 export const logIn = async (url: string, name: string, given = password, next = url) => {
-  const { cookie = "", token = "" } = await tryLogin(url, name, given)
+  const { cookie = "", text: refusal, token = "" } = await tryLogin(url, name, given)
   const headers = { cookie: cookie.split(";")[0] ?? "", origin: next, "emqttd-token": token }
   const login = await send("GET", `${next}/dashboard/login`, headers)
-  assert.deepStrictEqual([login.status, JSON.parse(login.text).token], [200, token])
+  assert.deepStrictEqual([login.status, JSON.parse(login.text).token], [200, token], refusal)
   return headers
 }
 

@@ -79,7 +79,9 @@ describe("accounts", () => {
   it("lose their logins and event streams at a logout, a new password and a deletion", async () => {
     const { url } = broker
     await Promise.all([add("changed"), add("deleted")])
-    const [stays, ...ending] = await Promise.all(["wall", "wall", "changed", "deleted"].map((name) => logIn(url, name)))
+    // A busy machine refuses logins that would wait too long for each other.
+    const stays = await logIn(url, "wall")
+    const ending = [await logIn(url, "wall"), await logIn(url, "changed"), await logIn(url, "deleted")]
     const streams = await Promise.all(ending.map((one) => begin("POST", `${url}/dashboard/live`, one, ["load"])))
     const ended = streams.map((one) =>
       new Promise((resolve) => one.on("error", () => {}).on("close", resolve).resume())
