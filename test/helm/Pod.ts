@@ -63,13 +63,17 @@ export class Pod {
 
   /** Like `kubectl exec POD -- emqttd ctl ...`. */
   ctl(args: ReadonlyArray<string>, input = ""): string {
-    const enter = ["--target", `${this.pid}`, "--mount", "--net", "--pid", "--root", "--wd"]
-    const { status, stderr, stdout } = spawnSync("nsenter", [...enter, ...this.emqttd, "ctl", ...args], {
-      input,
-      encoding: "utf8"
-    })
+    const { status, stderr, stdout } = this.execCtl(args, input)
     if (status !== 0) throw new Error(`ctl ${args.join(" ")} in ${this.name}: ${stderr}${stdout}`)
     return stdout
+  }
+
+  /** The members that this node lists. It lists none while it is too busy to respond within the time-out of `ctl`. */
+  members(): ReadonlyArray<Record<"name" | "status" | "link", string>> {
+    const { status, stderr, stdout } = this.execCtl(["cluster", "status", "--json"])
+    if (status === 0) return JSON.parse(stdout).members
+    if (`${stderr}${stdout}`.includes(`"_tag":"Unavailable"`)) return []
+    throw new Error(`ctl cluster status in ${this.name}: ${stderr}${stdout}`)
   }
 
   /** Sends the signal, and SIGKILL after the grace period. Returns the exit code. */
@@ -101,6 +105,11 @@ export class Pod {
     const user = [`--reuid=${runAsUser}`, `--regid=${runAsGroup}`, `--groups=${fsGroup}`]
     const variables = Object.entries(environmentOf(this.release, this)).map(([name, value]) => `${name}=${value}`)
     return ["setpriv", ...user, "--no-new-privs", "--bounding-set=-all", "env", "-i", ...variables, "/emqttd"]
+  }
+
+  private execCtl(args: ReadonlyArray<string>, input = "") {
+    const enter = ["--target", `${this.pid}`, "--mount", "--net", "--pid", "--root", "--wd"]
+    return spawnSync("nsenter", [...enter, ...this.emqttd, "ctl", ...args], { input, encoding: "utf8" })
   }
 
   private makeRoot(): string {

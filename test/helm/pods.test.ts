@@ -59,10 +59,7 @@ const untilOneCluster = async (...nodes: ReadonlyArray<Pod>): Promise<void> => {
   const expected = nodes.map(({ name }) => `emqttd@${name}`).sort().join()
   for (const node of nodes) {
     await eventually(`${node.name} has a link to all others`, () => {
-      const status: { members: ReadonlyArray<Record<"name" | "status" | "link", string>> } = JSON.parse(
-        node.ctl(["cluster", "status", "--json"])
-      )
-      const linked = status.members.filter(({ link, status }) => status === "alive" && ["up", "self"].includes(link))
+      const linked = node.members().filter(({ link, status }) => status === "alive" && ["up", "self"].includes(link))
       return linked.map(({ name }) => name).sort().join() === expected
     })
   }
