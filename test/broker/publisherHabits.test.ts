@@ -1,6 +1,7 @@
 // What common client libraries do as publishers: they restart without their state, repeat without DUP, ignore Receive
 // Maximum and a refusing PUBREC, and keep topic aliases over a reconnect.
 import { Effect } from "effect"
+import mqtt from "mqtt"
 import { afterEach, describe, expect, it } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
 import { noChanges, type OpenEngine } from "../../src/store/Engine.ts"
@@ -10,7 +11,7 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishBytes } from "../support/packets.ts"
-import { stopClock } from "../support/stopClock.ts"
+import { advanceClock, stopClock } from "../support/stopClock.ts"
 import type { ConnectOptions, TestClient } from "../support/TestClient.ts"
 
 let broker: DurableBroker
@@ -48,6 +49,11 @@ const begin = async (
   for (const messageId of identifiers) await client.receive("pubrec", { messageId })
 }
 
+const complete = (client: TestClient, messageId: number) => {
+  client.send({ cmd: "pubrel", messageId })
+  return client.receive("pubcomp", { messageId })
+}
+
 const old = (n: number) => `old ${n}`
 const fresh = (n: number) => `new ${n}`
 
@@ -77,6 +83,43 @@ describe.each(["reconnect", "restart", "crash"] as const)("QoS 2 exchanges that 
     goOn()
     await expectOnly(watcher, [old(301), old(302)])
   })
+
+  it("[MQTT-4.3.3-2] keep slow repeats without DUP from being delivered, also behind slow PUBRELs", async () => {
+    const { client, watcher } = await leaveOpen()
+    const goOn = stopClock(broker.broker)
+    for (const messageId of numbers(6)) {
+      advanceClock(broker.broker, 6_000)
+      await (messageId <= 3 ? complete(client, messageId) : begin(client, first, [messageId], old))
+    }
+    goOn()
+    await expectOnly(watcher, [])
+  })
+})
+
+it.for([4, 5] as const)("[MQTT-4.3.3-2] MQTT.js resends for 40 s (version %i)", async (protocolVersion, context) => {
+  await start()
+  const watcher = await watch()
+  const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${broker.broker.addresses[0].port}`, {
+    clientId: "service",
+    protocolVersion,
+    clean: false,
+    reconnectPeriod: 10,
+    properties: { sessionExpiryInterval: 600 }
+  })
+  context.onTestFinished(() => void client.end(true))
+  // The PUBRECs get lost.
+  client.stream.unpipe()
+  const payloads = numbers(20).map(old)
+  const completed = Promise.all(payloads.map((payload) => client.publishAsync("t", payload, { qos: 2 })))
+  await expectOnly(watcher, payloads)
+
+  const goOn = stopClock(broker.broker)
+  client.on("packetreceive", () => advanceClock(broker.broker, 1_000))
+  client.stream.destroy()
+  await completed
+  goOn()
+  expect(broker.broker.counters.messages_duplicate_total).toBe(20)
+  await expectOnly(watcher, [])
 })
 
 describe("the same payload with a waiting identifier", () => {
@@ -105,12 +148,30 @@ describe("the same payload with a waiting identifier", () => {
     await expectOnly(watcher, [fresh(1), old(7)])
   })
 
+  it("is new without DUP after a pause", async () => {
+    const { client, watcher } = await restarted([1, 2], old)
+    await begin(client, withDup, [1], old)
+    await complete(client, 1)
+    advanceClock(broker.broker, 11_000)
+    await begin(client, first, [2], old)
+    await expectOnly(watcher, [old(2)])
+  })
+
+  it("is new without DUP after 10 s of new messages", async () => {
+    const { client, watcher } = await restarted([4], old)
+    for (const messageId of numbers(4)) {
+      await begin(client, first, [messageId], old)
+      await complete(client, messageId)
+      advanceClock(broker.broker, 4_000)
+    }
+    await expectOnly(watcher, numbers(4).map(old))
+  })
+
   it("is new without DUP after many other messages", async () => {
     const { client, watcher } = await restarted([150], old)
     for (const messageId of numbers(150)) {
       await begin(client, first, [messageId], old)
-      client.send({ cmd: "pubrel", messageId })
-      await client.receive("pubcomp")
+      await complete(client, messageId)
     }
     await expectOnly(watcher, numbers(150).map(old))
   })

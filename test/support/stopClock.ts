@@ -23,5 +23,9 @@ const stop = (clock): () => void => {
 /** Returns a function that lets the time continue from where it stopped. Concurrent tests may stop the same clock. */
 export const stopClock = (broker): () => void => stop(clockOf(broker.services.scheduler, "readClock"))
 
+export const advanceClock = (broker, millis: number): void => {
+  clockOf(broker.services.scheduler, "readClock").lostMillis -= millis
+}
+
 /** Stops the time of all brokers in this process. A broker of the npm package does not show its own clock. */
 export const stopAllClocks = (): () => void => stop(clockOf(performance, "now"))

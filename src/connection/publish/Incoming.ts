@@ -307,6 +307,7 @@ export class Incoming implements PublishHandler, RateOwner {
     const packetIdentifier = packed & 0xffff
     const { awaitingPubrel } = this.session
     const known = awaitingPubrel.release(packetIdentifier)
+    this.resumption?.onProgress(this.services.scheduler.now)
     if (!known) this.services.counters.acknowledgementMissed(PacketType.Pubrel)
     // [MQTT-4.3.3-2] [MQTT5-4.3.3-11] [MQTT5-4.3.3-12] [MQTT5-4.3.3-13] Every PUBREL gets a PUBCOMP. A client repeats
     // PUBREL if PUBCOMP was lost, and with the reason code 0x92 it would report the publish as failed. So only the
@@ -357,6 +358,7 @@ export class Incoming implements PublishHandler, RateOwner {
     if (this.isRepeat(packetIdentifier, known, this.digest, this.dup)) {
       // [MQTT-4.3.3-2] [MQTT5-4.3.3-10] A duplicate is acknowledged again, but not published again.
       counters.messages_duplicate_total++
+      this.resumption?.onProgress(scheduler.now)
       if (awaitingPubrel.open < bound && awaitingPubrel.isLeftover(packetIdentifier)) {
         awaitingPubrel.resume(packetIdentifier, this.digest, scheduler.now)
       }

@@ -13,7 +13,7 @@ const repeatsWithinMessages = 100
 
 export class Resumption {
   private readonly awaiting: AwaitingPubrel
-  private readonly endsAt: number
+  private endsAt: number
   /** Once this is true, it stays so: the client has restarted, or equal content says nothing about its messages. */
   private needsDup = false
   private newMessages = 0
@@ -43,6 +43,14 @@ export class Resumption {
    */
   private goesOnCounting(packetIdentifier: number, now: number): boolean {
     return packetIdentifier > repeatsWithinMessages && this.newMessages === 0 && now <= this.endsAt
+  }
+
+  /**
+   * A repeat or a PUBREL has arrived. Before the first new message, it restarts the time limit: MQTT.js completes each
+   * exchange before it resends the next, so a slow link makes its last repeats late.
+   */
+  onProgress(now: number): void {
+    if (this.newMessages === 0) this.endsAt = now + repeatsWithinMillis
   }
 
   onNewMessage(digest: number): void {
