@@ -10,6 +10,7 @@ import { bySecret, keyPair, sign } from "../access/authentication/tokens.ts"
 import { TestServer } from "../access/http/TestServer.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
+import { advanceClock } from "../support/stopClock.ts"
 import { authWith, byMethod, hour, mayPublish, renew, siteRule, tokenWith, willAt, withTokens } from "./tokenClients.ts"
 
 const start = async (change: (settings: Settings) => Settings = withTokens()) => {
@@ -54,11 +55,7 @@ describe("at CONNECT", () => {
 
 it("[MQTT5-4.12.1-1] a renewal moves the expiry, and publishes no will", async () => {
   const broker = await start()
-  const scheduler = broker.broker.services.scheduler
-  const pass = (seconds: number) => {
-    const read = scheduler.readClock.bind(scheduler)
-    scheduler.readClock = () => read() + seconds * 1000
-  }
+  const pass = (seconds: number) => advanceClock(broker.broker, seconds * 1000)
   const client = await broker.connectWith({ sites: "a" }, { keepalive: 0, will: willAt("a/will") })
   const { subject } = broker.connection("pump")
   await renew(client, await tokenWith({ sites: "a", jti: "2" }, 3 * hour))
