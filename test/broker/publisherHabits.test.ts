@@ -94,6 +94,20 @@ describe.each(["reconnect", "restart", "crash"] as const)("QoS 2 exchanges that 
     goOn()
     await expectOnly(watcher, [])
   })
+
+  it("[MQTT-4.3.3-2] tell slow repeats of empty and large payloads from one with another last byte", async () => {
+    const large = (end: number) => `${"\0".repeat(500_000)}${end}`
+    const text = (n: number) => n === 1 ? "" : n <= 3 ? large(n) : old(n)
+    const { client, watcher } = await leaveOpen(text)
+    const goOn = stopClock(broker.broker)
+    for (const messageId of [1, 2]) {
+      advanceClock(broker.broker, 6_000)
+      await begin(client, first, [messageId], text)
+    }
+    await begin(client, first, [3], () => large(9))
+    goOn()
+    await expectOnly(watcher, [large(9)])
+  })
 })
 
 it.for([4, 5] as const)("[MQTT-4.3.3-2] MQTT.js resends for 40 s (version %i)", async (protocolVersion, context) => {
@@ -213,6 +227,21 @@ it("[MQTT-4.3.3-2] in a store without digests, a client that goes on counting re
   await begin(client, first, [4_000, 4_001], old)
   await begin(client, first, [4_002, 5_000], fresh)
   await expectOnly(watcher, [fresh(4_002), fresh(5_000)])
+})
+
+it("[MQTT-4.3.3-2] in a store without digests, a client repeats slowly without DUP until it pauses", async () => {
+  await startWithoutDigests(numbers(4, 4_000))
+  const watcher = await watch()
+  const goOn = stopClock(broker.broker)
+  const client = await broker.durable(4, "service")
+  for (const messageId of numbers(3, 4_000)) {
+    advanceClock(broker.broker, 6_000)
+    await begin(client, first, [messageId], old)
+  }
+  advanceClock(broker.broker, 11_000)
+  await begin(client, first, [4_003], fresh)
+  goOn()
+  await expectOnly(watcher, [fresh(4_003)])
 })
 
 it("exchanges whose digests had no room do not swallow the messages of a restarted publisher", async () => {
