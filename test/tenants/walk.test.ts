@@ -33,11 +33,7 @@ it("a tenant's administrator sees and changes nothing of others", async () => {
 })
 
 it("the same holds with workers", async (context) => {
-  skipUnless(
-    context,
-    process.platform === "linux" && process.versions["deno"] === undefined,
-    "workers are tested with Bun on Linux"
-  )
+  skipUnless(context, process.platform === "linux", "workers are tested on Linux")
   const port = await freePort()
   const settings = Object.entries({ ...walkSettings, "http.enabled": true, "http.port": port })
   const node = await WorkerNode.start(...settings.flatMap(([key, value]) => ["--set", `${key}=${value}`]))

@@ -244,11 +244,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${remote.address().port}"], top
 })
 
 it("one worker responds for the topics, routes, rates and load of both", async (context) => {
-  skipUnless(
-    context,
-    process.platform === "linux" && process.versions["deno"] === undefined,
-    "workers are tested with Bun on Linux"
-  )
+  skipUnless(context, process.platform === "linux", "workers are tested on Linux")
   const { api, connect, stop } = await startBroker("", {}, ["--workers", "2"])
   context.onTestFinished(stop)
   const clients = []
