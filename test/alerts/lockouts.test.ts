@@ -5,7 +5,6 @@ import { maxRefused } from "../../src/manage/clients/Lockouts.ts"
 import { recordersOf } from "../../src/manage/server/recorders.ts"
 import { skip } from "../notify/Inbox.ts"
 import { adminCall } from "../support/adminCall.ts"
-import { onlyIf } from "../support/applicable.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
@@ -126,7 +125,8 @@ describe("devices that cannot log in", () => {
     expect(JSON.stringify(await alertsOf(inner))).not.toContain("SESAME")
   })
 
-  it("count if their database refuses, whose words stay out of the alerts", onlyIf(!missingRedis), async () => {
+  it("count if their database refuses, whose words stay out of the alerts", async (context) => {
+    context.skip(missingRedis !== undefined, missingRedis)
     const redis = await RedisServer.start()
     onTestFinished(() => redis.stop())
     const toml = `auth_redis = { url = "${redis.url()}", auth_cmd = "NOSUCH %u" }`
@@ -138,7 +138,8 @@ describe("devices that cannot log in", () => {
     expect(all).not.toContain("SESAME")
   })
 
-  it("count if the certificate of the listener has expired", onlyIf(opensslMissing === undefined), async () => {
+  it("count if the certificate of the listener has expired", async (context) => {
+    context.skip(opensslMissing !== undefined, opensslMissing)
     const ca = certificates()
     ca.expired()
     const files = `certificate = "${ca.file("expired.crt")}", key = "${ca.file("server.key")}"`
