@@ -21,6 +21,10 @@ export class ClusterRun {
   readonly random: (below: number) => number
   /** Addresses for nodes that come back. */
   protected readonly addresses = new Map<string, string>()
+  /** The name of each publisher's node. */
+  private readonly places = new Map<Publisher, string>()
+  /** The payloads that a publisher has sent on two nodes. */
+  private readonly moved = new Set<string>()
 
   constructor(seed: number, farm = new NodeFarm()) {
     this.farm = farm
@@ -40,7 +44,7 @@ export class ClusterRun {
       await subscriber.connect(this.node(index).door)
       await subscriber.subscribe("load/#", index % 2 === 0 ? 2 : 1)
     }
-    for (const [index, publisher] of this.publishers.entries()) await publisher.connect(this.node(index).door)
+    for (const [index, publisher] of this.publishers.entries()) await this.connect(publisher, this.node(index))
     // A subscription is known everywhere once messages from every node have come by it.
     await this.mark("begin")
   }
@@ -73,12 +77,19 @@ export class ClusterRun {
   protected async connectWhenAvailable(client: Publisher | Subscriber, node: ClusterNode): Promise<void> {
     for (const deadline = performance.now() + patienceMillis;; await delay(retryMillis)) {
       try {
-        return await client.connect(node.door)
+        return await this.connect(client, node)
       } catch (error) {
         const isUnavailable = error instanceof ConnectRefused && error.reasonCode === ReasonCode.ServerUnavailable
         if (!isUnavailable || performance.now() > deadline) throw error
       }
     }
+  }
+
+  private async connect(client: Publisher | Subscriber, node: ClusterNode): Promise<void> {
+    if (client instanceof Subscriber) return client.connect(node.door)
+    const hasMoved = this.places.get(client) !== node.name
+    await client.connect(node.door, (payload) => hasMoved && this.moved.add(payload))
+    this.places.set(client, node.name)
   }
 
   /** Publishers finish what they have in flight. */
@@ -94,7 +105,7 @@ export class ClusterRun {
     await Promise.all(this.subscribers.map((subscriber) => subscriber.seen(owed, patienceMillis)))
     await this.mark("end")
     return check(
-      this.publishers,
+      this.publishers.map(({ acknowledged, name, qos }) => ({ acknowledged, name, qos, moved: this.moved })),
       this.subscribers.map(({ losses, name, order, unsure }, index) => ({
         name,
         payloads: order,

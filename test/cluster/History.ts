@@ -6,6 +6,8 @@ export interface Published {
   readonly qos: 1 | 2
   /** Payloads that were acknowledged. */
   readonly acknowledged: ReadonlySet<string>
+  /** Payloads that were sent again on another node. Later ones may overtake them: "moving publisher" in the manual. */
+  readonly moved?: ReadonlySet<string>
 }
 
 export interface Received {
@@ -51,14 +53,15 @@ export const check = (published: ReadonlyArray<Published>, received: ReadonlyArr
   for (const { grantedQoS, losses = 0, name, payloads, streams = 1, unsure = [] } of received) {
     const counts = new Map<string, number>()
     const runs = new Map<string, Array<number>>()
-    const acknowledged = new Map(published.map((one) => [one.name, one.acknowledged]))
+    const sent = new Map(published.map((one) => [one.name, one]))
     for (const payload of payloads) {
       const before = counts.get(payload) ?? 0
       counts.set(payload, before + 1)
       const [publisher = "", serial] = payload.split(":")
-      if (before > 0 || acknowledged.get(publisher)?.has(payload) !== true) continue
+      const from = sent.get(publisher)
+      if (before > 0 || from?.acknowledged.has(payload) !== true) continue
       const late = appended(runs, publisher, Number(serial), streams)
-      if (late > 0) disordered.push(`${name}: ${payload} after ${late}`)
+      if (late > 0 && from.moved?.has(payload) !== true) disordered.push(`${name}: ${payload} after ${late}`)
     }
     for (const payload of unsure) counts.set(payload, Math.max(1, (counts.get(payload) ?? 0) - 1))
     for (const { acknowledged, name: publisher, qos } of published) {

@@ -23,6 +23,20 @@ describe("the history checker", () => {
     assert.deepStrictEqual(check(published, [{ ...merged, streams: 2 }]).doubled, ["s: b:1 x 2"])
     assert.deepStrictEqual(check(published, [{ ...merged, unsure: ["b:1"] }]).disordered, ["s: a:1 after 2"])
   })
+
+  it("lets later messages overtake only those that were sent on two nodes", () => {
+    const moved = [{
+      name: "a",
+      qos: 2 as const,
+      acknowledged: new Set(["a:1", "a:2", "a:3"]),
+      moved: new Set(["a:2"])
+    }]
+    const received = (...payloads: Array<string>) => check(moved, [{ name: "s", payloads, grantedQoS: 2 }])
+    assert.deepStrictEqual(received("a:1", "a:3", "a:2"), nothing)
+    assert.deepStrictEqual(received("a:2", "a:1", "a:3").disordered, ["s: a:1 after 2"])
+    assert.deepStrictEqual(received("a:1", "a:3").lost, ["s: a:2"])
+    assert.deepStrictEqual(received("a:1", "a:2", "a:3", "a:2").doubled, ["s: a:2 x 2"])
+  })
 })
 
 describe("hopping", () => {

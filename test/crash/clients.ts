@@ -27,7 +27,7 @@ export class Publisher {
   }
 
   /** Continues open QoS 2 exchanges. Forgets open QoS 1 messages, which may or may not have been delivered. */
-  async connect(door: Door): Promise<void> {
+  async connect(door: Door, onResend?: (payload: string) => void): Promise<void> {
     const expected = this.client !== undefined && this.qos === 2
     const client = await MiniClient.connect(door, {
       clientId: this.name,
@@ -41,7 +41,10 @@ export class Publisher {
     if (this.qos === 1 || lost) this.inFlight.clear()
     for (const [messageId, { payload, released }] of this.inFlight) {
       if (released) client.send({ cmd: "pubrel", messageId })
-      else this.publish(messageId, payload, true)
+      else {
+        this.publish(messageId, payload, true)
+        onResend?.(payload)
+      }
     }
     this.fill()
   }
