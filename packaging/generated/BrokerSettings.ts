@@ -351,7 +351,7 @@ export interface BrokerSettings {
       readonly retry_interval?: string | number | undefined
       /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
       readonly max_subscriptions?: number | undefined
-      /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. If twice as many arrive at once, further ones are dropped and counted. Raise it if that happens. */
+      /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. At this number the session runs before any other publisher. If over 500,000 arrive at once, and over twice this number, further ones are dropped and counted. */
       readonly mailbox_capacity?: number | undefined
     } | undefined
     readonly queue?: {
@@ -1287,7 +1287,7 @@ export interface BrokerSettings {
     readonly max_subscriptions?: number | undefined
     /** Sessions with and without a connected client, 0 to 100,000,000, on this node. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_sessions?: number | undefined
-    /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. If twice as many arrive at once, further ones are dropped and counted. Raise it if that happens. */
+    /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. At this number the session runs before any other publisher. If over 500,000 arrive at once, and over twice this number, further ones are dropped and counted. */
     readonly mailbox_capacity?: number | undefined
   } | undefined
   readonly queue?: {

@@ -278,15 +278,16 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   /**
    * The inbox has reached `session.mailbox_capacity`. The session runs next, before any other sender gets a turn.
-   * Returns false at twice the capacity: the message is dropped. During a move and before CONNACK the inbox serves as
-   * the queue, so it may hold as many messages as the queue.
+   * A sender cannot stop within its batch, such as the frames of a link. So the inbox takes a whole burst, and leaves
+   * the decision to the queue. During a move and before CONNACK it serves as the queue, and holds as many messages.
+   * Returns false if the message is dropped.
    */
   private makesRoom(message: Message, route: Route, waiting: number): boolean {
     const { counters, log, memory, settings: { queue, session: { mailboxCapacity } } } = this.services
     const isHolding = this.movedMessages?.isHolding === true || this.awaitsConnack
     // The ledger does not see the inbox. So it gets as many messages of this size as would fit into the ledger.
-    const capacity = queue.capacity || Math.min(burstCapacity, memory.limit / costOf(sizeOf(message), 1))
-    if (waiting < (isHolding ? Math.max(mailboxCapacity * 2, capacity) : mailboxCapacity * 2)) {
+    const held = queue.capacity || Math.min(burstCapacity, memory.limit / costOf(sizeOf(message), 1))
+    if (waiting < Math.max(mailboxCapacity * 2, isHolding ? held : burstCapacity)) {
       if (waiting === mailboxCapacity) this.wakeNext()
       return true
     }

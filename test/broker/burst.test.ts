@@ -12,6 +12,8 @@ import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { make } from "../../src/library/effect.ts"
+import { Message } from "../../src/mqtt/Message.ts"
+import { brokerSource } from "../../src/publish/Source.ts"
 import { graceMillis } from "../../src/session/outgoing/queueCapacity.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { BridgedBrokers } from "../support/bridgedBrokers.ts"
@@ -202,6 +204,35 @@ describe("a burst arrives", () => {
       await receiveBurst(reader, burst)
     }
   )
+
+  // A node delivers whole frames of a link in one run. They can hold more than twice the mailbox's capacity.
+  it.each([["t", 0], ["t", 1], ["$share/g/t", 1]] as const)(
+    "in one run of its sender: %s, QoS %i",
+    async (filter, qos) => {
+      const node = await start()
+      const reader = await subscriber(node, filter, qos)
+      const { publish, scheduler: { now } } = node.broker.services
+      const common = { topic: "t", qos, retain: false, publisher: "", properties: null, now }
+      for (let sent = 0; sent < burst; sent++) publish(Message.make({ ...common, payload: `${sent}` }), brokerSource)
+      await receiveBurst(reader, burst)
+    }
+  )
+
+  it.each([0, 1] as const)("on another node with the smallest mailbox: QoS %i", async (qos) => {
+    const cluster = new BrokerCluster((all) => ({
+      ...all,
+      cluster: { ...all.cluster, forwardTimeoutMillis: 60_000, suspicionTimeoutMillis: 60_000 },
+      session: { ...all.session, mailboxCapacity: 512 }
+    }))
+    onTestFinished(() => cluster.stop())
+    const [a, b] = await cluster.start("a", "b")
+    const reader = await subscriber(b, "t", qos)
+    const publishers = await Promise.all(Array.from({ length: 8 }, () => a.connect(4)))
+    await Promise.all(publishers.map((publisher) => publishBurst(publisher, qos, 1_250)))
+    await eventually("all messages", () => b.broker.counters.forward_received_total >= 10_000)
+    assert.strictEqual(b.broker.counters.deliveries_dropped_mailbox_full_total, 0)
+    for (let received = 0; received < 10_000; received++) await reader.acknowledge(await reader.receive("publish"))
+  })
 
   it("when its session moves to another node", async () => {
     const cluster = new BrokerCluster((all) => ({

@@ -57,8 +57,9 @@ export const session = section({
       client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if
       one takes all (docs/reference/limits.md).`,
     mailboxCapacity: setting("mailbox_capacity", "Mailbox capacity", integer(512, 1_048_576), 4_096)`
-      Messages on their way from publishers to one session's queue, {range}. If twice as many arrive at once, further
-      ones are dropped and counted. Raise it if that happens.`
+      Messages on their way from publishers to one session's queue, {range}. At this number the session runs before
+      any other publisher. If over 500,000 arrive at once, and over twice this number, further ones are dropped and
+      counted.`
   }
 })
 

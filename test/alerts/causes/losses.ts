@@ -22,6 +22,7 @@ import {
   queueFull,
   sessionLost
 } from "../../../src/session/alerts.ts"
+import { burstCapacity } from "../../../src/session/outgoing/queueCapacity.ts"
 import { storeDamaged, storeLocked, storeRescued, storeTrouble } from "../../../src/store/alerts.ts"
 import { storeFailure } from "../../../src/store/Engine.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
@@ -121,13 +122,15 @@ export const causes: ReadonlyArray<Cause> = [
     kind: queueFull,
     name: "a mailbox",
     cause: async ({ start }) => {
-      const node = await start(withToml("session.mailbox_capacity = 512"))
-      const reader = await resume(node)
+      const node = await start()
+      const reader = await resume(node, 5, { properties: { maximumPacketSize: 100 } })
       await reader.subscribe("t", 1)
       const { publish, scheduler: { now } } = node.broker.services
       const common = { topic: "t", qos: 1, retain: false, publisher: "", properties: null, now } as const
       const send = (payload: number) => publish(Message.make({ ...common, payload: `${payload}` }), brokerSource)
-      // The session gets no turn between these.
+      // The session gets no turn between these. The filler is too large for the reader, and has another kind of alert.
+      const filler = Message.make({ ...common, qos: 0, payload: "x".repeat(100) })
+      for (let number = 0; number < burstCapacity - 1_024; number++) publish(filler, brokerSource)
       for (let number = 0; number < 1_100; number++) send(number)
       await countMissing(reader, 1)
       send(1_100)
