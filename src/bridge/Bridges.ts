@@ -74,8 +74,7 @@ const countingDrops = (services: ConnectionServices, tally: BridgeTally): Connec
     if (isRepeated) tally.count("duplicate")
     if (reasonCode < 0x80 || result === later || denied !== undefined) return result
     // While the store takes nothing, the remote broker keeps its messages.
-    const { failing, isOverQuota } = services.journal
-    if (reasonCode === ReasonCode.QuotaExceeded && (failing !== null || isOverQuota)) return result
+    if (reasonCode === ReasonCode.QuotaExceeded && !services.journal.takesMessages) return result
     tally.drop(
       "refused",
       message,

@@ -111,7 +111,7 @@ export interface PublishParts {
   readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
   readonly journal: Pick<
     Journal,
-    "announce" | "changes" | "failing" | "batch" | "hurryRetained" | "isOverQuota" | "withoutQuota"
+    "announce" | "changes" | "batch" | "hurryRetained" | "takesDeletions" | "takesMessages" | "withoutQuota"
   >
   readonly counters: Counters
   readonly log: Pick<EventLog, "about">
@@ -292,7 +292,7 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
  * that deletes one.
  */
 const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>
-  journal.failing !== null || (journal.isOverQuota && !(retain && payloadLength === 0))
+  !journal.takesMessages && !(retain && payloadLength === 0 && journal.takesDeletions)
 
 /** True if a store that is closed, here or on another node, has to take the message before it can be acknowledged. */
 const cannotStore = ({ journal, router }: PublishParts, message: Message, source: Source): boolean => {

@@ -249,7 +249,7 @@ export class Retainer extends MailboxActor<Message> {
   private accept(message: Message): boolean {
     const { journal } = this.options
     const kept = message.payloadLength === 0 ? null : message
-    if (journal?.failing !== null && journal?.isFull === true) return this.reject("store.max_pending", message)
+    if (journal?.isOverflowing === true) return this.reject("store.max_pending", message)
     if (journal?.isOverQuota === true && kept !== null) return this.reject("store.max_size or the disk", message)
     if (!this.cast(message)) return this.reject("retain.mailbox_capacity", message)
     this.waitingBytes += retainedMemory(message)

@@ -450,6 +450,63 @@ export class Journal implements Task {
     return this.enabled
   }
 
+  // --- which writes it takes ---------------------------------------------------------------------------------------
+  // The journal records every change that it gets. So a caller that can refuse or postpone a write asks here first.
+
+  /** A full store still takes a change that frees space. */
+  get takesDeletions(): boolean {
+    return this.failing === null
+  }
+
+  get takesMessages(): boolean {
+    return this.failing === null && !this.isOverQuota
+  }
+
+  /** New sessions, and what another node hands over, may use the reserve of a full store. */
+  get takesReserveWrites(): boolean {
+    return this.failing === null && !this.isReserveLow
+  }
+
+  /** Delayed messages that are due have their space already. But they must not overfill the batch. */
+  get takesDueMessages(): boolean {
+    return this.failing === null && !this.isFull && !this.lacksLease
+  }
+
+  /** Small records that their owner can write later must not pile up behind a slow commit. A full store takes them. */
+  get takesLazyRecords(): boolean {
+    return this.failing === null && !this.isStalled && !this.lacksLease
+  }
+
+  /** Like `takesLazyRecords`, but false without a store. */
+  get storesLazyRecords(): boolean {
+    return this.enabled && this.takesLazyRecords
+  }
+
+  /** Like `takesLazyRecords`, for records that are not worth the space in a full store. */
+  get takesOptionalRecords(): boolean {
+    return this.takesLazyRecords && !this.isOverQuota
+  }
+
+  /** Records that come in large numbers leave the last space to messages. A slow commit does not stop them. */
+  get takesBulkRecords(): boolean {
+    return this.takesMessages && !this.isReserveLow && !this.lacksLease
+  }
+
+  /** True if publishers have to wait for the commit that makes room in the batch. */
+  get pausesPublishers(): boolean {
+    return this.isFull && this.failing === null
+  }
+
+  /** True if the batch is full, and no commit will make room soon. */
+  get isOverflowing(): boolean {
+    return this.failing !== null && this.isFull
+  }
+
+  /** True if a commit is late, but clients still wait for it. */
+  get delaysWrites(): boolean {
+    return this.isStalled && this.failing === null
+  }
+
   // --- waiting -----------------------------------------------------------------------------------------------------
 
   get isFull(): boolean {

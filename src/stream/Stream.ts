@@ -237,8 +237,7 @@ export class Stream implements Subscriber {
   }
 
   private get isStoreFull(): boolean {
-    const { journal } = this.parts
-    return journal.failing !== null || journal.isOverQuota
+    return !this.parts.journal.takesMessages
   }
 
   private drop({ topic, topicName }: Message): void {

@@ -174,7 +174,7 @@ describe("the records", () => {
     }
     const journal = {
       enabled: true,
-      failing: null,
+      storesLazyRecords: true,
       announce: () => isAnnounced = true,
       beforeBatch: (listener) => beforeBatch = listener,
       putRecordLazily: (_kind, key, value) => change(key, value),

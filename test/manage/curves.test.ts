@@ -16,8 +16,7 @@ const setUp = (messagesPerStep = 10) => {
   const clock = { behind: 0, now: () => scheduler.now, toSystemTime: (at) => at + clock.behind }
   const scheduler = { now: 20_000 * day, clock }
   const journal = {
-    failing: null,
-    isOverQuota: false,
+    takesOptionalRecords: true,
     putRecordLazily: (_, key, value) => {
       records.set(key, value)
       written.bytes += key.length + value.length
@@ -115,11 +114,11 @@ it.each([
 
 it("a full store gets no write, and later all that it has missed", () => {
   const { journal, records, restart, run, shape, warnings } = setUp()
-  journal.isOverQuota = true
+  journal.takesOptionalRecords = false
   run(hour)
   assert.lengthOf(warnings, 1)
   assert.strictEqual(records.size, 0)
-  journal.isOverQuota = false
+  journal.takesOptionalRecords = true
   restart(0)
   assert.strictEqual(shape("hour"), "360×1")
 })

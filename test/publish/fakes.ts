@@ -8,7 +8,7 @@ import { makePublish } from "../../src/publish/publish.ts"
 import { AckMode, type Source } from "../../src/publish/Source.ts"
 import { noRemoteRoutes, type RemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { noMarks } from "../../src/router/Router.ts"
-import type { Waiter } from "../../src/store/Journal.ts"
+import { Journal, type Waiter } from "../../src/store/Journal.ts"
 
 export const decision = (allowed: boolean): Decision => ({ allowed, file: undefined, line: 0, by: "the test" })
 
@@ -50,6 +50,18 @@ export class FakeJournal {
   lacksLease = false
   readonly withdrawn: Array<unknown> = []
   private waiters = new Set<Waiter>()
+
+  get takesDeletions(): boolean {
+    return Reflect.get(Journal.prototype, "takesDeletions", this)
+  }
+
+  get takesMessages(): boolean {
+    return Reflect.get(Journal.prototype, "takesMessages", this)
+  }
+
+  get pausesPublishers(): boolean {
+    return Reflect.get(Journal.prototype, "pausesPublishers", this)
+  }
 
   record(): number {
     this.changes++

@@ -493,3 +493,38 @@ describe("deferred writes on a broker that is never idle", () => {
     assert.lengthOf(batches, 0)
   })
 })
+
+describe("which writes the journal takes", () => {
+  const healthy = {
+    enabled: true,
+    failing: null,
+    isFull: false,
+    isOverQuota: false,
+    isReserveLow: false,
+    isStalled: false,
+    lacksLease: false
+  }
+  const troubles = {
+    disabled: { enabled: false },
+    down: { failing: {} },
+    fullBatch: { isFull: true },
+    fullStore: { isOverQuota: true },
+    lowReserve: { isReserveLow: true },
+    stall: { isStalled: true },
+    lostLease: { lacksLease: true }
+  }
+  const journalWith = (state: object) => Object.setPrototypeOf({ ...healthy, ...state }, Journal.prototype)
+
+  it.each([
+    ["takesDeletions", "down"],
+    ["takesMessages", "down fullStore"],
+    ["takesReserveWrites", "down lowReserve"],
+    ["takesDueMessages", "down fullBatch lostLease"],
+    ["takesLazyRecords", "down stall lostLease"],
+    ["storesLazyRecords", "disabled down stall lostLease"],
+    ["takesOptionalRecords", "down fullStore stall lostLease"],
+    ["takesBulkRecords", "down fullStore lowReserve lostLease"]
+  ])("%s is false only for: %s", (name, expected) => {
+    expect(Object.keys(troubles).filter((one) => !journalWith(troubles[one])[name]).join(" ")).toBe(expected)
+  })
+})

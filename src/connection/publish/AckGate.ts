@@ -30,7 +30,7 @@ export interface WaitingAck {
 
 type WriteAck = (type: AckType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void
 
-type GateJournal = Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "withdraw">
+type GateJournal = Pick<Journal, "committed" | "failing" | "pausesPublishers" | "wait" | "withdraw">
 
 /** A connection that holds no acks has this array. It is never pushed to. */
 const none: Array<WaitingAck> = []
@@ -56,7 +56,7 @@ export class AckGate {
 
   /** While the store fails, no ack waits for long: the client is told that its messages are refused. */
   get isFull(): boolean {
-    return this.held.length >= this.capacity || (this.journal.isFull && this.journal.failing === null)
+    return this.held.length >= this.capacity || this.journal.pausesPublishers
   }
 
   hold(ack: WaitingAck): void {

@@ -543,8 +543,7 @@ export class Incoming implements PublishHandler, RateOwner {
    * broker reads nothing from its client until the store has room. If the store fails, the broker reads on.
    */
   private awaitRoom(): void {
-    const { failing, isFull } = this.journal
-    const waits = isFull && failing === null
+    const waits = this.journal.pausesPublishers
     if (waits && !this.awaitsRoom) this.services.counters.connections_held_total++
     this.awaitsRoom = waits
     if (waits) this.journal.wait(this.owner)
@@ -627,7 +626,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   get isStoreClosed(): boolean {
-    return this.journal.failing !== null || this.journal.isOverQuota
+    return !this.journal.takesMessages
   }
 
   private hold(ack: WaitingAck): void {

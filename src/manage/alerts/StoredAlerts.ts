@@ -84,7 +84,7 @@ export class StoredAlerts {
   /** Writes what is due. The monitor calls this after each round. */
   readonly saveDue = (): void => {
     const { journal } = this
-    if (!journal.enabled || journal.failing !== null || journal.isStalled || journal.lacksLease) return
+    if (!journal.storesLazyRecords) return
     const now = this.clock.now()
     const all = this.all
     const changed = all.filter((alert) => this.hasOtherSpan(alert))

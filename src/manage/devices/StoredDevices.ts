@@ -79,12 +79,12 @@ export class StoredDevices {
       this.expiredAt = now
       yield* inSlices(scheduler, () => this.devices.expire())
     }
-    if (this.devices.unsaved !== undefined && this.canWrite) {
+    if (this.devices.unsaved !== undefined && this.services.journal.takesBulkRecords) {
       yield* inSlices(scheduler, () => this.findChanged(now))
       const formerlyGone = this.gone
       this.gone = new Set()
       for (const clientId of formerlyGone) this.unsaved.add(clientId)
-      for (let left = this.unsaved.size; left > 0 && this.canWrite; left -= recordsAtOnce) {
+      for (let left = this.unsaved.size; left > 0 && this.services.journal.takesBulkRecords; left -= recordsAtOnce) {
         const count = this.saveSome(recordsAtOnce, formerlyGone)
         written += count
         if (count === 0) continue
@@ -94,12 +94,6 @@ export class StoredDevices {
     }
     this.dueAt = now + Math.max(saveMillis, written * millisPerRecord)
   })
-
-  /** Messages need a full disk more. */
-  private get canWrite(): boolean {
-    const { failing, isOverQuota, isReserveLow, lacksLease } = this.services.journal
-    return failing === null && !isOverQuota && !isReserveLow && !lacksLease
-  }
 
   /** Finds the connected devices that have changed, or have become established, since the last round. */
   private *findChanged(now: number): Work<void> {
@@ -118,7 +112,7 @@ export class StoredDevices {
 
   /** Returns true if more records wait. */
   private saveForStop(): boolean {
-    if (!this.canWrite) return false
+    if (!this.services.journal.takesBulkRecords) return false
     if (this.isStopping) {
       for (const clientId of this.devices.latestNewcomers(recordsAtStop)) {
         this.unsaved.add(clientId)

@@ -65,7 +65,7 @@ export class StoredWatches {
   /** `hasTraffic`: times of devices have changed, so the length of this run is worth a write. */
   isDue(now: number, hasTraffic: boolean): boolean {
     const { budget, journal, topics: { unsaved } } = this
-    if (!journal.enabled || journal.failing !== null || journal.isStalled || journal.lacksLease) return false
+    if (!journal.storesLazyRecords) return false
     if (this.isStateUnsaved || unsaved === "topics") return budget.waitMillis(now) === 0
     return (hasTraffic || unsaved === "times") && now - this.savedAt >= timesMillis && budget.isFull(now)
   }

@@ -142,7 +142,7 @@ export class DelayedPublisher extends Actor implements Timed {
 
   private mayContinue(): boolean {
     const { isClosed, journal } = this.parts
-    if (journal.failing !== null || journal.isFull || journal.lacksLease || isClosed()) return false
+    if (!journal.takesDueMessages || isClosed()) return false
     if (this.scheduler.now < this.beginsAt || this.forwards >= maxForwards) return false
     if (!this.scheduler.spend(stepsPerMessage)) return true
     this.wake()
