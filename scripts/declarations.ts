@@ -4,7 +4,7 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { authenticatorModules } from "../src/access/authenticators/authenticatorModules.ts"
-import { sinkModules } from "../src/messageRules/openSink.ts"
+import { sinkModules } from "../src/features/messageRules/openSink.ts"
 
 const lists = [
   { kind: "authenticator", folder: "access/authenticators", types: Object.keys(authenticatorModules) },

@@ -3,9 +3,9 @@
 import { isClientCommand } from "./cli/client/options.ts"
 import { printError } from "./cli/client/StandardOutput.ts"
 import { exactArguments } from "./cli/exactArguments.ts"
-import { deferCompiler, resumeCompiler } from "./platform/compiler.ts"
-import { restoreDefaultSignals } from "./platform/firstProcess.ts"
-import { addPriorities } from "./platform/journalStream.ts"
+import { deferCompiler, resumeCompiler } from "./base/platform/compiler.ts"
+import { restoreDefaultSignals } from "./base/platform/firstProcess.ts"
+import { addPriorities } from "./base/platform/journalStream.ts"
 
 const runEmqttd = async (command: string): Promise<void> => {
   deferCompiler()
@@ -13,7 +13,7 @@ const runEmqttd = async (command: string): Promise<void> => {
   const [NodeRuntime, { main }, { chooseExitCode }] = await Promise.all([
     import("@effect/platform-node/NodeRuntime"),
     import("./cli/Emqttd.ts"),
-    import("./terminal/Exit.ts")
+    import("./base/terminal/Exit.ts")
   ])
   // Most runs of `ctl` end before compiled code would pay off. The broker decides by its load (app/paceCompiler.ts).
   if (command !== "ctl" && command !== "" && !command.startsWith("-")) resumeCompiler()

@@ -4,7 +4,7 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { authenticatorModules } from "../src/access/authenticators/authenticatorModules.ts"
 import { texts } from "../src/dashboard/texts.ts"
-import { sinkModules } from "../src/messageRules/openSink.ts"
+import { sinkModules } from "../src/features/messageRules/openSink.ts"
 
 const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["mqtt", "std"],
@@ -91,15 +91,15 @@ const readsOwnJson = [
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
   // Retained messages that the broker itself has published.
-  "app/homeAssistant/",
+  "features/homeAssistant/",
   // Responses of the management API.
   "manage/server/OtherNodes.ts",
   "manage/server/jointResponse.ts",
   "manage/support/diagnostics.ts",
   "manage/ctl/remoteNode.ts",
-  "manage/trace/ctl.ts",
-  "web/emqx/askApi.ts",
-  "web/emqx/emqxPart.ts",
+  "features/trace/ctl.ts",
+  "features/compat/emqxApi/askApi.ts",
+  "features/compat/emqxApi/emqxPart.ts",
   // Between nodes that know the secret of the cluster.
   "cluster/requests/RequestKind.ts",
   "cluster/streams/",
@@ -110,12 +110,12 @@ const readsOwnJson = [
   // The page runs in the browser.
   "dashboard/",
   // Settings.
-  "config/bridgePresets.ts",
+  "features/bridges/settings/bridgePresets.ts",
   "config/listSettings.ts",
-  "config/madeBridges.ts",
+  "features/bridges/settings/madeBridges.ts",
   // Between the broker and the threads of plugins.
-  "plugin/PluginRunner.ts",
-  "plugin/batch.ts"
+  "features/plugins/PluginRunner.ts",
+  "features/plugins/batch.ts"
 ]
 
 /** The first circle found, as a trail of files, or nothing. */
@@ -203,7 +203,7 @@ describe("the building", () => {
     const environment = /\bprocess\s*(?:\?\.|\.)\s*env\b/
     assert.deepStrictEqual(
       linesWith(environment, (file) => !file.startsWith("config/")).map((line) => line.split(":")[0]),
-      Array(5).fill("src/platform/processInfo.ts")
+      Array(5).fill("src/base/platform/processInfo.ts")
     )
   })
 
@@ -286,21 +286,21 @@ describe("management", () => {
   it("neither the start nor the dashboard loads the code that verifies tokens", () => {
     const ofTokens = /^(?:jose|openid-client)$|^access\/tokens\/(?:Token|KeySet|RemoteKeys)/
     assert.deepStrictEqual(["app/startNode.ts", "web/site.ts"].flatMap((file) => loaded(file, ofTokens)), [])
-    assert.isNotEmpty(loaded("access/accounts/SsoClient.ts", ofTokens))
+    assert.isNotEmpty(loaded("features/sso/SsoClient.ts", ofTokens))
   })
 
   it("only a Kafka sink or source loads the Kafka client, and one file imports its library", () => {
     const ofKafka = /^@platformatic\/|^platform\/kafka\//
     const starts = ["cli/Emqttd.ts", "app/startNode.ts", "web/site.ts", "cli/ctl/subcommands.ts"]
     assert.deepStrictEqual(starts.flatMap((file) => loaded(file, ofKafka)), [])
-    assert.include(loaded("platform/kafka/KafkaClient.ts", ofKafka), "@platformatic/kafka")
-    assert.deepStrictEqual(linesWith(/"@platformatic\//, (file) => file !== "platform/kafka/wire.ts"), [])
+    assert.include(loaded("features/kafka/client/KafkaClient.ts", ofKafka), "@platformatic/kafka")
+    assert.deepStrictEqual(linesWith(/"@platformatic\//, (file) => file !== "features/kafka/client/wire.ts"), [])
   })
 
   it("the start of the broker does not load its entities in Home Assistant", () => {
     assert.sameMembers(loaded("app/startNode.ts", /^app\/homeAssistant\//), [
-      "app/homeAssistant/startHomeAssistant.ts",
-      "app/homeAssistant/announced.ts"
+      "features/homeAssistant/startHomeAssistant.ts",
+      "features/homeAssistant/announced.ts"
     ])
   })
 
@@ -411,7 +411,7 @@ describe("outbound connections", () => {
       /(?:^import (?!type )(?:[^"{]+|[^"]*\b(?:connect|createConnection|request|get|Agent)\b[^"]*)|import\()"node:(?:net|tls|https?|http2|dgram)"/m
     assert.sameMembers(having(client), [
       // The MQTT client of the commands, whose address is the user's own. It starts quickly, without Effect.
-      "bridge/client/BrokerAccess.ts",
+      "manage/mqttClient/BrokerAccess.ts",
       // This program's own socket files and pipes.
       "http/requestHttpSocket.ts",
       "platform/unixSocket.ts",

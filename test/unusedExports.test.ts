@@ -5,7 +5,7 @@ import * as path from "node:path"
 import { projectRoot } from "./support/brokerCommand.ts"
 
 /** Plugins and the users of the library use these. */
-const publicFiles = ["src/plugin/PluginApi.ts", "src/library/effect.ts"]
+const publicFiles = ["src/features/plugins/PluginApi.ts", "src/library/effect.ts"]
 
 /** `sources` has the text of each file by its path. An export is used if its own file or an importer names it. */
 const unusedExports = (sources: ReadonlyMap<string, string>): ReadonlyArray<string> => {
@@ -18,7 +18,7 @@ const unusedExports = (sources: ReadonlyMap<string, string>): ReadonlyArray<stri
       importers.set(imported, [...importers.get(imported) ?? [], file])
     }
   }
-  // manage/alerts/alertKinds.ts takes all declarations of a file `alerts.ts`.
+  // manage/health/alertKinds.ts takes all declarations of a file `alerts.ts`.
   const isChecked = (file: string) =>
     file.startsWith("src/") && !publicFiles.includes(file) && !/\/(?:alerts|generalAlerts)\.ts$/.test(file)
   return [...sources].filter(([file]) => isChecked(file)).flatMap((

@@ -1,4 +1,4 @@
-// The types of plugins as text. scripts/pluginTypes.ts writes this file from src/plugin/PluginApi.ts.
+// The types of plugins as text. scripts/pluginTypes.ts writes this file from src/features/plugins/PluginApi.ts.
 export const pluginTypes = `// The types of emqttd plugins. docs/reference/plugins.md describes what the hooks do.
 
 /** One file with \`export default { api: 1, … } satisfies Plugin\` is a plugin. */

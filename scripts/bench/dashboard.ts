@@ -13,8 +13,8 @@ import { setImmediate as nextRound, setTimeout as sleep } from "node:timers/prom
 import { Broker } from "../../src/app/Broker.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { brokerSource } from "../../src/publish/Source.ts"
-import { dashboardFiles } from "../../src/web/dashboard/dashboardFiles.ts"
+import { brokerSource } from "../../src/broker/publish/Source.ts"
+import { dashboardFiles } from "../../src/manage/web/dashboard/dashboardFiles.ts"
 import { ownTime } from "./longestPause.ts"
 
 const [clients = 15_000, topics = 100_000, seconds = 15] = process.argv.slice(2).map(Number)

@@ -10,8 +10,8 @@ import { join } from "node:path"
 import { createInterface } from "node:readline"
 import { Broker } from "../../src/app/Broker.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { neverSeen } from "../../src/manage/devices/DeviceRecord.ts"
-import { collectAll } from "../../src/platform/collectGarbage.ts"
+import { neverSeen } from "../../src/features/devices/DeviceRecord.ts"
+import { collectAll } from "../../src/base/platform/collectGarbage.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
 
 const count = numberFrom("DEVICES", 1_000_000)

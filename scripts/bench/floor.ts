@@ -8,7 +8,7 @@ import { fork } from "node:child_process"
 import { once } from "node:events"
 import { PacketType } from "../../src/mqtt/Packet.ts"
 import { matches, parseSharedFilter } from "../../src/mqtt/Topic.ts"
-import { tuneListener } from "../../src/platform/tuneListener.ts"
+import { tuneListener } from "../../src/base/platform/tuneListener.ts"
 
 interface Client {
   /** True for another worker. */

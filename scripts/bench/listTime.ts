@@ -15,7 +15,7 @@ import { createInterface } from "node:readline"
 import { Broker } from "../../src/app/Broker.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { brokerSource } from "../../src/publish/Source.ts"
+import { brokerSource } from "../../src/broker/publish/Source.ts"
 import { longestPause } from "./longestPause.ts"
 
 const maxMillis = 5

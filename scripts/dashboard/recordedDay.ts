@@ -6,7 +6,7 @@ import * as path from "node:path"
 import { setImmediate } from "node:timers/promises"
 import { streamDefaults } from "../../src/config/sections/streams.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { brokerSource } from "../../src/publish/Source.ts"
+import { brokerSource } from "../../src/broker/publish/Source.ts"
 import { startInnerBroker } from "../../test/support/innerBroker.ts"
 
 const filters = ["zigbee2mqtt/#", "tele/+/SENSOR"]

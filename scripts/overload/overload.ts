@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { runtimeName } from "../../src/platform/runtimeName.ts"
+import { runtimeName } from "../../src/base/platform/runtimeName.ts"
 import { type Conditions, type Measured, tlsListener, underAttack } from "./underAttack.ts"
 
 const seconds = Number(process.env["SECONDS"] ?? 30)

@@ -1,7 +1,7 @@
 // Makes the lists in docs/reference/alerts.md from the declarations in the files `alerts.ts`.
-import { alertDeclarations, alertKinds } from "../../src/manage/alerts/alertKinds.ts"
+import { alertDeclarations, alertKinds } from "../../src/manage/health/alertKinds.ts"
 import { type AlertKind, isAlertKind, severities } from "../../src/metrics/AlertKind.ts"
-import { counted } from "../../src/std/text.ts"
+import { counted } from "../../src/base/std/text.ts"
 import { code, type Lines, prose, table } from "./markdown.ts"
 
 const units = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000]] as const

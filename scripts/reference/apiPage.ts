@@ -1,5 +1,5 @@
 // Makes the list in docs/reference/api.md from the OpenAPI document.
-import type { ApiDocument, JsonSchema, Operation } from "../../src/web/openApi.ts"
+import type { ApiDocument, JsonSchema, Operation } from "../../src/manage/web/openApi.ts"
 import { code, type Lines, prose, sentence, table } from "./markdown.ts"
 
 export const apiPage = ({ components, paths, tags }: ApiDocument): Lines => {

@@ -77,13 +77,13 @@ export const metricsPage = (): Lines => {
   return [
     ...part("Node metrics", declaredIn("manage/metrics/processMetrics.ts", "web/metrics/metricsPart.ts")),
     ...part("Latency metrics", timeFamilies(counters).map(({ help, name, type }) => row(short(name), type, help))),
-    ...part("Bridge metrics", declaredIn("manage/bridges/metrics.ts")),
-    ...part("Kafka source metrics", declaredIn("manage/kafkaSources/metrics.ts")),
-    ...part("Message rule metrics", declaredIn("manage/messageRules/metrics.ts")),
+    ...part("Bridge metrics", declaredIn("features/bridges/metrics.ts")),
+    ...part("Kafka source metrics", declaredIn("features/kafka/metrics.ts")),
+    ...part("Message rule metrics", declaredIn("features/messageRules/metrics.ts")),
     ...part("Stream metrics", declaredIn("manage/streams/metrics.ts")),
-    ...part("Channel metrics", declaredIn("notify/ChannelStatus.ts")),
-    ...part("Tenant metrics", declaredIn("manage/usage/TenantMetrics.ts")),
-    ...part("Plugin metrics", declaredIn("manage/plugins/metrics.ts")),
+    ...part("Channel metrics", declaredIn("features/alerts/channels/ChannelStatus.ts")),
+    ...part("Tenant metrics", declaredIn("features/tenants/usage/TenantMetrics.ts")),
+    ...part("Plugin metrics", declaredIn("features/plugins/metrics.ts")),
     ...part(
       "Counters",
       totals.map(({ help, name, samples, type }) => {

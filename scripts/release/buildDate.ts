@@ -15,7 +15,7 @@ export const sourceDate = (): number => {
 }
 
 /**
- * The broker takes an earlier system time for unset (src/otp/SteadyClock.ts), in ms. The margin of a day covers a committer
+ * The broker takes an earlier system time for unset (src/base/otp/SteadyClock.ts), in ms. The margin of a day covers a committer
  * with a wrong time zone. A date that is still in the future is wrong, and gives 0.
  */
 export const buildDate = (): number => {

@@ -6,7 +6,7 @@ import * as path from "node:path"
 /** The build of the npm package fails if the bundle has any other. */
 export const kafkaDependencies: ReadonlyArray<string> = ["@platformatic/dynamic-buffer", "@platformatic/wasm-utils"]
 
-const wireFile = path.resolve(import.meta.dirname, "../../src/platform/kafka/wire.ts")
+const wireFile = path.resolve(import.meta.dirname, "../../src/features/kafka/client/wire.ts")
 
 /** Exports the requests that wire.ts names, and the parts below them. */
 const shortIndex = (dist: string): string => {

@@ -1,9 +1,9 @@
-/** Modules that run in their own thread need their own entry point in each bundle (see src/platform/threads.ts). */
+/** Modules that run in their own thread need their own entry point in each bundle (see src/base/platform/threads.ts). */
 export const threads = [
   "src/store/sqlite/writer.ts",
-  "src/manage/backups/copierThread.ts",
-  "src/store/backup/scheduledThread.ts",
+  "src/features/backups/copierThread.ts",
+  "src/features/backups/copy/scheduledThread.ts",
   "src/app/watchdog/watchdogThread.ts",
   "src/access/authentication/passwords/bcryptThread.ts",
-  "src/plugin/pluginThread.ts"
+  "src/features/plugins/pluginThread.ts"
 ]

@@ -3,7 +3,7 @@
 // lines of src/.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { dashboardFiles } from "../../src/web/dashboard/dashboardFiles.ts"
+import { dashboardFiles } from "../../src/manage/web/dashboard/dashboardFiles.ts"
 import { packFile } from "../site/buildSite.ts"
 import { buildDate } from "./buildDate.ts"
 import type { CompileOptions } from "./compile.ts"

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process"
 import { createHash } from "node:crypto"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { packManual, packName } from "../../src/web/manual/manualPack.ts"
+import { packManual, packName } from "../../src/manage/web/manual/manualPack.ts"
 import { filesIn, root } from "./pages.ts"
 
 export const siteFolder = path.join(root, "dist/site")
@@ -14,7 +14,7 @@ const cache = path.join(root, "node_modules/.cache")
 const stampFile = path.join(root, "dist/site.sha256")
 
 const hashOfSources = (): string => {
-  const folders = ["docs", "scripts/site", "src/dashboard/state", "src/web/manual"]
+  const folders = ["docs", "scripts/site", "src/dashboard/state", "src/manage/web/manual"]
   const files = folders.flatMap((folder) => filesIn(path.join(root, folder)).map((name) => `${folder}/${name}`))
   const hash = createHash("sha256")
   for (const file of [...files, "src/dashboard/icon.svg", "package.json", "package-lock.json"]) {

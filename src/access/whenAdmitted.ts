@@ -1,8 +1,8 @@
 // Runs the Effects of access control through an AdmissionQueue. The fiber of a login carries its applicant, so every
 // queue on its way knows whose work it is and how long it may wait.
 import { Context, Effect } from "effect"
-import { type AdmissionQueue, Applicant, type Busy } from "../otp/AdmissionQueue.ts"
-import { networkKey } from "../platform/addresses.ts"
+import { type AdmissionQueue, Applicant, type Busy } from "../base/otp/AdmissionQueue.ts"
+import { networkKey } from "../base/platform/addresses.ts"
 
 export const CurrentApplicant = Context.Reference<Applicant | undefined>("emqttd/CurrentApplicant", {
   defaultValue: () => undefined

@@ -3,8 +3,8 @@
 import { Context } from "effect"
 import type { Authenticator } from "../access/authentication/Authenticator.ts"
 import type { AskedSource } from "../access/rules/AskedRules.ts"
-import type { Tcp } from "../platform/Tcp.ts"
-import type { PluginHost } from "../plugin/HostedPlugin.ts"
+import type { Tcp } from "../base/platform/Tcp.ts"
+import type { PluginHost } from "../features/plugins/HostedPlugin.ts"
 
 /** The first three are asked before those of the settings. */
 interface Parts {

@@ -1,13 +1,13 @@
 // The graceful shutdown of a broker. A signal can ask for it during the start too, as soon as other nodes or bridges
 // can bring messages. The store has the last changes before the node says goodbye to its cluster.
 import { Effect } from "effect"
-import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import type { Listeners } from "../listener/Listeners.ts"
+import type { ConnectionServices } from "../broker/connection/ConnectionServices.ts"
+import type { Listeners } from "../broker/listener/Listeners.ts"
 import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import { until } from "../otp/until.ts"
-import type { SessionServices } from "../session/SessionServices.ts"
-import { SetOnce, Signal } from "../std/hooks.ts"
+import { until } from "../base/otp/until.ts"
+import type { SessionServices } from "../broker/session/SessionServices.ts"
+import { SetOnce, Signal } from "../base/std/hooks.ts"
 import type { Core } from "./startCore.ts"
 import { reportUnstored } from "./store/reportUnstored.ts"
 

@@ -2,28 +2,28 @@
 // Extensions take settings in the order of the list, before clients can connect. A bridge brings messages in at
 // once, and these must pass the plugins and the message rules.
 import { Effect } from "effect"
-import type { OnState } from "../bridge/BridgeConnection.ts"
-import type { Bridges } from "../bridge/Bridges.ts"
-import { type ExtensionFailed, type ExtensionHost, LazyExtension } from "../extension/Extension.ts"
-import { bridgeFamilies } from "../manage/bridges/metrics.ts"
+import type { OnState } from "../features/bridges/BridgeConnection.ts"
+import type { Bridges } from "../features/bridges/Bridges.ts"
+import { type ExtensionFailed, type ExtensionHost, LazyExtension } from "../manage/feature/Extension.ts"
+import { bridgeFamilies } from "../features/bridges/metrics.ts"
 import { RecoveryDetails } from "../manage/cluster/ClusteredNode.ts"
 import { reloadFailed } from "../manage/config/alerts.ts"
-import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
-import { pluginFamilies } from "../manage/plugins/metrics.ts"
+import { messageRuleFamilies } from "../features/messageRules/metrics.ts"
+import { pluginFamilies } from "../features/plugins/metrics.ts"
 import { streamFamilies } from "../manage/streams/metrics.ts"
-import type { MessageRules } from "../messageRules/MessageRules.ts"
+import type { MessageRules } from "../features/messageRules/MessageRules.ts"
 import { EventFollowers } from "../metrics/EventFollower.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { raisedBeside, upkeepFailed } from "../metrics/generalAlerts.ts"
-import { Supervisor } from "../otp/Supervisor.ts"
-import type { Plugins } from "../plugin/Plugins.ts"
+import { Supervisor } from "../base/otp/Supervisor.ts"
+import type { Plugins } from "../features/plugins/Plugins.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
-import type { Streams } from "../stream/Streams.ts"
+import type { Streams } from "../broker/stream/Streams.ts"
 import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
-import { lazyKafkaSources } from "./lazyKafkaSources.ts"
-import { lazyNotifier } from "./lazyNotifier.ts"
-import type { LiveSettings } from "./LiveSettings.ts"
+import { lazyKafkaSources } from "../features/kafka/lazyKafkaSources.ts"
+import { lazyNotifier } from "../features/alerts/channels/lazyNotifier.ts"
+import type { LiveSettings } from "../manage/config/LiveSettings.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
@@ -66,7 +66,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     // If a plugin cannot be loaded, the broker does not know which topics it guards.
     isOptional: ({ plugins }) => plugins.onFailure === "pass",
     prepare: Effect.flatMap(
-      Effect.promise(() => import("../plugin/Plugins.ts")),
+      Effect.promise(() => import("../features/plugins/Plugins.ts")),
       ({ Plugins }) => Plugins.prepare(host, plugin)
     ),
     metrics: (plugins) => pluginFamilies(plugins.list())
@@ -79,7 +79,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     isNeeded: ({ kafka_sources, message_rules }) =>
       message_rules.length + kafka_sources.length > 0 || ruleSessions.all().length > 0,
     prepare: Effect.flatMap(
-      Effect.promise(() => import("../messageRules/MessageRules.ts")),
+      Effect.promise(() => import("../features/messageRules/MessageRules.ts")),
       ({ MessageRules }) => MessageRules.prepare(host, ruleSessions, notifier)
     ),
     metrics: (messageRules) => messageRuleFamilies(messageRules.list())
@@ -91,7 +91,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     isNeeded: ({ bridges }) =>
       !losses.isLocked && (bridges.length > 0 || register.made.length > 0 || register.named().length > 0),
     prepare: Effect.flatMap(
-      Effect.promise(() => import("../bridge/Bridges.ts")),
+      Effect.promise(() => import("../features/bridges/Bridges.ts")),
       ({ Bridges }) =>
         Bridges.prepare(host, {
           identity,

@@ -1,8 +1,8 @@
 // Keeps the compiler from spending memory on a small machine with little work. Only for a broker that has the process to
 // itself, because it affects all code of the thread. Code that first runs while the compiler waits stays slow for long.
 import { Effect } from "effect"
-import { CompilerPacer, loadWindowMillis, resumeCompiler } from "../platform/compiler.ts"
-import { isMemorySmall } from "../platform/memoryLimit.ts"
+import { CompilerPacer, loadWindowMillis, resumeCompiler } from "../base/platform/compiler.ts"
+import { isMemorySmall } from "../base/platform/memoryLimit.ts"
 import type { Broker } from "./Broker.ts"
 
 const pace = ({ clusteredNode, services: { scheduler, wheel } }: Broker): void => {

@@ -2,7 +2,7 @@
 // settings and the adoption of dead members. The CLI uses this. Recovery brokers and most tests start only a `Broker`.
 import { Effect } from "effect"
 import type { LoadedSettings } from "../config/loadSettings.ts"
-import { followHealth, type HealthListener } from "../manage/alerts/nodeHealth.ts"
+import { followHealth, type HealthListener } from "../manage/health/nodeHealth.ts"
 import { leaseOf } from "../store/shared/HeldLease.ts"
 import { Broker } from "./Broker.ts"
 import { startWatchdog } from "./watchdog/startWatchdog.ts"

@@ -2,9 +2,9 @@
 // descriptions of the other nodes.
 import type { SysSettings } from "../config/Settings.ts"
 import type { PreparedNode } from "../manage/cluster/ClusteredNode.ts"
-import { runtimeName } from "../platform/runtimeName.ts"
-import type { Gauges } from "../sys/Report.ts"
-import { Sys } from "../sys/Sys.ts"
+import { runtimeName } from "../base/platform/runtimeName.ts"
+import type { Gauges } from "../broker/sys/Report.ts"
+import { Sys } from "../broker/sys/Sys.ts"
 import type { Core } from "./startCore.ts"
 import packageJson from "../../package.json" with { type: "json" }
 

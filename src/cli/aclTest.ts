@@ -15,14 +15,14 @@ import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
 import { isTenantName, qualifiedUserName, tenantKey, tenantNameError } from "../config/tenantNames.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
-import { InputError } from "../std/InputError.ts"
+import { InputError } from "../base/std/InputError.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import { storeFailure } from "../store/Engine.ts"
 import { storeFile } from "../store/openEngine.ts"
 import { memberStore } from "../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../store/workers/workerStores.ts"
-import { ExitCode, exitWith, orExit } from "../terminal/Exit.ts"
-import { plain } from "../terminal/render.ts"
+import { ExitCode, exitWith, orExit } from "../base/terminal/Exit.ts"
+import { plain } from "../base/terminal/render.ts"
 
 export interface AccessQuery {
   readonly client: string

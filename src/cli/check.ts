@@ -8,7 +8,7 @@ import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
 import { formatError } from "../config/decodeSettings.ts"
 import { filesOf, type LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
-import { tlsFindings } from "../manage/certificates/tlsFindings.ts"
+import { tlsFindings } from "../features/certificates/tlsFindings.ts"
 import {
   accessErrors,
   certificateErrors,
@@ -18,7 +18,7 @@ import {
   messageRuleErrors,
   ssoFileErrors
 } from "../manage/config/stored/fileErrors.ts"
-import { ExitCode, exitWith } from "../terminal/Exit.ts"
+import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 
 /**
  * Checks the files of rules, authentication, certificates, API keys, cluster, message rules, channels and bridges. Errors of the
@@ -79,4 +79,4 @@ const responseTopicWarnings = ({ originOf, settings: { bridges, listeners } }: L
 const pluginWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
   settings.plugins.directory === ""
     ? Effect.succeed([])
-    : Effect.flatMap(Effect.promise(() => import("../plugin/checkPlugins.ts")), (code) => code.checkPlugins(settings))
+    : Effect.flatMap(Effect.promise(() => import("../features/plugins/checkPlugins.ts")), (code) => code.checkPlugins(settings))

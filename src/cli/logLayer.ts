@@ -4,7 +4,7 @@
 import { Layer, Logger, LogLevel, References } from "effect"
 import type { LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
 import { LogTail } from "../manage/support/LogTail.ts"
-import { printNotice } from "../terminal/printNotice.ts"
+import { printNotice } from "../base/terminal/printNotice.ts"
 import { formatterOf, levels, recordOf } from "./logRecords.ts"
 
 /**

@@ -3,7 +3,7 @@ import { Cause, type Logger, type LogLevel, Predicate, References } from "effect
 import { noColour } from "../config/environment.ts"
 import type { LogFormat, LogLevel as LevelSetting } from "../config/Settings.ts"
 import { type Field, formatJson, formatLogfmt, formatPretty, type LogRecord } from "../metrics/logLines.ts"
-import { errorMessage } from "../std/errors.ts"
+import { errorMessage } from "../base/std/errors.ts"
 
 export const levels: { readonly [Level in LevelSetting]: LogLevel.LogLevel } = {
   trace: "Trace",

@@ -3,7 +3,7 @@
 import { Cause, Effect, Queue, Semaphore } from "effect"
 import { type LoadedSettings, lostSettings, SettingsInvalid } from "../config/loadSettings.ts"
 import type { Reloaded, ReloadPreview } from "../manage/node/api.ts"
-import { onHangUp } from "../platform/Signals.ts"
+import { onHangUp } from "../base/platform/Signals.ts"
 import type { Systemd } from "./systemd.ts"
 
 /**

@@ -6,7 +6,7 @@ import { rmSync } from "node:fs"
 import { keepMembership, membershipFile } from "../config/KeptMembership.ts"
 import { isJoining, type LoadedSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import { workerSettings } from "../config/workerSettings.ts"
-import { ExitCode, exitWith } from "../terminal/Exit.ts"
+import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 import { claimDataDirectory } from "./dataDirectory.ts"
 import { logLayer } from "./logLayer.ts"
 

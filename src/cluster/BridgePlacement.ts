@@ -3,7 +3,7 @@
 // one, by rendezvous hashing. This code runs in the cluster's turns, but `nodeOf` may be asked in any turn.
 // Invariant: while all nodes see each other, one of them runs a bridge. After a split brain, the node that took the
 // bridge later keeps it.
-import { rendezvous } from "../std/hash.ts"
+import { rendezvous } from "../base/std/hash.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "./Bus.ts"
 import { BodyReader, BodyWriter } from "./frameBody.ts"
 import * as Layout from "./Layout.ts"

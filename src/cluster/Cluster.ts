@@ -4,8 +4,8 @@
 // retainer note their changes, the registry and the sessions read the index and note tokens and connection records,
 // and the management API reads.
 // Invariant: a part gets frames only in this actor's turn, and none from a link that went down.
-import { Actor } from "../otp/Actor.ts"
-import type { Scheduler } from "../otp/Scheduler.ts"
+import { Actor } from "../base/otp/Actor.ts"
+import type { Scheduler } from "../base/otp/Scheduler.ts"
 import { type BusPart, Parts } from "./Bus.ts"
 
 /** Carries the frames. Links.ts implements it. */

@@ -3,7 +3,7 @@
 // warning nor clears one.
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import { nextBeat } from "../otp/beats.ts"
+import { nextBeat } from "../base/otp/beats.ts"
 import { clocksDiffer } from "./alerts.ts"
 import type { Bus, BusPart, MemberChange, MembersListener, Peer } from "./Bus.ts"
 import type { PeerRequests } from "./requests/PeerRequests.ts"

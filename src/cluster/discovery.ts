@@ -4,7 +4,7 @@ import { Effect, Result } from "effect"
 import { lookup, resolveSrv } from "node:dns/promises"
 import { type NodeAddress, nodeAddressOf } from "../config/sections/cluster.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import { errorMessage } from "../std/errors.ts"
+import { errorMessage } from "../base/std/errors.ts"
 import { clusterTrouble } from "./alerts.ts"
 import { keyOf } from "./links/Dialer.ts"
 

@@ -1,5 +1,5 @@
 // The common part of parseToml.ts and parseYaml.ts: the lines of the keys, and advice for syntax errors. Pure.
-import { Scanner } from "../std/Scanner.ts"
+import { Scanner } from "../base/std/Scanner.ts"
 
 /** Limit of nested tables and lists. The deepest setting has four levels. */
 export const maxDepth = 32

@@ -1,6 +1,6 @@
 // Checks of `[cluster]` that need several settings. Pure; used only by decodeSettings.
 import { isIP } from "node:net"
-import { isLoopback } from "../platform/addresses.ts"
+import { isLoopback } from "../base/platform/addresses.ts"
 import type { CrossError } from "./listenerErrors.ts"
 import { clusterListensOn, hasSecret, hasToken } from "./nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "./sections/cluster.ts"

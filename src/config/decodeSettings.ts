@@ -1,10 +1,10 @@
 // Decodes the sources into `Settings`, or into a list of all errors with their locations. Pure.
 // No error hides another. Invalid values are removed and the rest is decoded again, including the checks across tables.
 import { Record, Result, Schema, SchemaIssue } from "effect"
-import { ascending } from "../std/collections.ts"
-import { bridgeErrors } from "./bridgeErrors.ts"
-import { withBridgePresets } from "./bridgePresets.ts"
-import { channelErrors } from "./channelErrors.ts"
+import { ascending } from "../base/std/collections.ts"
+import { bridgeErrors } from "../features/bridges/settings/bridgeErrors.ts"
+import { withBridgePresets } from "../features/bridges/settings/bridgePresets.ts"
+import { channelErrors } from "../features/alerts/settings/channelErrors.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
 import { acmeErrors, type CrossError, httpErrors, listenerErrors } from "./listenerErrors.ts"
@@ -24,9 +24,9 @@ import {
   withoutPaths
 } from "./SettingsSource.ts"
 import { nearest } from "./suggest.ts"
-import { ssoErrors } from "./ssoErrors.ts"
+import { ssoErrors } from "../features/sso/settings/ssoErrors.ts"
 import { topicErrors } from "./topicErrors.ts"
-import { watchErrors } from "./watchErrors.ts"
+import { watchErrors } from "../features/devices/settings/watchErrors.ts"
 import { zonedSettings } from "./zonedSettings.ts"
 
 export interface SettingError {

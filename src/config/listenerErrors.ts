@@ -1,7 +1,7 @@
 // Checks of MQTT and HTTP listeners that need several settings, such as two listeners on one address, an unknown zone,
 // or TLS without a certificate. Pure.
 import { Redacted } from "effect"
-import { unixPath } from "../platform/hostPort.ts"
+import { unixPath } from "../base/platform/hostPort.ts"
 import { usesHttps } from "./httpListeners.ts"
 import { isTlsType } from "./listenerTypes.ts"
 import { givesWay, httpDefaults } from "./sections/http.ts"

@@ -1,7 +1,7 @@
 // The addresses of a cluster node: where it listens, which address it gives to other nodes, and the name derived from
 // that address.
 // Without a secret the node only listens on addresses that other machines cannot reach.
-import { machineInterfaces } from "../platform/network.ts"
+import { machineInterfaces } from "../base/platform/network.ts"
 import { clusterPort, isClustered, type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import { nodeDefaults } from "./sections/node.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"

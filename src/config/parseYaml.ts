@@ -2,7 +2,7 @@
 // An error names its line but never repeats its content, which may be a secret.
 import { Predicate, Result } from "effect"
 import * as Yaml from "effect/encoding/Yaml"
-import { errorMessage } from "../std/errors.ts"
+import { errorMessage } from "../base/std/errors.ts"
 import { adviceForLine, joinPath, type ParseError, SettingsScan } from "./SettingsScan.ts"
 
 export interface ParsedYaml {

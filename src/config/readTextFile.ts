@@ -1,9 +1,9 @@
 // Reads a text file that a person wrote: settings, access rules, lists of users and clients.
 // An error is one line with the file, the line number if there is one, and the cause.
 import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
-import { type CharsetError, decodeText } from "../platform/decodeText.ts"
-import { permissionHint } from "../platform/installation.ts"
-import { errorCode, unreadableReason } from "../std/errors.ts"
+import { type CharsetError, decodeText } from "../base/platform/decodeText.ts"
+import { permissionHint } from "../base/platform/installation.ts"
+import { errorCode, unreadableReason } from "../base/std/errors.ts"
 
 export class TextFileUnreadable extends Data.TaggedError("TextFileUnreadable")<{
   readonly message: string

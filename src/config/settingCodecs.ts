@@ -2,9 +2,9 @@
 // writes it as in a file. Used by the tables in `sections/`.
 // The error of a codec names the expected value with its range, and the actual value unless it is a secret.
 import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation } from "effect"
-import { isLoopback } from "../platform/addresses.ts"
-import { networkOf } from "../platform/network.ts"
-import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"
+import { isLoopback } from "../base/platform/addresses.ts"
+import { networkOf } from "../base/platform/network.ts"
+import { formatDuration, formatSize, parseDuration, parseSize } from "../base/std/Quantity.ts"
 import { namesFile, type Secret, shownCommand, shownSecret } from "./Secret.ts"
 import { backslashAdvice } from "./SettingsScan.ts"
 import { isTree } from "./SettingsSource.ts"

@@ -2,8 +2,8 @@
 // A file or directory that exists but cannot be read is an error, because the node would start with other settings.
 import { Effect, FileSystem, Result } from "effect"
 import * as path from "node:path"
-import { isWindows } from "../platform/windows/isWindows.ts"
-import { ascending } from "../std/collections.ts"
+import { isWindows } from "../base/platform/windows/isWindows.ts"
+import { ascending } from "../base/std/collections.ts"
 import { type Environment, environmentFile } from "./environment.ts"
 import { readTextFile, unreadableLine } from "./readTextFile.ts"
 

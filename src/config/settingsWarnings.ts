@@ -1,16 +1,16 @@
 // The warnings that follow from the values of the settings, wherever these come from.
 import { hostname, networkInterfaces } from "node:os"
 import { jwtWarnings } from "../access/authenticators/jwt/declaration.ts"
-import { isLoopback } from "../platform/addresses.ts"
-import { dialAddress } from "../platform/outbound/dialAddress.ts"
-import { InputError } from "../std/InputError.ts"
-import { azureTopics } from "./bridgePresets.ts"
+import { isLoopback } from "../base/platform/addresses.ts"
+import { dialAddress } from "../base/platform/outbound/dialAddress.ts"
+import { InputError } from "../base/std/InputError.ts"
+import { azureTopics } from "../features/bridges/settings/bridgePresets.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
 import { isTlsType } from "./listenerTypes.ts"
-import { backup } from "./sections/backup.ts"
+import { backup } from "../features/backups/settings/backup.ts"
 import type { BridgeSettings, Settings } from "./Settings.ts"
-import { ssoWarnings } from "./ssoErrors.ts"
+import { ssoWarnings } from "../features/sso/settings/ssoErrors.ts"
 import { firstPlaceholder } from "./TopicTemplate.ts"
 
 export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [

@@ -2,7 +2,7 @@
 // Settings.ts lists the tables. Types, defaults, decoding, a reload, the comparison of nodes, etc/emqttd.toml and
 // docs/reference/settings.md all follow from the declarations. A declaration is data, so a form can read it too.
 import { Effect, Record, Schema, SchemaIssue, SchemaTransformation } from "effect"
-import { formatDuration, formatSize } from "./Quantity.ts"
+import { formatDuration, formatSize } from "../base/std/Quantity.ts"
 import { describeValue, grouped, type SettingCodec, type ValueCodec, type ValueShape } from "./settingCodecs.ts"
 
 /**

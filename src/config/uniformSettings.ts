@@ -4,7 +4,7 @@
 import { Record, Schema } from "effect"
 import { createHash } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
-import { ascending } from "../std/collections.ts"
+import { ascending } from "../base/std/collections.ts"
 import { leastCapacity } from "./sections/queue.ts"
 import { sections, type Settings } from "./Settings.ts"
 import { valueAt } from "./SettingsSource.ts"

@@ -1,7 +1,7 @@
 // Warns of values that are valid, but probably not what their author meant. Pure. The values keep their meaning.
 // No warning quotes a text, because it may be a secret.
-import { withBridgePresets } from "./bridgePresets.ts"
-import { formatDuration } from "./Quantity.ts"
+import { withBridgePresets } from "../features/bridges/settings/bridgePresets.ts"
+import { formatDuration } from "../base/std/Quantity.ts"
 import { spaceAround } from "./Secret.ts"
 import { isTree, type Path, type SettingsSource, type Tree } from "./SettingsSource.ts"
 import { leavesOf, settingAt } from "./stored/keys.ts"

@@ -1,6 +1,6 @@
 // The secrets in the address and in the headers of a web service. Pure.
 import { Redacted } from "effect"
-import type { Header } from "../platform/outbound/httpExchange.ts"
+import type { Header } from "../base/platform/outbound/httpExchange.ts"
 import type { Secret } from "./Secret.ts"
 import { hidden } from "./shownAddress.ts"
 

@@ -3,8 +3,8 @@
 // The first worker uses the data directory itself, so a node keeps its data when it gets workers. Each worker can
 // compute the addresses of the others.
 import * as path from "node:path"
-import { hostPort } from "../platform/hostPort.ts"
-import { isWindows } from "../platform/windows/isWindows.ts"
+import { hostPort } from "../base/platform/hostPort.ts"
+import { isWindows } from "../base/platform/windows/isWindows.ts"
 import { withLongerTimeouts } from "./crowding.ts"
 import { clusterListensOn, isOnNetwork, nodeNameOf } from "./nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"

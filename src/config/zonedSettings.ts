@@ -1,6 +1,6 @@
 // The settings of one zone: those of the node, except values that [zones.<name>] changes. Pure.
-import { bridgeDefaults } from "./sections/bridges.ts"
-import { messageRuleDefaults } from "./sections/messageRules.ts"
+import { bridgeDefaults } from "../features/bridges/settings/bridges.ts"
+import { messageRuleDefaults } from "../features/messageRules/settings/messageRules.ts"
 import { bridgeZone, isBridgeZone, isRuleZone, ruleZone } from "./sessionIds.ts"
 import type { Settings } from "./Settings.ts"
 

@@ -1,7 +1,7 @@
 // The whole page: the navigation and the state line, which stay in view, and the open part.
 import type { ComponentChildren } from "preact"
 import { useErrorBoundary, useLayoutEffect } from "preact/hooks"
-import type { Login } from "../web/dashboard/login.ts"
+import type { Login } from "../manage/web/dashboard/login.ts"
 import { Saved } from "./forms/saveChange.tsx"
 import { KeptFrame } from "./frame/KeptFrame.tsx"
 import { LoginForm } from "./frame/LoginForm.tsx"

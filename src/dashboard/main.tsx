@@ -2,7 +2,7 @@
 // pure files from the broker. Text of clients reaches the page only as text nodes, through widgets/Text.tsx.
 import { render } from "preact"
 import { Page } from "./Page.tsx"
-import { loadFirstLogin } from "./sso/ssoLogin.ts"
+import { loadFirstLogin } from "../features/sso/dashboard/ssoLogin.ts"
 import { followTheme } from "./state/theme.ts"
 
 followTheme()

@@ -4,8 +4,8 @@
 import { clearTimeout, setTimeout } from "node:timers"
 import { EventLog } from "../metrics/EventLog.ts"
 import { callerIsTold } from "../metrics/generalAlerts.ts"
-import { isPromise } from "../plugin/readOutcome.ts"
-import { errorMessage } from "../std/errors.ts"
+import { isPromise } from "../features/plugins/readOutcome.ts"
+import { errorMessage } from "../base/std/errors.ts"
 import type { BrokerError, BrokerFunctions } from "./LibraryApi.ts"
 
 /** Clients can make a function fail again and again. So the process gets only a few warnings in this time. */

@@ -3,7 +3,7 @@
 import type { Broker, BrokerOptions } from "./LibraryApi.ts"
 import { startEmbedded } from "./startEmbedded.ts"
 
-export type * from "../plugin/PluginApi.ts"
+export type * from "../features/plugins/PluginApi.ts"
 export type { BrokerSettings } from "../../packaging/generated/BrokerSettings.ts"
 export type * from "./LibraryApi.ts"
 

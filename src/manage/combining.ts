@@ -2,7 +2,7 @@
 // forms. server/jointResponse.ts carries them out for the HTTP API, and `emqttd ctl` for the workers of a local node.
 // A change that the cluster copies to all nodes is made on one node.
 import { Schema } from "effect"
-import { sumOf } from "../std/collections.ts"
+import { sumOf } from "../base/std/collections.ts"
 
 export const Missing = Schema.Struct({
   node: Schema.String,

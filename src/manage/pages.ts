@@ -3,8 +3,8 @@
 // `after` for the next page. An entry that exists during all requests is on exactly one page, even if other entries
 // come and go between requests.
 import { Schema } from "effect"
-import { readRoundedJson } from "../platform/json/readJson.ts"
-import { ascending } from "../std/collections.ts"
+import { readRoundedJson } from "../base/platform/json/readJson.ts"
+import { ascending } from "../base/std/collections.ts"
 import { missing } from "./combining.ts"
 
 export const defaultLimit = 1_000

@@ -2,7 +2,7 @@
 // records with `node.builtIn.records.of(kind)`.
 import { accountKind } from "../access/accounts/Account.ts"
 import { loginKind } from "../access/accounts/Logins.ts"
-import { personLoginKind } from "../access/accounts/PersonLogins.ts"
+import { personLoginKind } from "../features/sso/PersonLogins.ts"
 import { banKind } from "../access/bans/Bans.ts"
 import { certificateUseKind } from "../access/certificates/CertificateUses.ts"
 import { clientCertificateKind } from "../access/certificates/ClientCertificates.ts"
@@ -13,13 +13,13 @@ import { scramKind } from "../access/scram/Scram.ts"
 import { tenantKind } from "../access/tenants/Tenant.ts"
 import { uploadKind } from "../access/uploads/Upload.ts"
 import { userKind } from "../access/users/User.ts"
-import { checkpointKind } from "../bridge/kafka/Checkpoint.ts"
-import { bridgeKind } from "../session/bridges/BridgeRegister.ts"
+import { checkpointKind } from "../features/kafka/source/Checkpoint.ts"
+import { bridgeKind } from "../broker/session/bridges/BridgeRegister.ts"
 import type { RecordKind } from "../store/RecordKind.ts"
-import { silenceKind } from "./alerts/Silence.ts"
-import { acmeOrderKind } from "./certificates/AcmeOrder.ts"
+import { silenceKind } from "./health/Silence.ts"
+import { acmeOrderKind } from "../features/certificates/AcmeOrder.ts"
 import { revisionKind } from "./config/stored/Revisions.ts"
-import { deviceLabelKind } from "./devices/DeviceLabel.ts"
+import { deviceLabelKind } from "../features/devices/DeviceLabel.ts"
 
 export const recordKinds: ReadonlyArray<RecordKind> = [
   revisionKind,

@@ -3,8 +3,8 @@
 // Invariant: a kind has one active alert for each subject, and at most `maxSubjects` beside that for all others.
 import { randomBytes } from "node:crypto"
 import { clientKeyOf, shownClient } from "../config/sessionIds.ts"
-import { getOrInsert, increment } from "../std/collections.ts"
-import { Signal } from "../std/hooks.ts"
+import { getOrInsert, increment } from "../base/std/collections.ts"
+import { Signal } from "../base/std/hooks.ts"
 import { type AlertKind, fiveMinutes } from "./AlertKind.ts"
 import type { AlertRow } from "./AlertRow.ts"
 
@@ -69,7 +69,7 @@ export class Alerts {
   readonly grown = new Signal<[Alert]>()
   /** The log has a line about a kind that a check finds. */
   readonly suspected = new Signal<[AlertKind]>()
-  /** The starts and ends for `$SYS`, message rules and the host program (manage/alerts/announceAlerts.ts). */
+  /** The starts and ends for `$SYS`, message rules and the host program (manage/health/announceAlerts.ts). */
   readonly announced = new Signal<[AlertRow]>()
   /** Alerts have come or gone without a start or an end. */
   readonly moved = new Signal()

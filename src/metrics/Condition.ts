@@ -2,7 +2,7 @@
 // that double, and one line when it ends. A new subject, such as another client, gets its own first line from a token
 // bucket. Plain code without a timer. All times are in ms.
 // Invariant: each event is one line, or is counted in the `times` of exactly one summary.
-import { TokenBucket } from "../std/TokenBucket.ts"
+import { TokenBucket } from "../base/std/TokenBucket.ts"
 
 /** Flat, with names in snake_case, and without payloads and passwords. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>

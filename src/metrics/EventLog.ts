@@ -4,7 +4,7 @@
 // No field is much longer than `longestField`. So a long client id cannot make a line that a journal would split.
 import { historyDefaults } from "../config/sections/history.ts"
 import { clientKeyOf, isOfTenant, shownClient, shownId, shownTenant } from "../config/sessionIds.ts"
-import { SetOnce } from "../std/hooks.ts"
+import { SetOnce } from "../base/std/hooks.ts"
 import { type Alerting, isAlertKind } from "./AlertKind.ts"
 import { Alerts, thisNode } from "./Alerts.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"

@@ -1,7 +1,7 @@
 // A metric family: one metric with all its labels. The node makes families only when somebody asks for its metrics.
 // prometheusText.ts prints them, and `combineFamilies` adds up those of several workers.
 // No label has a client id or a topic, so the number of samples does not grow with the clients.
-import { getOrInsert } from "../std/collections.ts"
+import { getOrInsert } from "../base/std/collections.ts"
 
 export type Labels = Readonly<Record<string, string>>
 

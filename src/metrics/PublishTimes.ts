@@ -14,7 +14,7 @@ export interface TurnSource {
   enqueue(task: { run(): void }): void
 }
 
-/** Makes a trace of some messages (app/telemetry/MessageTracer.ts). */
+/** Makes a trace of some messages (features/telemetry/MessageTracer.ts). */
 export interface PublishTracer {
   /** The message was given to this number of sessions and other nodes. */
   published(message: Message, receivers: number, scheduler: TurnSource): void

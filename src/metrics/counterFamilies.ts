@@ -1,7 +1,7 @@
 // Makes metric families from the counters and histograms of a process. Counters whose names end with a packet type, a
 // quality of service or a reason become one family with labels. Pure.
 // A new counter appears without a change here, as `emqttd_` and its name.
-import { getOrInsert } from "../std/collections.ts"
+import { getOrInsert } from "../base/std/collections.ts"
 import type { Counters } from "./Counters.ts"
 import { counter, type Family, type Labels } from "./Family.ts"
 import type { Histogram } from "./Histogram.ts"

@@ -1,5 +1,5 @@
 // The words for dropped messages. The detail of an alert about drops completes the sentence "…, because".
-import { counted } from "../std/text.ts"
+import { counted } from "../base/std/text.ts"
 
 /** `emqttd ctl attention` has one row for each of these, with the key as its subject. So they never change. */
 export const dropReasons = {

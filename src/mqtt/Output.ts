@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer"
-import { copyBytes } from "./copyBytes.ts"
+import { copyBytes } from "../base/std/copyBytes.ts"
 
 /**
  * A shared buffer for everything that is sent in one tick. Encoders append at `position`. Sessions keep their ranges

@@ -76,7 +76,7 @@ export class TopicName {
   route: unknown
   /** The cluster caches here which peers match. Only the cluster uses this field. */
   remote: { readonly table: object | undefined } | undefined
-  /** The plugins cache here which of them want the topic. Only plugin/MessagePipeline.ts uses this field. */
+  /** The plugins cache here which of them want the topic. Only features/plugins/MessagePipeline.ts uses this field. */
   hooked: unknown
   /** The text in UTF-8, if the name has been in a TopicTable. Only that table sets this field. */
   bytes: Buffer = noBytes

@@ -11,7 +11,7 @@
 //
 // Earlier releases make no seals. They take a seal for a part of a name, keep it, and add their names after it.
 import { Buffer } from "node:buffer"
-import { copyBytes } from "./copyBytes.ts"
+import { copyBytes } from "../base/std/copyBytes.ts"
 import { type Digest, hashPayload, type WithPayload } from "./hashPayload.ts"
 import { Property } from "./Properties.ts"
 

@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer"
-import { sumOf } from "../std/collections.ts"
+import { sumOf } from "../base/std/collections.ts"
 import type { ProtocolVersion, QoS, Will } from "./Packet.ts"
 import { encodePropertyList, lengthPrefixed, type PropertyList } from "./propertyList.ts"
 import { variableByteInteger } from "./variableByteInteger.ts"

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer"
 import { generate, writeToStream } from "mqtt-packet"
 import type { IConnackPacket, Packet } from "mqtt-packet"
-import { sumOf } from "../std/collections.ts"
+import { sumOf } from "../base/std/collections.ts"
 import { headerLength } from "./FrameReader.ts"
 import type { ProtocolVersion, QoS, UserProperties } from "./Packet.ts"
 import { Property } from "./Properties.ts"

@@ -1,4 +1,4 @@
-import { copyBytes } from "./copyBytes.ts"
+import { copyBytes } from "../base/std/copyBytes.ts"
 import type { Message } from "./Message.ts"
 import type { Output } from "./Output.ts"
 import {

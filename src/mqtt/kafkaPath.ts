@@ -24,7 +24,7 @@ export const isLoop = (crossed: Crossed, crossing: string): boolean =>
   crossed.includes(crossing) || crossed.length >= maxCrossings
 
 export interface KafkaPath {
-  /** The name of the broker or cluster that has written the record (app/bridgeIdentity.ts). */
+  /** The name of the broker or cluster that has written the record (broker/session/bridges/bridgeIdentity.ts). */
   readonly broker: string
   /** Ends with the topic that the broker has written to. */
   readonly crossed: Crossed

@@ -1,7 +1,7 @@
 // Decides when the Journal commits its batch. A change that somebody awaits is committed at once. The others may wait,
 // because each commit costs a memory card at least two blocks. Plain numbers without a timer; all times are in ms.
 // Invariant: while a change is not in a commit, the batch is awaited or `dueAt` is finite.
-import { TokenBucket } from "../std/TokenBucket.ts"
+import { TokenBucket } from "../base/std/TokenBucket.ts"
 
 /** `store.gather`. */
 export type Gather = number | "auto"

@@ -3,7 +3,7 @@
 // state of the Journal.
 // Invariants: only a PUBACK counts. After a drop or a move of a delivery, its publisher waits for the commit. A PUBACK
 // does not count while a crash could bring back a delivery that has ended, because that one would then come last.
-import type { Scheduler } from "../otp/Scheduler.ts"
+import type { Scheduler } from "../base/otp/Scheduler.ts"
 
 /** A PUBACK is prompt if it comes within this time, and before the end of the commit. In ms. */
 export const promptMillis = 1

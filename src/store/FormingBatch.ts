@@ -2,7 +2,7 @@
 // each row, and drops deliveries that finish before the commit. Plain state of the Journal.
 // `take` returns plain rows that no later change modifies.
 import type { Message, Recorded } from "../mqtt/Message.ts"
-import { invariant } from "../std/invariant.ts"
+import { invariant } from "../base/std/invariant.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
 import type {
   Changes,

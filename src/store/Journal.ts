@@ -6,9 +6,9 @@
 // each row. A delivery that finishes before its batch is written is never written.
 import type { Counters } from "../metrics/Counters.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
-import { untilBeat } from "../otp/beats.ts"
-import type { Scheduler, Task } from "../otp/Scheduler.ts"
-import { invariant } from "../std/invariant.ts"
+import { untilBeat } from "../base/otp/beats.ts"
+import type { Scheduler, Task } from "../base/otp/Scheduler.ts"
+import { invariant } from "../base/std/invariant.ts"
 import { CommitPolicy, type Gather, type LazyChange, lingerMillis } from "./CommitPolicy.ts"
 import { Deferral, Deferrals, promptMillis } from "./Deferrals.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"

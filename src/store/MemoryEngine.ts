@@ -2,8 +2,8 @@
 // for the other engines.
 // Invariant: a message exists exactly as long as a delivery refers to it.
 import { Effect } from "effect"
-import { ascending, sumOf } from "../std/collections.ts"
-import { compareText } from "../std/SortedMap.ts"
+import { ascending, sumOf } from "../base/std/collections.ts"
+import { compareText } from "../base/std/SortedMap.ts"
 import type {
   Changes,
   DeliveryRow,

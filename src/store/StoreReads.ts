@@ -2,7 +2,7 @@
 // most one request here. Every request gets a response. A failed page is read again with exponential back-off, and does
 // not block others. An unreadable delivery is skipped and logged, so no session waits for ever.
 import { Effect } from "effect"
-import { backoffMillis } from "../std/backoff.ts"
+import { backoffMillis } from "../base/std/backoff.ts"
 import {
   type DeliveryPage,
   type Engine,

@@ -23,20 +23,20 @@ export const stateKinds = [
 /** The records of manage/overview/Curves.ts. They only describe the node, so no hand-over moves them. */
 export const curveKind = "curve"
 
-/** The records of manage/alerts/StoredAlerts.ts. They move with a hand-over, but do not prevent a leave. */
+/** The records of features/alerts/StoredAlerts.ts. They move with a hand-over, but do not prevent a leave. */
 export const alertRecordKind = "alert"
 
-/** The records of manage/devices/StoredDevices.ts. */
+/** The records of features/devices/StoredDevices.ts. */
 export const deviceRecordKind = "device"
 
-/** The records of notify/StoredLogs.ts. Other nodes have their own copies, so no hand-over moves them. */
+/** The records of features/alerts/channels/StoredLogs.ts. Other nodes have their own copies, so no hand-over moves them. */
 export const notificationLogKind = "notification_log"
 
-/** The records of manage/watches/StoredWatches.ts. */
+/** The records of features/devices/watches/StoredWatches.ts. */
 export const watchStateKind = "watch_state"
 export const watchedTopicsKind = "watched_topics"
 
-/** The records of manage/usage/UsageLog.ts. The usage moves with a hand-over, and the id of the store stays. */
+/** The records of features/tenants/usage/UsageLog.ts. The usage moves with a hand-over, and the id of the store stays. */
 export const usageKind = "usage"
 export const usageStoreKind = "usage_store"
 

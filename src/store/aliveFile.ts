@@ -5,7 +5,7 @@
 import { Clock, Effect } from "effect"
 import * as fs from "node:fs/promises"
 import * as path from "node:path"
-import { createDataFile } from "../platform/dataFiles.ts"
+import { createDataFile } from "../base/platform/dataFiles.ts"
 import type { Journal } from "./Journal.ts"
 
 const markMillis = 10_000

@@ -1,7 +1,7 @@
 // Reads all records of one kind, all sessions or all retained messages, page by page, in the order of their keys. Only
 // an empty page is the end, because damaged rows are missing in a page.
 import { Effect } from "effect"
-import { sumOf } from "../std/collections.ts"
+import { sumOf } from "../base/std/collections.ts"
 import type { Engine, RecordRow, RetainedRow, StoredSession, StoreFailure } from "./Engine.ts"
 
 const rowsPerPage = 1_000

@@ -5,7 +5,7 @@ import * as net from "node:net"
 import { openLdap } from "../../src/access/authenticators/ldap/openLdap.ts"
 import { verdictOf } from "../../src/access/authenticators/http/httpResponse.ts"
 import { rulesFromJson } from "../../src/access/rules/rulesFromJson.ts"
-import { deepestJson, JsonError, readRoundedJson } from "../../src/platform/json/readJson.ts"
+import { deepestJson, JsonError, readRoundedJson } from "../../src/base/platform/json/readJson.ts"
 import { ask, bySecret, forge, secret, told } from "./authentication/tokens.ts"
 import { withoutTls } from "./backends/backendLog.ts"
 

@@ -1,5 +1,5 @@
 import { assert, it } from "vitest"
-import { personOf } from "../../src/access/accounts/personOf.ts"
+import { personOf } from "../../src/features/sso/personOf.ts"
 
 it("an email address gives no role if any token calls it unverified", () => {
   const email = "boss@example.org"

@@ -2,15 +2,15 @@
 import { assert, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import { onTestFinished } from "vitest"
-import type { AlertCheck } from "../../src/manage/alerts/AlertCheck.ts"
-import { AlertMonitor } from "../../src/manage/alerts/AlertMonitor.ts"
+import type { AlertCheck } from "../../src/manage/health/AlertCheck.ts"
+import { AlertMonitor } from "../../src/manage/health/AlertMonitor.ts"
 import type { ManagedNode } from "../../src/manage/server/ManagedNode.ts"
 import type { AlertKind, Severity } from "../../src/metrics/AlertKind.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import { defect } from "../../src/metrics/generalAlerts.ts"
-import { Scheduler } from "../../src/otp/Scheduler.ts"
-import { type Timed, TimerWheel } from "../../src/otp/TimerWheel.ts"
+import { Scheduler } from "../../src/base/otp/Scheduler.ts"
+import { type Timed, TimerWheel } from "../../src/base/otp/TimerWheel.ts"
 
 const kindOf = (name: string, severity: Severity = "warning"): AlertKind => ({
   ...defect,

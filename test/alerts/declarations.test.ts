@@ -2,10 +2,10 @@
 import { assert, it } from "@effect/vitest"
 import { readdirSync } from "node:fs"
 import { join } from "node:path"
-import { alertChecks } from "../../src/manage/alerts/alertChecks.ts"
-import { alertDeclarations, alertKinds } from "../../src/manage/alerts/alertKinds.ts"
+import { alertChecks } from "../../src/manage/health/alertChecks.ts"
+import { alertDeclarations, alertKinds } from "../../src/manage/health/alertKinds.ts"
 import { isAlertKind } from "../../src/metrics/AlertKind.ts"
-import { channelFailing, heartbeatFailing, mailRefused } from "../../src/notify/alerts.ts"
+import { channelFailing, heartbeatFailing, mailRefused } from "../../src/features/alerts/channels/alerts.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 
 const kinds = alertDeclarations.filter(isAlertKind)

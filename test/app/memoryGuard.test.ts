@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { memoryLimit } from "../../src/platform/memoryLimit.ts"
+import { memoryLimit } from "../../src/base/platform/memoryLimit.ts"
 import {
   maxSubscriptions,
   memoryGuard,
@@ -10,7 +10,7 @@ import {
   queueMemory,
   retainWithin,
   type SumCheck
-} from "../../src/session/memoryGuard.ts"
+} from "../../src/broker/session/memoryGuard.ts"
 
 const withMark = (memoryHighWatermark: number) => ({
   ...defaultSettings,

@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
-import { LoopWatch, stoppedMillis } from "../../src/bridge/topics/LoopWatch.ts"
-import { bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { LoopWatch, stoppedMillis } from "../../src/features/bridges/topics/LoopWatch.ts"
+import { bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import type { BridgeTopic } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 

@@ -2,7 +2,7 @@
 import { it } from "@effect/vitest"
 import { once } from "node:events"
 import { type AddressInfo, createServer, type Socket } from "node:net"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
 

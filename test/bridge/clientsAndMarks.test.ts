@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { join } from "node:path"
 import { afterEach, beforeEach, expect, it } from "vitest"
-import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
+import { requestHttpSocket } from "../../src/broker/http/requestHttpSocket.ts"
 import { BridgedBrokers, payloadsOf } from "../support/bridgedBrokers.ts"
 import type { InnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"

@@ -1,6 +1,6 @@
 // Nodes that start at the same moment, before they know which of them has to run the bridge.
 import { it } from "@effect/vitest"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 

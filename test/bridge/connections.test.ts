@@ -2,9 +2,9 @@
 // while the number of connections changes or the bridge leaves the settings and comes back.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import type { BridgeTopic, Settings } from "../../src/config/Settings.ts"
-import { jumpHash } from "../../src/session/bridges/BridgeSpread.ts"
+import { jumpHash } from "../../src/broker/session/bridges/BridgeSpread.ts"
 import { check, nothing } from "../cluster/History.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
 import { DurableBroker } from "../support/durableBroker.ts"

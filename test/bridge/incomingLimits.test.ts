@@ -2,7 +2,7 @@
 // again.
 import { generate } from "mqtt-packet"
 import { describe, expect, it } from "vitest"
-import { isStub, OversizedPackets } from "../../src/bridge/RemoteInput.ts"
+import { isStub, OversizedPackets } from "../../src/features/bridges/RemoteInput.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { eventually } from "../support/eventually.ts"

@@ -1,12 +1,12 @@
 // Random steps against the invariants that the files of bridges state. The seed is in the name of each test.
 // outages.test.ts does the same with processes that are killed.
 import { describe, expect, it, onTestFinished } from "vitest"
-import { TopicMappings } from "../../src/bridge/topics/TopicMappings.ts"
-import { bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { TopicMappings } from "../../src/features/bridges/topics/TopicMappings.ts"
+import { bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import { MarkTrail } from "../../src/mqtt/bridgeMark.ts"
 import { matches } from "../../src/mqtt/Topic.ts"
-import { SeenMessages } from "../../src/publish/BridgeMarks.ts"
-import { BridgeSpread } from "../../src/session/bridges/BridgeSpread.ts"
+import { SeenMessages } from "../../src/broker/publish/BridgeMarks.ts"
+import { BridgeSpread } from "../../src/broker/session/bridges/BridgeSpread.ts"
 import { seeded } from "../otp/turns.ts"
 import { BridgedBrokers, publishesOf } from "../support/bridgedBrokers.ts"
 

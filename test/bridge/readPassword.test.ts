@@ -6,8 +6,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll } from "vitest"
-import { readPassword } from "../../src/bridge/remoteAccess.ts"
-import { bridgeDefaults, type BridgeSettings } from "../../src/config/sections/bridges.ts"
+import { readPassword } from "../../src/features/bridges/remoteAccess.ts"
+import { bridgeDefaults, type BridgeSettings } from "../../src/features/bridges/settings/bridges.ts"
 import { needs, onlyIf } from "../support/applicable.ts"
 
 const folder = mkdtempSync(join(tmpdir(), "emqttd-password-"))

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { presetNames, remoteLimits, topicError } from "../../src/config/remoteLimits.ts"
+import { presetNames, remoteLimits, topicError } from "../../src/features/bridges/settings/remoteLimits.ts"
 
 describe("what a remote broker accepts", () => {
   it("any broker has no limit but those of MQTT", () => {

@@ -1,8 +1,8 @@
 // A bridge keeps its subscriptions at the remote broker right, at whichever packet the link breaks.
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
-import { type RemoteFilters, RemoteSubscriptions } from "../../src/bridge/RemoteSubscriptions.ts"
-import { remoteLimits } from "../../src/config/remoteLimits.ts"
+import { type RemoteFilters, RemoteSubscriptions } from "../../src/features/bridges/RemoteSubscriptions.ts"
+import { remoteLimits } from "../../src/features/bridges/settings/remoteLimits.ts"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"

@@ -1,8 +1,8 @@
 // What a bridge and a message rule do together with the start and the reload of their broker.
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
+import { sinkDefaults } from "../../src/features/messageRules/settings/sinks.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { withPlugins } from "../plugin/support.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"

@@ -2,9 +2,9 @@
 // fast messages go. The bridges with `start = "manual"` keep messages and connect to nobody.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import type { BridgeStatus } from "../../src/bridge/BridgeStatus.ts"
-import { madeBridgeName } from "../../src/config/madeBridges.ts"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import type { BridgeStatus } from "../../src/features/bridges/BridgeStatus.ts"
+import { madeBridgeName } from "../../src/features/bridges/settings/madeBridges.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import type { BridgeSettings, Settings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"

@@ -2,9 +2,9 @@
 // the fibers themselves whether they live. So they do not depend on anything that the broker counts.
 import { Cause, Effect, Exit, Fiber } from "effect"
 import { afterEach, assert, beforeEach, describe, it, vi } from "vitest"
-import { Connection } from "../../src/connection/Connection.ts"
-import { Actor } from "../../src/otp/Actor.ts"
-import { Session } from "../../src/session/Session.ts"
+import { Connection } from "../../src/broker/connection/Connection.ts"
+import { Actor } from "../../src/base/otp/Actor.ts"
+import { Session } from "../../src/broker/session/Session.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { ConnectOptions } from "../support/TestClient.ts"

@@ -10,7 +10,7 @@ import { formatPasswordHash } from "../../src/access/authentication/passwords/Pa
 import { hashPassword } from "../../src/access/authentication/passwords/verifyPassword.ts"
 import { makeUser } from "../../src/access/users/makeUser.ts"
 import type { Settings } from "../../src/config/Settings.ts"
-import { InputError } from "../../src/std/InputError.ts"
+import { InputError } from "../../src/base/std/InputError.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { heldAck } from "../support/heldAck.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"

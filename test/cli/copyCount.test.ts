@@ -1,7 +1,7 @@
 // `emqttd copy retained` compares the messages that it has found with the number that Mosquitto reports.
 import { expect, it, onTestFinished } from "vitest"
-import { BrokerClient } from "../../src/bridge/client/BrokerClient.ts"
-import { findRetained } from "../../src/cli/copy/collectRetained.ts"
+import { BrokerClient } from "../../src/manage/mqttClient/BrokerClient.ts"
+import { findRetained } from "../../src/features/compat/copy/collectRetained.ts"
 import { Mosquitto, mosquittoMissing } from "../support/Mosquitto.ts"
 import { TestClient } from "../support/TestClient.ts"
 

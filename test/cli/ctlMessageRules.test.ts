@@ -1,6 +1,6 @@
 // `emqttd ctl message-rules`, as processes against a real broker.
 import { assert, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
 import { run } from "./EmqttdProcess.ts"

@@ -4,7 +4,7 @@ import { EventEmitter } from "node:events"
 import { join } from "node:path"
 import process from "node:process"
 import { type MeasuredWorker, memorySum, reportMemory } from "../../src/cli/workers/memorySum.ts"
-import { memoryLimit } from "../../src/platform/memoryLimit.ts"
+import { memoryLimit } from "../../src/base/platform/memoryLimit.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { until, WorkerNode } from "./WorkerNode.ts"
 

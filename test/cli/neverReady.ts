@@ -5,7 +5,7 @@ import { startNode } from "../../src/app/startNode.ts"
 import { start, type StartBroker } from "../../src/cli/start.ts"
 import { withoutSources } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { chooseExitCode } from "../../src/terminal/Exit.ts"
+import { chooseExitCode } from "../../src/base/terminal/Exit.ts"
 
 const { http, listeners, node } = defaultSettings
 const settings = {

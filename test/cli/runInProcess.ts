@@ -3,7 +3,7 @@
 // Invariant: one command runs at a time, because it borrows `process.argv` and `console`.
 import { Cause, Console, Effect, Exit } from "effect"
 import { format } from "node:util"
-import { ExitWith } from "../../src/terminal/Exit.ts"
+import { ExitWith } from "../../src/base/terminal/Exit.ts"
 import type { Ended } from "./EmqttdProcess.ts"
 
 let previous: Promise<unknown> = Promise.resolve()

@@ -6,7 +6,7 @@ import { type RunningBroker, start, type StartBroker } from "../../src/cli/start
 import { withoutSources } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { withoutStored } from "../../src/manage/config/stored/usableSettings.ts"
-import { chooseExitCode } from "../../src/terminal/Exit.ts"
+import { chooseExitCode } from "../../src/base/terminal/Exit.ts"
 
 const [misbehaviour = "", dataDir = ""] = process.argv.slice(2)
 

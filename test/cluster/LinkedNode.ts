@@ -7,8 +7,8 @@ import { Links, type LinksOptions } from "../../src/cluster/links/Links.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
-import { Scheduler } from "../../src/otp/Scheduler.ts"
-import { tcp } from "../../src/platform/runtimeTcp.ts"
+import { Scheduler } from "../../src/base/otp/Scheduler.ts"
+import { tcp } from "../../src/base/platform/runtimeTcp.ts"
 
 export interface LinkedOptions
   extends Partial<Pick<LinksOptions, "epoch" | "versions" | "tls" | "secrets" | "localSecret">> {

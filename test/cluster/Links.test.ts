@@ -6,7 +6,7 @@ import { connect, createServer, type Server, type Socket } from "node:net"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
 import { burstWrites } from "../../src/cluster/links/SendQueue.ts"
-import { invariant } from "../../src/std/invariant.ts"
+import { invariant } from "../../src/base/std/invariant.ts"
 import { LinkedNode, type LinkedOptions, until } from "./LinkedNode.ts"
 
 const nodes: Array<LinkedNode> = []

@@ -5,7 +5,7 @@ import { type LocalRetainer, RetainedReplica, retainedTimeKind } from "../../src
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
-import { Scheduler } from "../../src/otp/Scheduler.ts"
+import { Scheduler } from "../../src/base/otp/Scheduler.ts"
 import type { Changes } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"

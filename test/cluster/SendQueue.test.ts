@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { FrameCutter } from "../../src/cluster/links/FrameCutter.ts"
 import { SendQueue } from "../../src/cluster/links/SendQueue.ts"
-import type { TcpSocket } from "../../src/platform/Tcp.ts"
+import type { TcpSocket } from "../../src/base/platform/Tcp.ts"
 
 class HeldSocket implements TcpSocket {
   readonly remoteAddress = "127.0.0.1"

@@ -5,7 +5,7 @@ import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { Names } from "../../src/cluster/sessions/orderFrames.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
 import { HandOver } from "../../src/cluster/sessions/Takeover.ts"
-import type { SessionReadout } from "../../src/session/move/SessionReadout.ts"
+import type { SessionReadout } from "../../src/broker/session/move/SessionReadout.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const routes = { epoch: 1, version: 7 }

@@ -1,6 +1,6 @@
 // Whole brokers with SQLite: node c is dead, and node a keeps messages for it.
 import { afterEach, assert, describe, it } from "@effect/vitest"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { BrokerCluster, type ClusteredBroker, until, withoutWait } from "./BrokerCluster.ts"

@@ -8,7 +8,7 @@ import { ConnectionRecords } from "../../src/cluster/sessions/reconcile/Connecti
 import { WillBackup } from "../../src/cluster/sessions/reconcile/WillBackup.ts"
 import { WillCopies } from "../../src/cluster/sessions/reconcile/WillCopies.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
-import { DedupWindow, DedupWindows } from "../../src/session/move/DedupWindow.ts"
+import { DedupWindow, DedupWindows } from "../../src/broker/session/move/DedupWindow.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const busOf = (network: MemoryNetwork, name: string) => {

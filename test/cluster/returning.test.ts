@@ -1,7 +1,7 @@
 // Whole brokers with SQLite: a node returns after its clients have gone on without it.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { rendezvous } from "../../src/std/hash.ts"
+import { rendezvous } from "../../src/base/std/hash.ts"
 import { BrokerCluster, until, withoutWait } from "./BrokerCluster.ts"
 
 let cluster: BrokerCluster

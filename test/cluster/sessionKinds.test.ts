@@ -1,8 +1,8 @@
 // Clients that call themselves like a bridge or a message rule, in a cluster.
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
+import { sinkDefaults } from "../../src/features/messageRules/settings/sinks.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"

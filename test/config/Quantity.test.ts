@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { formatDuration, formatSize, parseDuration, parseSize } from "../../src/config/Quantity.ts"
+import { formatDuration, formatSize, parseDuration, parseSize } from "../../src/base/std/Quantity.ts"
 
 describe("durations", () => {
   it("are read in all notations", () => {

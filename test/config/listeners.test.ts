@@ -6,7 +6,7 @@ import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { zonedSettings } from "../../src/config/zonedSettings.ts"
-import { isWithin, networkOf, networksOf } from "../../src/platform/network.ts"
+import { isWithin, networkOf, networksOf } from "../../src/base/platform/network.ts"
 
 const decoded = (text: string): Settings | ReadonlyArray<string> =>
   Result.match(decodeSettings([Result.getOrThrow(parseSettings("e.toml", text))]), {

@@ -13,7 +13,7 @@ import { type RuleTextType } from "../../src/access/rules/loadRules.ts"
 import { makeRulesReaderAlone } from "../../src/access/rules/makeRulesReader.ts"
 import { loadSettings } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { decodePem, decodeText } from "../../src/platform/decodeText.ts"
+import { decodePem, decodeText } from "../../src/base/platform/decodeText.ts"
 import { parseRules } from "../support/parseAccessFiles.ts"
 
 let directory = ""

@@ -1,9 +1,9 @@
 // Acks that wait for the store or for other nodes: when each may leave, and in which order.
 import { assert, describe, it } from "@effect/vitest"
-import { AckGate, type WaitingAck } from "../../src/connection/publish/AckGate.ts"
+import { AckGate, type WaitingAck } from "../../src/broker/connection/publish/AckGate.ts"
 import { PacketType } from "../../src/mqtt/Packet.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
-import { Forward } from "../../src/router/RemoteRoutes.ts"
+import { Forward } from "../../src/broker/router/RemoteRoutes.ts"
 import { FakeJournal } from "../publish/fakes.ts"
 
 const { Puback, Pubcomp, Pubrec } = PacketType

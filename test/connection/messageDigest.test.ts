@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { messageDigest } from "../../src/connection/publish/messageDigest.ts"
+import { messageDigest } from "../../src/broker/connection/publish/messageDigest.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 
 const digestOf = (payload: Uint8Array | string, topic = "t", retain = false) =>

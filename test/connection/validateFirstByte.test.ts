@@ -1,6 +1,6 @@
 // What comes to the wrong port is named for the operator, and a CONNECT is left to be validated as a packet.
 import { assert, describe, it } from "vitest"
-import { validateFirstByte } from "../../src/connection/connect/checks.ts"
+import { validateFirstByte } from "../../src/broker/connection/connect/checks.ts"
 import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
 import { bytes } from "../support/bytes.ts"
 

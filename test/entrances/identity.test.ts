@@ -1,6 +1,6 @@
 // Rules and plugins see the true publisher of a message, whatever its entrance is and whoever else has its client id.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import type { TestClient } from "../support/TestClient.ts"

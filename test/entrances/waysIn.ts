@@ -2,7 +2,7 @@
 import { Permissions } from "../../src/access/rules/Permissions.ts"
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { brokerSource } from "../../src/publish/Source.ts"
+import { brokerSource } from "../../src/broker/publish/Source.ts"
 import { publishRecords } from "../bridge/kafka/publishRecords.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"

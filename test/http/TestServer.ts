@@ -1,9 +1,9 @@
 // An HttpServer on a loopback port that the system chooses, and a client that sends exactly the bytes of a test.
 import { Effect, Exit, Scope } from "effect"
 import { connect, type Socket } from "node:net"
-import type { HttpError, HttpLimits } from "../../src/http/HttpConnection.ts"
-import { type HttpHandler, HttpServer, type HttpServerRules } from "../../src/http/HttpServer.ts"
-import { tcp } from "../../src/platform/runtimeTcp.ts"
+import type { HttpError, HttpLimits } from "../../src/broker/http/HttpConnection.ts"
+import { type HttpHandler, HttpServer, type HttpServerRules } from "../../src/broker/http/HttpServer.ts"
+import { tcp } from "../../src/base/platform/runtimeTcp.ts"
 
 const limits: HttpLimits = {
   maxConnections: 100,

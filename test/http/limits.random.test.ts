@@ -1,6 +1,6 @@
 // Clients of an HTTP server send requests in pieces, stop reading and go away at random. Sockets and timers are fakes,
 // so a seed gives the same history on every machine.
-import { HttpServer } from "../../src/http/HttpServer.ts"
+import { HttpServer } from "../../src/broker/http/HttpServer.ts"
 import { fiberHistory, othersRun, takeOne } from "../property/histories.ts"
 import { rule, same, sum } from "../support/invariants/rule.ts"
 

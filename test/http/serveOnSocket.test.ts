@@ -4,8 +4,8 @@ import { Effect, Fiber } from "effect"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
-import { serveOnSocket } from "../../src/http/serveOnSocket.ts"
+import { requestHttpSocket } from "../../src/broker/http/requestHttpSocket.ts"
+import { serveOnSocket } from "../../src/broker/http/serveOnSocket.ts"
 
 /** Returns a function that sends a request. */
 const serving = Effect.fnUntraced(function* (handler: (request: Request) => Promise<Response>) {

@@ -5,9 +5,9 @@ import {
   admitsStrangers,
   admitsWithin,
   type LimitedPrincipal
-} from "../../src/http/principalLimits.ts"
-import { Strangers } from "../../src/http/Slots.ts"
-import { Tally } from "../../src/ledger/Tally.ts"
+} from "../../src/broker/http/principalLimits.ts"
+import { Strangers } from "../../src/broker/http/Slots.ts"
+import { Tally } from "../../src/metrics/ledger/Tally.ts"
 import { type Client, statusOf, type TestServer, withServer } from "./TestServer.ts"
 
 const head = (principal: string, more = "", path = "/") =>

@@ -2,7 +2,7 @@
 // A power cut drops unsynced writes of the stores. The other files of the data directory keep theirs.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { tryOr } from "../../src/std/errors.ts"
+import { tryOr } from "../../src/base/std/errors.ts"
 import { Service } from "../cluster/failover/Service.ts"
 import { RecordedDisk, someSectors } from "../crash/RecordedDisk.ts"
 import { withBunDefaults } from "../support/brokerCommand.ts"

@@ -1,7 +1,7 @@
 // The Kafka client against one real node. Java's client checks what we write, and writes what we read.
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import type { KafkaClient } from "../../src/platform/kafka/KafkaClient.ts"
-import { KafkaCode, KafkaFailed } from "../../src/platform/kafka/KafkaFailed.ts"
+import type { KafkaClient } from "../../src/features/kafka/client/KafkaClient.ts"
+import { KafkaCode, KafkaFailed } from "../../src/features/kafka/client/KafkaFailed.ts"
 import {
   batchesIn,
   type Compression,
@@ -11,8 +11,8 @@ import {
   isAvailable,
   type NewRecord,
   recordsOf
-} from "../../src/platform/kafka/recordBatch.ts"
-import * as wire from "../../src/platform/kafka/wire.ts"
+} from "../../src/features/kafka/client/recordBatch.ts"
+import * as wire from "../../src/features/kafka/client/wire.ts"
 import { Kafka, kafkaStartMillis, missingKafka } from "../support/Kafka.ts"
 import { fresh, openTestClient, patience, run } from "./openTestClient.ts"
 

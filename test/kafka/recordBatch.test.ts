@@ -1,6 +1,6 @@
 // Record batches that are cut off, damaged or too large. client.test.ts compares good ones with Java's.
 import { describe, expect, it } from "vitest"
-import { KafkaFailed } from "../../src/platform/kafka/KafkaFailed.ts"
+import { KafkaFailed } from "../../src/features/kafka/client/KafkaFailed.ts"
 import {
   batchesIn,
   batchHeadBytes,
@@ -10,8 +10,8 @@ import {
   isAvailable,
   recordBytes,
   recordsOf
-} from "../../src/platform/kafka/recordBatch.ts"
-import { crc32c } from "../../src/platform/kafka/wire.ts"
+} from "../../src/features/kafka/client/recordBatch.ts"
+import { crc32c } from "../../src/features/kafka/client/wire.ts"
 
 const recordOf = (value: string) => ({ key: "k", value, headers: [["a", "ü"] as const], timestamp: 1e12 })
 const batchOf = (value: string, compression: Compression = "none") =>

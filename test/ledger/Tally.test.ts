@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
-import { noOwner, ownerOf } from "../../src/ledger/Owner.ts"
-import { Tally } from "../../src/ledger/Tally.ts"
+import { noOwner, ownerOf } from "../../src/metrics/ledger/Owner.ts"
+import { Tally } from "../../src/metrics/ledger/Tally.ts"
 
 const takeAll = (tally: Tally<string>, owners: string, limit: number) =>
   [...owners].map((owner) => {

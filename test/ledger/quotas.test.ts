@@ -1,8 +1,8 @@
 // Quotas and the node's limits for connections, sessions, subscriptions and messages, on one node.
 import { describe, expect, it, onTestFinished } from "vitest"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { OwnerRates } from "../../src/connection/publish/PublishRate.ts"
-import { Ledger } from "../../src/ledger/Ledger.ts"
+import { OwnerRates } from "../../src/broker/connection/publish/PublishRate.ts"
+import { Ledger } from "../../src/metrics/ledger/Ledger.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { until } from "../cluster/BrokerCluster.ts"
 import { adminCall } from "../support/adminCall.ts"

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { AddressRates } from "../../src/listener/Overload.ts"
+import { AddressRates } from "../../src/broker/listener/Overload.ts"
 
 const rates = (perSecond: number, burst: number, bound: number) => {
   const made = new AddressRates()

@@ -1,11 +1,11 @@
 // Which clients the node refuses and with which reason, and when an overload begins and ends.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { Handshakes, Overload } from "../../src/listener/Overload.ts"
+import { Handshakes, Overload } from "../../src/broker/listener/Overload.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
-import { networkKey } from "../../src/platform/addresses.ts"
-import type { MemoryLevel } from "../../src/session/memoryGuard.ts"
+import { networkKey } from "../../src/base/platform/addresses.ts"
+import type { MemoryLevel } from "../../src/broker/session/memoryGuard.ts"
 
 const setup = (overload: Partial<Settings["overload"]> = {}, serverReference = "") => {
   const lines: Array<string> = []

@@ -1,11 +1,11 @@
 // What the check of a TLS set-up finds, and what it leaves alone.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { rootCertificates } from "node:tls"
-import { examineTls, newErrors } from "../../src/listener/certificates/examineTls.ts"
-import { makeCa } from "../../src/listener/certificates/makeCertificate.ts"
-import type { TlsSetup } from "../../src/listener/certificates/TlsSetup.ts"
-import { certificatesIn, chainOf, printedName, validityOf } from "../../src/platform/certificateChain.ts"
-import { runtime } from "../../src/platform/runtimeName.ts"
+import { examineTls, newErrors } from "../../src/broker/listener/certificates/examineTls.ts"
+import { makeCa } from "../../src/broker/listener/certificates/makeCertificate.ts"
+import type { TlsSetup } from "../../src/broker/listener/certificates/TlsSetup.ts"
+import { certificatesIn, chainOf, printedName, validityOf } from "../../src/base/platform/certificateChain.ts"
+import { runtime } from "../../src/base/platform/runtimeName.ts"
 import { opensslMissing } from "../support/certificates.ts"
 import { SmallPki } from "../support/SmallPki.ts"
 

@@ -7,14 +7,14 @@ import { createPrivateKey, X509Certificate } from "node:crypto"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { ownHosts, readHosts } from "../../src/listener/certificates/hostNames.ts"
-import { caOf, issueCertificate, newKeys } from "../../src/listener/certificates/issueCertificate.ts"
+import { ownHosts, readHosts } from "../../src/broker/listener/certificates/hostNames.ts"
+import { caOf, issueCertificate, newKeys } from "../../src/features/certificates/issueCertificate.ts"
 import {
   type CertifiedKey,
   makeCa,
   makeCertificate,
   renewCertificate
-} from "../../src/listener/certificates/makeCertificate.ts"
+} from "../../src/broker/listener/certificates/makeCertificate.ts"
 import { opensslMissing } from "../support/certificates.ts"
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-made-"))

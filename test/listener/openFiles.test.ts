@@ -1,7 +1,7 @@
 // The limit of open files, shared between listeners: whatever they are, all sockets together stay below it.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultListener, type ListenerSettings } from "../../src/config/Settings.ts"
-import { shareOpenFiles, withinShares } from "../../src/listener/openFiles.ts"
+import { shareOpenFiles, withinShares } from "../../src/broker/listener/openFiles.ts"
 import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 
 const listener = (changes: Partial<ListenerSettings> = {}): ListenerSettings => ({ ...defaultListener, ...changes })

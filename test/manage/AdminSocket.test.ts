@@ -8,8 +8,8 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { Broker } from "../../src/app/Broker.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
-import { SocketFileFailed } from "../../src/platform/unixSocket.ts"
+import { requestHttpSocket } from "../../src/broker/http/requestHttpSocket.ts"
+import { SocketFileFailed } from "../../src/base/platform/unixSocket.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
 const socketOf = ({ broker }: InnerBroker): string => path.join(broker.services.settings.node.dataDir, "emqttd.sock")

@@ -2,7 +2,7 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import { maxUploads } from "../../src/access/uploads/Uploads.ts"
-import { makeCa } from "../../src/listener/certificates/makeCertificate.ts"
+import { makeCa } from "../../src/broker/listener/certificates/makeCertificate.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 

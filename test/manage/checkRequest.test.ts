@@ -1,6 +1,6 @@
 // Wrong requests to the management API: each gets an error that names the cause, in one form, and changes nothing.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { exampleRequest } from "../../src/web/docsPage.ts"
+import { exampleRequest } from "../../src/manage/web/docsPage.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 

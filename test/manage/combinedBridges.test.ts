@@ -1,6 +1,6 @@
 // One list of bridges from the lists of several nodes.
 import { assert, describe, it } from "@effect/vitest"
-import { combinedBridges, type ListedBridge } from "../../src/manage/bridges/api.ts"
+import { combinedBridges, type ListedBridge } from "../../src/features/bridges/api.ts"
 
 const bridge = (name: string, node: string | null, given: Partial<ListedBridge> = {}): ListedBridge => ({
   name,

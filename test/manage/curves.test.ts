@@ -5,7 +5,7 @@ import { combiningAt } from "../../src/manage/Api.ts"
 import { Curves } from "../../src/manage/overview/Curves.ts"
 import { LoadRecorder } from "../../src/manage/overview/LoadRecorder.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
-import { sumOf } from "../../src/std/collections.ts"
+import { sumOf } from "../../src/base/std/collections.ts"
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
 

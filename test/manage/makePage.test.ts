@@ -3,8 +3,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { type Page, type PageRequest, readCursor, writeCursor } from "../../src/manage/pages.ts"
 import { atMost, makePage } from "../../src/manage/server/pageResponse.ts"
-import { inSlices, stepsPerSlice } from "../../src/otp/inSlices.ts"
-import type { Task } from "../../src/otp/Scheduler.ts"
+import { inSlices, stepsPerSlice } from "../../src/base/otp/inSlices.ts"
+import type { Task } from "../../src/base/otp/Scheduler.ts"
 
 interface Entry {
   readonly name: string

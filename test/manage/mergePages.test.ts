@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { type Position, writeCursor } from "../../src/manage/pages.ts"
 import { mergePages } from "../../src/manage/server/jointResponse.ts"
 import { makePage } from "../../src/manage/server/pageResponse.ts"
-import type { Work } from "../../src/otp/inSlices.ts"
+import type { Work } from "../../src/base/otp/inSlices.ts"
 
 const run = <A>(work: Work<A>): A => {
   for (;;) {

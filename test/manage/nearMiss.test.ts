@@ -1,7 +1,7 @@
 // The suggestion for a topic filter that matches nothing.
 import { assert, it } from "@effect/vitest"
 import { nearMiss } from "../../src/manage/topicTree/nearMiss.ts"
-import { atOnce } from "../../src/otp/inSlices.ts"
+import { atOnce } from "../../src/base/otp/inSlices.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 

@@ -105,7 +105,7 @@ describe("subscriptions", () => {
   it("bring their retained messages", async () => {
     const { services } = inner.broker
     const { Message } = await import("../../src/mqtt/Message.ts")
-    const { brokerSource } = await import("../../src/publish/Source.ts")
+    const { brokerSource } = await import("../../src/broker/publish/Source.ts")
     const payload = new TextEncoder().encode("on")
     const message = Message.make({
       topic: "lamp",

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
+import { requestHttpSocket } from "../../src/broker/http/requestHttpSocket.ts"
 import { settingWithoutNames } from "../../src/manage/support/diagnostics.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { publishBytes } from "../support/packets.ts"

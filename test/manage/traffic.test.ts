@@ -5,7 +5,7 @@ import { LoadRecorder } from "../../src/manage/overview/LoadRecorder.ts"
 import { TrafficWatch } from "../../src/manage/topicTree/TrafficWatch.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { TimerWheel } from "../../src/otp/TimerWheel.ts"
+import { TimerWheel } from "../../src/base/otp/TimerWheel.ts"
 
 const setUp = (maxBytes = 1e6) => {
   const scheduler = { now: 1_000_000, refresh: () => scheduler.now, clock: { toSystemTime: (time) => time } }

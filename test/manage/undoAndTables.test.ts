@@ -2,7 +2,7 @@
 import { afterAll, assert, beforeAll, describe, it, onTestFinished } from "@effect/vitest"
 import { Record } from "effect"
 import { sinkDeclarations } from "../../src/config/sections/declarations.ts"
-import { splitPassword } from "../../src/dashboard/messageRules/splitPassword.ts"
+import { splitPassword } from "../../src/features/messageRules/dashboard/splitPassword.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { DatabaseRelay } from "../support/DatabaseRelay.ts"
 import { fromToml } from "../support/fromToml.ts"

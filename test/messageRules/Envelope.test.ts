@@ -1,7 +1,7 @@
 // A remembered result must equal the one that a restart would read from the store.
 import { describe, expect, it } from "vitest"
-import { opened, remember, sealed } from "../../src/messageRules/Envelope.ts"
-import { newMap } from "../../src/messageRules/sql/Value.ts"
+import { opened, remember, sealed } from "../../src/features/messageRules/Envelope.ts"
+import { newMap } from "../../src/features/messageRules/sql/Value.ts"
 
 const binary = Buffer.of(0xff, 0)
 const envelopeOf = (fields) => ({ id: "1", clientId: "c", topic: "t", hops: 0, fields })

@@ -1,10 +1,10 @@
 // Errors of message rules that are found before anything starts. Each names the key of its setting.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
+import { sinkDefaults } from "../../src/features/messageRules/settings/sinks.ts"
 import { defaultSettings, type MessageRuleSettings } from "../../src/config/Settings.ts"
-import { checkRules } from "../../src/messageRules/checkRules.ts"
+import { checkRules } from "../../src/features/messageRules/checkRules.ts"
 
 const errorsOf = (...rules: ReadonlyArray<Partial<MessageRuleSettings>>) =>
   Effect.runPromise(checkRules({

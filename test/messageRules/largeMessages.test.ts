@@ -1,6 +1,6 @@
 // The rules work on a large message in slices, while its publisher waits. Nobody else may notice a difference.
 import { assert, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import { inProcess, withPlugins } from "../plugin/support.ts"
 import { eventually } from "../support/eventually.ts"
 import { withRulesFor } from "./sinks/withSink.ts"

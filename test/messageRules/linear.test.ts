@@ -1,12 +1,12 @@
 // The work and the stored bytes of a rule grow linearly with the size of a message. Random rules over all functions run
 // on a random payload, and then on the same payload with twice the elements, keys and characters.
 import { assert, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { RuleNotices } from "../../src/messageRules/RuleNotices.ts"
-import { RunningRule } from "../../src/messageRules/RunningRule.ts"
-import { functions } from "../../src/messageRules/sql/functions.ts"
-import { parseRule } from "../../src/messageRules/sql/parseRule.ts"
-import { columnsOf, type Scope } from "../../src/messageRules/sql/Scope.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
+import { RuleNotices } from "../../src/features/messageRules/RuleNotices.ts"
+import { RunningRule } from "../../src/features/messageRules/RunningRule.ts"
+import { functions } from "../../src/features/messageRules/sql/functions.ts"
+import { parseRule } from "../../src/features/messageRules/sql/parseRule.ts"
+import { columnsOf, type Scope } from "../../src/features/messageRules/sql/Scope.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import { Random } from "../mqtt/generators.ts"
 import { assertCostBelow } from "../support/cost.ts"

@@ -4,8 +4,8 @@ import { Result } from "effect"
 import { readFileSync } from "node:fs"
 import { decodeSettings } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { eventNames } from "../../src/messageRules/sources.ts"
-import { parseRule } from "../../src/messageRules/sql/parseRule.ts"
+import { eventNames } from "../../src/features/messageRules/sources.ts"
+import { parseRule } from "../../src/features/messageRules/sql/parseRule.ts"
 
 const manual = readFileSync("docs/reference/sql.md", "utf8")
 const examples = ["docs/concepts/message-rules.md", "docs/guides/republish.md"]

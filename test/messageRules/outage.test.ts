@@ -1,8 +1,8 @@
 // Results on their way to PostgreSQL while the database and the broker are killed: every acknowledged message is in the
 // table, and those of one client came in their order.
 import { assert, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
+import { sinkDefaults } from "../../src/features/messageRules/settings/sinks.ts"
 import type { MessageRuleSettings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"

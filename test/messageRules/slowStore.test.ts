@@ -1,7 +1,7 @@
 // A rule and a store whose commits take as long as the test wants.
 import { assert, it } from "@effect/vitest"
 import { Effect, Latch } from "effect"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"

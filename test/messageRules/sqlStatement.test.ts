@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import type { SqlDialect } from "../../src/access/backends/scanSql.ts"
-import { parseStatement, sqlFor } from "../../src/messageRules/sinks/sql/sqlStatement.ts"
+import { parseStatement, sqlFor } from "../../src/features/messageRules/sinks/sql/sqlStatement.ts"
 
 const sqlOf = (statement: string, results = 1, dialect: SqlDialect = "mysql") =>
   Result.match(parseStatement(statement, dialect), {

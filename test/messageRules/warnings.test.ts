@@ -1,8 +1,8 @@
 // Rules that are valid, but cannot do what their writer meant.
 import { assert, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { ruleWarnings } from "../../src/messageRules/ruleWarnings.ts"
-import { parseRule } from "../../src/messageRules/sql/parseRule.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
+import { ruleWarnings } from "../../src/features/messageRules/ruleWarnings.ts"
+import { parseRule } from "../../src/features/messageRules/sql/parseRule.ts"
 
 const warningsOf = (sql: string, template = "", publishTopic = "out"): ReadonlyArray<string> => {
   const rule = parseRule(sql)

@@ -3,7 +3,7 @@ import { assert, it } from "@effect/vitest"
 import type { AlertKind } from "../../src/metrics/AlertKind.ts"
 import { Alerts, flappingMillis, maxEnded, maxSubjects, otherSubjects } from "../../src/metrics/Alerts.ts"
 import { defect } from "../../src/metrics/generalAlerts.ts"
-import { sumOf } from "../../src/std/collections.ts"
+import { sumOf } from "../../src/base/std/collections.ts"
 
 const event: AlertKind = { ...defect, name: "event", ends: 1_000 }
 const loss: AlertKind = { ...defect, name: "loss", ends: "acknowledgement" }

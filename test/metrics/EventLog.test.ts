@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { EventLog, type LogFields, type LogLevel, longestField } from "../../src/metrics/EventLog.ts"
 import { callerIsTold } from "../../src/metrics/generalAlerts.ts"
-import { sumOf } from "../../src/std/collections.ts"
+import { sumOf } from "../../src/base/std/collections.ts"
 
 const written = (level?: LogLevel | "trace") => {
   const lines: Array<readonly [LogLevel, string, LogFields]> = []

@@ -1,7 +1,7 @@
 // Message rules with `notify`, from a publisher to a real webhook.
 import { assert, describe, it } from "@effect/vitest"
 import { onTestFinished } from "vitest"
-import { sumOf } from "../../src/std/collections.ts"
+import { sumOf } from "../../src/base/std/collections.ts"
 import { get, patch } from "../settings/calls.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"

@@ -1,8 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber } from "effect"
-import { Actor } from "../../src/otp/Actor.ts"
-import { MailboxActor } from "../../src/otp/MailboxActor.ts"
-import { Scheduler } from "../../src/otp/Scheduler.ts"
+import { Actor } from "../../src/base/otp/Actor.ts"
+import { MailboxActor } from "../../src/base/otp/MailboxActor.ts"
+import { Scheduler } from "../../src/base/otp/Scheduler.ts"
 import { countTasks, seeded, settle, settled, task } from "./turns.ts"
 
 class Counter extends Actor {

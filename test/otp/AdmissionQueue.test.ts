@@ -1,6 +1,6 @@
 // The admission queue on a simulated clock, with fleets that retry. The tests count work and admissions.
 import { afterEach, assert, beforeEach, describe, it, vi } from "vitest"
-import { type AdmissionLimits, AdmissionQueue, Applicant } from "../../src/otp/AdmissionQueue.ts"
+import { type AdmissionLimits, AdmissionQueue, Applicant } from "../../src/base/otp/AdmissionQueue.ts"
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] }))
 afterEach(() => void vi.useRealTimers())

@@ -6,7 +6,7 @@ import {
   type Restart,
   Supervisor,
   type SupervisorOptions
-} from "../../src/otp/Supervisor.ts"
+} from "../../src/base/otp/Supervisor.ts"
 
 export class Journal {
   entries: Array<string> = []

@@ -1,5 +1,5 @@
 import { describe, it } from "@effect/vitest"
-import { Mailbox } from "../../src/otp/MailboxActor.ts"
+import { Mailbox } from "../../src/base/otp/MailboxActor.ts"
 import { assert } from "../support/quickAssert.ts"
 import { seeded } from "./turns.ts"
 

@@ -1,5 +1,5 @@
 import { assert, it } from "@effect/vitest"
-import { Roster } from "../../src/otp/Roster.ts"
+import { Roster } from "../../src/base/otp/Roster.ts"
 import { Random } from "../mqtt/generators.ts"
 
 it("a roster has the same members as a set (5,000 random changes)", () => {

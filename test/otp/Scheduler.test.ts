@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { connect, createServer } from "node:net"
-import { Scheduler, type Task } from "../../src/otp/Scheduler.ts"
+import { Scheduler, type Task } from "../../src/base/otp/Scheduler.ts"
 import { countTasks, loopTurn, seeded, settle, task } from "./turns.ts"
 
 const recorder = () => {

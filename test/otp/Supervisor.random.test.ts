@@ -2,7 +2,7 @@
 // their start.
 import { Effect, Exit, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
-import { Supervisor } from "../../src/otp/Supervisor.ts"
+import { Supervisor } from "../../src/base/otp/Supervisor.ts"
 import { fiberHistory, othersRun } from "../property/histories.ts"
 import { rule, same } from "../support/invariants/rule.ts"
 

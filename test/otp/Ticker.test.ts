@@ -1,8 +1,8 @@
 // The tickless timer on a virtual clock: how often it wakes, and when its deadlines fire.
 import { Effect, type Fiber, References } from "effect"
 import { afterEach, assert, beforeEach, describe, it, vi } from "vitest"
-import { Scheduler } from "../../src/otp/Scheduler.ts"
-import { Ticker } from "../../src/otp/Ticker.ts"
+import { Scheduler } from "../../src/base/otp/Scheduler.ts"
+import { Ticker } from "../../src/base/otp/Ticker.ts"
 
 const start = 1_800_000_000_000
 

@@ -1,5 +1,5 @@
 import { describe, it } from "@effect/vitest"
-import { type Timer, TimerWheel } from "../../src/otp/TimerWheel.ts"
+import { type Timer, TimerWheel } from "../../src/base/otp/TimerWheel.ts"
 import { assert } from "../support/quickAssert.ts"
 import { seeded } from "./turns.ts"
 

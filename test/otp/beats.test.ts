@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { nextBeat, untilBeat, untilNextRound } from "../../src/otp/beats.ts"
+import { nextBeat, untilBeat, untilNextRound } from "../../src/base/otp/beats.ts"
 
 const times = Array.from({ length: 300 }, (_, index) => 1_798_000_000_000 + index)
 

@@ -1,8 +1,8 @@
 // Long work of the control plane goes on in many turns, each with a bounded number of steps.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
-import { inSlices, stepsPerSlice, type Work } from "../../src/otp/inSlices.ts"
-import type { Task } from "../../src/otp/Scheduler.ts"
+import { inSlices, stepsPerSlice, type Work } from "../../src/base/otp/inSlices.ts"
+import type { Task } from "../../src/base/otp/Scheduler.ts"
 
 /** Runs its tasks only when the test says so. */
 const byHand = () => {

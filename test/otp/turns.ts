@@ -1,7 +1,7 @@
 // Waiting for a scheduler without sleeping: lets turns of the event loop go by until it has nothing to do.
 import { Effect } from "effect"
 import { setImmediate } from "node:timers"
-import type { Scheduler, Task } from "../../src/otp/Scheduler.ts"
+import type { Scheduler, Task } from "../../src/base/otp/Scheduler.ts"
 
 export const loopTurn = (): Promise<void> => new Promise((resolve) => void setImmediate(() => resolve()))
 

@@ -1,7 +1,7 @@
 // One attempt of `dial`, with everything that its handlers and `failed` were told.
-import { dial, type DialTarget } from "../../src/platform/outbound/dial.ts"
-import type { DialFailure } from "../../src/platform/outbound/dialFailure.ts"
-import type { TcpHandlers, TcpSocket } from "../../src/platform/Tcp.ts"
+import { dial, type DialTarget } from "../../src/base/platform/outbound/dial.ts"
+import type { DialFailure } from "../../src/base/platform/outbound/dialFailure.ts"
+import type { TcpHandlers, TcpSocket } from "../../src/base/platform/Tcp.ts"
 import { Happenings } from "./RawClient.ts"
 
 export const plainTls: DialTarget["tls"] = {

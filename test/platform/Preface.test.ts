@@ -1,8 +1,8 @@
 // Whom a preface makes the client, by where its proxy is: only a client on this machine may have a loopback address.
 import { assert, describe, it } from "@effect/vitest"
-import { readProxyHeader } from "../../src/listener/proxyHeader.ts"
-import { PrefaceReader } from "../../src/platform/Preface.ts"
-import { InputError } from "../../src/std/InputError.ts"
+import { readProxyHeader } from "../../src/broker/listener/proxyHeader.ts"
+import { PrefaceReader } from "../../src/base/platform/Preface.ts"
+import { InputError } from "../../src/base/std/InputError.ts"
 
 const clientOf = (header: string, proxyAddress: string): string | undefined => {
   const preface = { read: readProxyHeader, timeoutMillis: 60_000, maxWaiting: 1, onFailed: () => {} }

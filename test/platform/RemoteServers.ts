@@ -2,9 +2,9 @@
 // byte.
 import { createServer as createTcpServer, type Server, type Socket } from "node:net"
 import { createServer as createTlsServer, type TlsOptions } from "node:tls"
-import { acceptanceOf } from "../../src/platform/httpHead.ts"
-import { closeFrame, longestFrameHeader, putHeaderBefore } from "../../src/platform/websocket/encodeFrame.ts"
-import { FrameDecoder } from "../../src/platform/websocket/FrameDecoder.ts"
+import { acceptanceOf } from "../../src/base/platform/httpHead.ts"
+import { closeFrame, longestFrameHeader, putHeaderBefore } from "../../src/base/platform/websocket/encodeFrame.ts"
+import { FrameDecoder } from "../../src/base/platform/websocket/FrameDecoder.ts"
 import { certificates } from "../support/certificates.ts"
 import { Happenings } from "./RawClient.ts"
 

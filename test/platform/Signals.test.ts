@@ -1,7 +1,7 @@
 import { assert, it } from "@effect/vitest"
 import { spawn } from "node:child_process"
 import { fileURLToPath } from "node:url"
-import { runtimeName } from "../../src/platform/runtimeName.ts"
+import { runtimeName } from "../../src/base/platform/runtimeName.ts"
 
 it("passes each signal to the listener instead of ending the process", async () => {
   const script = fileURLToPath(new URL("signalProcess.ts", import.meta.url))

@@ -9,8 +9,8 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { connect as connectTls } from "node:tls"
 import { afterAll } from "vitest"
-import { runtimeName } from "../../src/platform/runtimeName.ts"
-import { tcp } from "../../src/platform/runtimeTcp.ts"
+import { runtimeName } from "../../src/base/platform/runtimeName.ts"
+import { tcp } from "../../src/base/platform/runtimeTcp.ts"
 import {
   hostPort,
   ListenFailed,
@@ -21,10 +21,10 @@ import {
   type TcpListenOptions,
   type TcpSocket,
   unixPath
-} from "../../src/platform/Tcp.ts"
-import { tcpBun } from "../../src/platform/TcpBun.ts"
-import { tcpNode } from "../../src/platform/TcpNode.ts"
-import { makeTls } from "../../src/platform/Tls.ts"
+} from "../../src/base/platform/Tcp.ts"
+import { tcpBun } from "../../src/base/platform/TcpBun.ts"
+import { tcpNode } from "../../src/base/platform/TcpNode.ts"
+import { makeTls } from "../../src/base/platform/Tls.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { Happenings, RawClient } from "./RawClient.ts"

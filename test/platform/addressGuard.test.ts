@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { isIP } from "node:net"
 import { outbound } from "../../src/config/sections/outbound.ts"
-import { machineAddresses } from "../../src/platform/network.ts"
+import { machineAddresses } from "../../src/base/platform/network.ts"
 import {
   type DialLimits,
   DialRefused,
@@ -11,7 +11,7 @@ import {
   markManagementPort,
   refusalOf,
   type Resolver
-} from "../../src/platform/outbound/addressGuard.ts"
+} from "../../src/base/platform/outbound/addressGuard.ts"
 
 const usual: DialLimits = { ...outbound.defaults, ownPorts: [18083] }
 

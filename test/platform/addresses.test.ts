@@ -1,5 +1,5 @@
 import { assert, it } from "vitest"
-import { isLoopback, isNearby } from "../../src/platform/addresses.ts"
+import { isLoopback, isNearby } from "../../src/base/platform/addresses.ts"
 
 it.each(["127.0.0.1", "127.8.9.10", "127.1", "::1", "[::1]", "::FFFF:127.0.0.1", "LocalHost", "unix:/run/a.sock"])(
   "%s is loopback",

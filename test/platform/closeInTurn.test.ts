@@ -1,6 +1,6 @@
 import { assert, it } from "@effect/vitest"
 import { setImmediate as nextTurn } from "node:timers/promises"
-import { closeInTurn, closesPerTurn } from "../../src/platform/TcpBun.ts"
+import { closeInTurn, closesPerTurn } from "../../src/base/platform/TcpBun.ts"
 
 it("many sockets are closed in their order, a limited number in each turn", async () => {
   const all = Array.from({ length: 1_000 }, (_, n) => n)

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "@effect/vitest"
-import { compilerEnvironment } from "../../src/platform/compiler.ts"
+import { compilerEnvironment } from "../../src/base/platform/compiler.ts"
 
 describe("the compiler of a worker", () => {
   it("keeps its default with a core for each worker, and waits longer with each further worker, up to tenfold", () => {

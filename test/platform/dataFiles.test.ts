@@ -9,7 +9,7 @@ import {
   createDataFolder,
   readDataFile,
   replaceDataFile
-} from "../../src/platform/dataFiles.ts"
+} from "../../src/base/platform/dataFiles.ts"
 import { onlyIf } from "../support/applicable.ts"
 
 let top = ""
@@ -80,7 +80,7 @@ describe("files in the data directory", () => {
     fs.chownSync(folder, 120, 121)
     fs.chmodSync(folder, 0o777)
     const file = path.join(folder, "new")
-    const module = path.resolve(import.meta.dirname, "../../src/platform/dataFiles.ts")
+    const module = path.resolve(import.meta.dirname, "../../src/base/platform/dataFiles.ts")
     const script = `import { createDataFile, readDataFile } from ${JSON.stringify(module)}
 createDataFile(${JSON.stringify(file)}, "kept")
 process.stdout.write(readDataFile(${JSON.stringify(file)}) ?? "")`

@@ -1,10 +1,10 @@
 // What `dial` says about the TLS of a remote broker: each failure names the cause in words.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import type { SeenCertificate } from "../../src/platform/outbound/dialTls.ts"
-import { checkedPair } from "../../src/platform/TlsContext.ts"
+import type { SeenCertificate } from "../../src/base/platform/outbound/dialTls.ts"
+import { checkedPair } from "../../src/base/platform/TlsContext.ts"
 import { afterAll } from "vitest"
-import { dial, type DialTarget } from "../../src/platform/outbound/dial.ts"
+import { dial, type DialTarget } from "../../src/base/platform/outbound/dial.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { Dialed, plainTls } from "./Dialed.ts"
 import { RemoteServers } from "./RemoteServers.ts"

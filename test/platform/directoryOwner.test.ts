@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { type DirectoryConcern, directoryConcern } from "../../src/platform/directoryOwner.ts"
+import { type DirectoryConcern, directoryConcern } from "../../src/base/platform/directoryOwner.ts"
 
 const concern = (
   given: {

@@ -3,8 +3,8 @@ import { once } from "node:events"
 import type { AddressInfo } from "node:net"
 import { createServer, type Server } from "node:tls"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { fetchTrusting, type Trusting } from "../../src/platform/outbound/fetchTrusting.ts"
-import { runtimeName } from "../../src/platform/runtimeName.ts"
+import { fetchTrusting, type Trusting } from "../../src/base/platform/outbound/fetchTrusting.ts"
+import { runtimeName } from "../../src/base/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 
 describe.skipIf(opensslMissing !== undefined)(`fetchTrusting on ${runtimeName}`, () => {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { heapLimiter } from "../../src/platform/heapLimiter.ts"
+import { heapLimiter } from "../../src/base/platform/heapLimiter.ts"
 
 const mebibyte = 2 ** 20
 

@@ -2,8 +2,8 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { cpuLimit } from "../../src/platform/cpuLimit.ts"
-import { memoryLimit } from "../../src/platform/memoryLimit.ts"
+import { cpuLimit } from "../../src/base/platform/cpuLimit.ts"
+import { memoryLimit } from "../../src/base/platform/memoryLimit.ts"
 
 const GiB = 2 ** 30
 const unlimitedV1 = 9_223_372_036_854_771_712

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { X509Certificate } from "node:crypto"
 import { spawnSync } from "node:child_process"
-import { peerNameOf } from "../../src/platform/peerName.ts"
+import { peerNameOf } from "../../src/base/platform/peerName.ts"
 import { opensslMissing } from "../support/certificates.ts"
 
 const namesOf = (subject: string, ...more: ReadonlyArray<string>) => {

@@ -1,8 +1,8 @@
 // The one reader of JSON, compared with JSON.parse, and its writer.
 import { assert, describe, it } from "@effect/vitest"
-import { Decimal } from "../../src/platform/json/Json.ts"
-import { JsonError, readJson, readLazily } from "../../src/platform/json/readJson.ts"
-import { forStringify, writeJson } from "../../src/platform/json/writeJson.ts"
+import { Decimal } from "../../src/base/platform/json/Json.ts"
+import { JsonError, readJson, readLazily } from "../../src/base/platform/json/readJson.ts"
+import { forStringify, writeJson } from "../../src/base/platform/json/writeJson.ts"
 import { Random } from "../mqtt/generators.ts"
 import { assertCostBelow } from "../support/cost.ts"
 

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { X509Certificate } from "node:crypto"
-import { certificateId, indexLists, isDamaged, listExpiries } from "../../src/platform/revocation.ts"
+import { certificateId, indexLists, isDamaged, listExpiries } from "../../src/base/platform/revocation.ts"
 import { type CertificateName, certificates, opensslMissing } from "../support/certificates.ts"
 
 const idOf = (name: CertificateName) => certificateId(new X509Certificate(certificates().text(`${name}.crt`)).raw)

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "vitest"
-import { prepared, saslprep } from "../../src/platform/saslprep.ts"
+import { prepared, saslprep } from "../../src/base/platform/saslprep.ts"
 
 describe("SASLprep", () => {
   // RFC 4013, section 3

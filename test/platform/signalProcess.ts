@@ -1,5 +1,5 @@
 // Run by Signals.test.ts as a process of its own: signals reach no worker thread.
-import { onSignals } from "../../src/platform/Signals.ts"
+import { onSignals } from "../../src/base/platform/Signals.ts"
 
 const off = onSignals(["SIGHUP", "SIGTERM"], (signal) => {
   console.log(signal)

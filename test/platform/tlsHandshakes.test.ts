@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs"
 import { connect } from "node:net"
 import { connect as connectTls } from "node:tls"
 import { defaultListener } from "../../src/config/Settings.ts"
-import { encryptedTransport } from "../../src/listener/transport.ts"
+import { encryptedTransport } from "../../src/broker/listener/transport.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 

@@ -4,9 +4,9 @@ import { Effect, Result } from "effect"
 import { execFileSync, spawnSync } from "node:child_process"
 import { createPrivateKey } from "node:crypto"
 import { readFileSync, writeFileSync } from "node:fs"
-import { decodeKey, decodePem } from "../../src/platform/decodeText.ts"
-import { pemBlocks, privateKeyIn } from "../../src/platform/pem.ts"
-import { checkedPair } from "../../src/platform/TlsContext.ts"
+import { decodeKey, decodePem } from "../../src/base/platform/decodeText.ts"
+import { pemBlocks, privateKeyIn } from "../../src/base/platform/pem.ts"
+import { checkedPair } from "../../src/base/platform/TlsContext.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 
 const text = (name: string) => certificates().text(name)

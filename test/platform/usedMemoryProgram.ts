@@ -1,6 +1,6 @@
 // Prints the used memory before, while and after it holds 256 MiB. Test files share a process, so this needs its own.
-import { forceCollection } from "../../src/platform/collectGarbage.ts"
-import { usedMemory } from "../../src/platform/usedMemory.ts"
+import { forceCollection } from "../../src/base/platform/collectGarbage.ts"
+import { usedMemory } from "../../src/base/platform/usedMemory.ts"
 import { eventually } from "../support/eventually.ts"
 
 const mebibyte = 2 ** 20

@@ -1,7 +1,7 @@
 // A model of a thread in which some calls hang, with or without a trace of their cause.
 import { assert, describe, it } from "@effect/vitest"
-import { type HookCall, late, type Outcome, pass } from "../../src/plugin/calls.ts"
-import { type OpenCall, OpenCalls } from "../../src/plugin/OpenCalls.ts"
+import { type HookCall, late, type Outcome, pass } from "../../src/features/plugins/calls.ts"
+import { type OpenCall, OpenCalls } from "../../src/features/plugins/OpenCalls.ts"
 
 const message = (clientId: string, topic: string, payload = new Uint8Array()): HookCall => ({
   hook: "onMessage",

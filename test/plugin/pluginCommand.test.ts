@@ -20,7 +20,7 @@ const write = (name: string, text: string) => fs.writeFileSync(path.join(directo
 it("the types for editors are those of the broker: else run scripts/pluginTypes.ts", () => {
   const read = (file: string) => fs.readFileSync(path.join(projectRoot, file), "utf8")
   assert.strictEqual(read("packaging/generated/pluginTypes.ts"), pluginTypesModule())
-  assert.strictEqual(read(typesBesideExamples), read("src/plugin/PluginApi.ts"))
+  assert.strictEqual(read(typesBesideExamples), read("src/features/plugins/PluginApi.ts"))
 })
 
 describe("emqttd plugin", () => {

@@ -1,8 +1,8 @@
 // Random histories of acks that wait for the store and for other nodes, compared with two plain queues.
 import { describe, it } from "@effect/vitest"
-import { AckGate } from "../../src/connection/publish/AckGate.ts"
+import { AckGate } from "../../src/broker/connection/publish/AckGate.ts"
 import { PacketType } from "../../src/mqtt/Packet.ts"
-import { Forward } from "../../src/router/RemoteRoutes.ts"
+import { Forward } from "../../src/broker/router/RemoteRoutes.ts"
 import { Random } from "../mqtt/generators.ts"
 import { FakeJournal } from "../publish/fakes.ts"
 import { assert } from "../support/quickAssert.ts"

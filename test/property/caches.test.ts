@@ -1,7 +1,7 @@
 // Random histories of the bounded tables that clients fill by connecting, compared with plain lists.
 import { describe, it } from "@effect/vitest"
 import { VerifiedCache } from "../../src/access/authentication/Authentication.ts"
-import { AddressRates } from "../../src/listener/Overload.ts"
+import { AddressRates } from "../../src/broker/listener/Overload.ts"
 import { Random } from "../mqtt/generators.ts"
 import { assert } from "../support/quickAssert.ts"
 

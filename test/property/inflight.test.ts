@@ -1,6 +1,6 @@
 import { describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
-import { ExchangeState, type InflightEntry, InflightWindow } from "../../src/session/outgoing/InflightWindow.ts"
+import { ExchangeState, type InflightEntry, InflightWindow } from "../../src/broker/session/outgoing/InflightWindow.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const message = Message.make({

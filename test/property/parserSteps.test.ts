@@ -6,7 +6,7 @@ import { parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { cutTemplate } from "../../src/access/backends/placeholders.ts"
 import { placeholdersOfConnect, RequestTemplate } from "../../src/access/authenticators/http/RequestTemplate.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
-import { InputError } from "../../src/std/InputError.ts"
+import { InputError } from "../../src/base/std/InputError.ts"
 import { assertCostBelow } from "../support/cost.ts"
 import { parseRules } from "../support/parseAccessFiles.ts"
 

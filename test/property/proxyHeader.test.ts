@@ -1,8 +1,8 @@
 // Tests the parser of PROXY headers with headers from a simple writer, cut at every place, and with invalid bytes.
 import { describe, it } from "@effect/vitest"
-import { readProxyHeader } from "../../src/listener/proxyHeader.ts"
-import type { PrefaceRead } from "../../src/platform/Tcp.ts"
-import { InputError } from "../../src/std/InputError.ts"
+import { readProxyHeader } from "../../src/broker/listener/proxyHeader.ts"
+import type { PrefaceRead } from "../../src/base/platform/Tcp.ts"
+import { InputError } from "../../src/base/std/InputError.ts"
 import { randomOf } from "../router/recorder.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"
 import { assert } from "../support/quickAssert.ts"

@@ -1,7 +1,7 @@
 import { describe, it } from "@effect/vitest"
 import type { Message } from "../../src/mqtt/Message.ts"
 import { matches } from "../../src/mqtt/Topic.ts"
-import { type RetainedCursor, RetainedTree } from "../../src/retain/RetainedTree.ts"
+import { type RetainedCursor, RetainedTree } from "../../src/broker/retain/RetainedTree.ts"
 import { holds, messageOn, randomOf } from "../router/recorder.ts"
 import { checkRetainedTree } from "../support/invariants/retained.ts"
 import { checkAt } from "../support/invariants/rule.ts"

@@ -1,6 +1,6 @@
 import { describe, it } from "@effect/vitest"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
-import { SharedGroup } from "../../src/router/SharedGroup.ts"
+import { SharedGroup } from "../../src/broker/router/SharedGroup.ts"
 import { holds, messageOn, randomOf, Recorder, subscription } from "../router/recorder.ts"
 import { assert } from "../support/quickAssert.ts"
 

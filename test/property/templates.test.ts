@@ -11,7 +11,7 @@ import {
   RequestTemplate,
   type RequestValues
 } from "../../src/access/authenticators/http/RequestTemplate.ts"
-import { InputError } from "../../src/std/InputError.ts"
+import { InputError } from "../../src/base/std/InputError.ts"
 import { holds, randomOf } from "../router/recorder.ts"
 import { assert } from "../support/quickAssert.ts"
 

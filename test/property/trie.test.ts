@@ -1,6 +1,6 @@
 import { describe, it } from "@effect/vitest"
 import { matches } from "../../src/mqtt/Topic.ts"
-import { TopicTrie } from "../../src/router/TopicTrie.ts"
+import { TopicTrie } from "../../src/broker/router/TopicTrie.ts"
 import { holds, randomOf } from "../router/recorder.ts"
 import { checkTrie } from "../support/invariants/routes.ts"
 import { checkAt } from "../support/invariants/rule.ts"

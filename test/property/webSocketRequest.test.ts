@@ -1,8 +1,8 @@
 // Seeded requests that open a WebSocket. The parser reads them back however they are cut, and its cost is linear.
 import { describe, it } from "@effect/vitest"
-import { parseRequest } from "../../src/http/parseRequest.ts"
-import { endOfHead } from "../../src/platform/httpHead.ts"
-import { GrowingBytes } from "../../src/std/GrowingBytes.ts"
+import { parseRequest } from "../../src/broker/http/parseRequest.ts"
+import { endOfHead } from "../../src/base/platform/httpHead.ts"
+import { GrowingBytes } from "../../src/base/std/GrowingBytes.ts"
 import { Random } from "../mqtt/generators.ts"
 import { assertCostBelow } from "../support/cost.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"

@@ -8,9 +8,9 @@ import {
   maskedBytes,
   maskedControl,
   putMasked
-} from "../../src/platform/outbound/openWebSocket.ts"
-import { closeFrame, longestFrameHeader, pongFrame, putHeaderBefore } from "../../src/platform/websocket/encodeFrame.ts"
-import { FrameDecoder } from "../../src/platform/websocket/FrameDecoder.ts"
+} from "../../src/base/platform/outbound/openWebSocket.ts"
+import { closeFrame, longestFrameHeader, pongFrame, putHeaderBefore } from "../../src/base/platform/websocket/encodeFrame.ts"
+import { FrameDecoder } from "../../src/base/platform/websocket/FrameDecoder.ts"
 import { Random } from "../mqtt/generators.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"
 import { assert } from "../support/quickAssert.ts"

@@ -5,7 +5,7 @@ import { hashPayload } from "../../src/mqtt/hashPayload.ts"
 import { markApart } from "../../src/mqtt/markApart.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
-import { BridgeMarks } from "../../src/publish/BridgeMarks.ts"
+import { BridgeMarks } from "../../src/broker/publish/BridgeMarks.ts"
 import { contentOf, messageOf } from "../../src/store/storedMessage.ts"
 
 const topics = new TopicTable({ slots: 16 })

@@ -3,8 +3,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
-import type { Task } from "../../src/otp/Scheduler.ts"
-import { PublishQueue } from "../../src/publish/PublishQueue.ts"
+import type { Task } from "../../src/base/otp/Scheduler.ts"
+import { PublishQueue } from "../../src/broker/publish/PublishQueue.ts"
 import { fakePublish, SlowRules, sourceOf } from "./fakes.ts"
 
 const message = (topic: string): Message =>

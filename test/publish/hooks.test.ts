@@ -1,9 +1,9 @@
 // The hook step of `publish` in a real broker, with a hook that responds when the test says so: order, other
 // publishers, and all the ways by which messages come in.
 import { assert, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import type { Message } from "../../src/mqtt/Message.ts"
-import type { MaybeResult, MessageHooks } from "../../src/publish/MessageHooks.ts"
+import type { MaybeResult, MessageHooks } from "../../src/broker/publish/MessageHooks.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"

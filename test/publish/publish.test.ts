@@ -2,9 +2,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
-import { later } from "../../src/publish/publish.ts"
-import { AckMode, brokerSource } from "../../src/publish/Source.ts"
-import { Forward } from "../../src/router/RemoteRoutes.ts"
+import { later } from "../../src/broker/publish/publish.ts"
+import { AckMode, brokerSource } from "../../src/broker/publish/Source.ts"
+import { Forward } from "../../src/broker/router/RemoteRoutes.ts"
 import { decision, fakePublish, SlowRules, sourceOf } from "./fakes.ts"
 
 const message = (topic: string, options: Partial<Parameters<typeof Message.make>[0]> = {}): Message =>

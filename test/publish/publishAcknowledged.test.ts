@@ -2,9 +2,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
-import type { Task } from "../../src/otp/Scheduler.ts"
-import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../src/publish/PublishQueue.ts"
-import { Forward } from "../../src/router/RemoteRoutes.ts"
+import type { Task } from "../../src/base/otp/Scheduler.ts"
+import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../src/broker/publish/PublishQueue.ts"
+import { Forward } from "../../src/broker/router/RemoteRoutes.ts"
 import { fakePublish, sourceOf } from "./fakes.ts"
 
 const setUp = (forward: Forward | null = null) => {

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Permissions } from "../../src/access/rules/Permissions.ts"
 import type { Will } from "../../src/mqtt/Packet.ts"
-import { storedSubject, subjectText } from "../../src/publish/storedSubject.ts"
+import { storedSubject, subjectText } from "../../src/broker/publish/storedSubject.ts"
 import { permissionsOf, rulesOf, subjectOf } from "../access/rules/asking.ts"
 import { Authorization } from "../../src/access/rules/Authorization.ts"
 

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { type RetainedCursor, RetainedTree } from "../../src/retain/RetainedTree.ts"
+import { type RetainedCursor, RetainedTree } from "../../src/broker/retain/RetainedTree.ts"
 import { messageOn } from "../router/recorder.ts"
 
 const drain = (cursor: RetainedCursor): ReadonlyArray<string> => {

@@ -1,8 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
-import { noQueues } from "../../src/router/Queues.ts"
-import { Route } from "../../src/router/Route.ts"
-import { SharedGroup } from "../../src/router/SharedGroup.ts"
+import { noQueues } from "../../src/broker/router/Queues.ts"
+import { Route } from "../../src/broker/router/Route.ts"
+import { SharedGroup } from "../../src/broker/router/SharedGroup.ts"
 import { messageOn, randomOf, Recorder, subscription } from "./recorder.ts"
 
 const strategies: ReadonlyArray<SharedStrategy> = [

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { TopicTrie } from "../../src/router/TopicTrie.ts"
+import { TopicTrie } from "../../src/broker/router/TopicTrie.ts"
 
 interface Named {
   readonly name: string

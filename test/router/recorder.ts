@@ -3,8 +3,8 @@ import { assert } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import type { QoS } from "../../src/mqtt/Packet.ts"
 import { parseSharedFilter } from "../../src/mqtt/Topic.ts"
-import type { Route, Subscriber } from "../../src/router/Route.ts"
-import type { Subscription } from "../../src/router/Subscription.ts"
+import type { Route, Subscriber } from "../../src/broker/router/Route.ts"
+import type { Subscription } from "../../src/broker/router/Subscription.ts"
 
 export class Recorder implements Subscriber {
   readonly clientId: string

@@ -2,7 +2,7 @@
 // thread is most of such a start. Brokers in child processes always start new threads.
 // Invariant: only a thread that has confirmed "Close" is used again.
 import type { Worker } from "node:worker_threads"
-import { threads } from "../../src/platform/threads.ts"
+import { threads } from "../../src/base/platform/threads.ts"
 
 const mostIdle = 4
 const idle: Array<Worker> = []

@@ -1,6 +1,6 @@
 import { describe, it } from "@effect/vitest"
-import { AwaitingPubrel, unknownDigest } from "../../src/session/AwaitingPubrel.ts"
-import { DigestBudget } from "../../src/session/DigestBudget.ts"
+import { AwaitingPubrel, unknownDigest } from "../../src/broker/session/AwaitingPubrel.ts"
+import { DigestBudget } from "../../src/broker/session/DigestBudget.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const empty = (budget = new DigestBudget({ pubrel_digests_dropped_total: 0 })) => new AwaitingPubrel(null, budget)

@@ -1,5 +1,5 @@
 import { describe, it } from "@effect/vitest"
-import { Inbox } from "../../src/session/Inbox.ts"
+import { Inbox } from "../../src/broker/session/Inbox.ts"
 import { Random } from "../mqtt/generators.ts"
 import { messageOn } from "../router/recorder.ts"
 import { assert } from "../support/quickAssert.ts"

@@ -1,8 +1,8 @@
 import { describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import type { QoS } from "../../src/mqtt/Packet.ts"
-import { Route } from "../../src/router/Route.ts"
-import { OutgoingQueue } from "../../src/session/outgoing/OutgoingQueue.ts"
+import { Route } from "../../src/broker/router/Route.ts"
+import { OutgoingQueue } from "../../src/broker/session/outgoing/OutgoingQueue.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const subscription = {

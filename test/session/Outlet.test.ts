@@ -2,8 +2,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Output } from "../../src/mqtt/Output.ts"
-import { Scheduler } from "../../src/otp/Scheduler.ts"
-import { Arena, Outlet } from "../../src/session/outgoing/Outlet.ts"
+import { Scheduler } from "../../src/base/otp/Scheduler.ts"
+import { Arena, Outlet } from "../../src/broker/session/outgoing/Outlet.ts"
 
 class RecordingSocket {
   readonly writes: Array<string> = []

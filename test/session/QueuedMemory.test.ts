@@ -1,8 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
-import type { Owner } from "../../src/ledger/Owner.ts"
-import { deliveryOverhead, MemoryUsage, messageOverhead } from "../../src/session/outgoing/MemoryHolder.ts"
-import { QueuedMemory } from "../../src/session/outgoing/QueuedMemory.ts"
+import type { Owner } from "../../src/metrics/ledger/Owner.ts"
+import { deliveryOverhead, MemoryUsage, messageOverhead } from "../../src/broker/session/outgoing/MemoryHolder.ts"
+import { QueuedMemory } from "../../src/broker/session/outgoing/QueuedMemory.ts"
 
 const message = (bytes: number) =>
   Message.make({

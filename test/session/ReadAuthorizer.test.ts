@@ -4,9 +4,9 @@ import { Permissions } from "../../src/access/rules/Permissions.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
-import { ReadAuthorizer } from "../../src/session/access/ReadAuthorizer.ts"
-import type { ClientConnection } from "../../src/session/ClientConnection.ts"
-import { storedSubscription, Subscriptions } from "../../src/session/subscriptions/Subscriptions.ts"
+import { ReadAuthorizer } from "../../src/broker/session/access/ReadAuthorizer.ts"
+import type { ClientConnection } from "../../src/broker/session/ClientConnection.ts"
+import { storedSubscription, Subscriptions } from "../../src/broker/session/subscriptions/Subscriptions.ts"
 import { rulesOf, subjectOf } from "../access/rules/asking.ts"
 
 const options = {

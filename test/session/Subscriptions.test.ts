@@ -1,6 +1,6 @@
 import { describe, it } from "@effect/vitest"
-import type { Subscription } from "../../src/router/Subscription.ts"
-import { Subscriptions } from "../../src/session/subscriptions/Subscriptions.ts"
+import type { Subscription } from "../../src/broker/router/Subscription.ts"
+import { Subscriptions } from "../../src/broker/session/subscriptions/Subscriptions.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const subscription = (topicFilter: string, qos: 0 | 1 | 2): Subscription => ({

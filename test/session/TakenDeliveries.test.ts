@@ -1,8 +1,8 @@
 // What a session has taken of sessions that other nodes had for its client, and that it is not taken twice: alone, and
 // in a broker that is started again.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import type { SessionState } from "../../src/session/move/RemoteSessions.ts"
-import { TakenDeliveries } from "../../src/session/move/TakenDeliveries.ts"
+import type { SessionState } from "../../src/broker/session/move/RemoteSessions.ts"
+import { TakenDeliveries } from "../../src/broker/session/move/TakenDeliveries.ts"
 import { DeliveryState, type StoredDelivery } from "../../src/store/Engine.ts"
 import { contentOf } from "../../src/store/storedMessage.ts"
 import { Message } from "../../src/mqtt/Message.ts"

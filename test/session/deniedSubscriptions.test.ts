@@ -3,9 +3,9 @@ import { Authorization } from "../../src/access/rules/Authorization.ts"
 import { Permissions } from "../../src/access/rules/Permissions.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
-import { deniedSubscriptions } from "../../src/session/access/applyRules.ts"
-import type { ClientConnection } from "../../src/session/ClientConnection.ts"
-import { storedSubscription, Subscriptions } from "../../src/session/subscriptions/Subscriptions.ts"
+import { deniedSubscriptions } from "../../src/broker/session/access/applyRules.ts"
+import type { ClientConnection } from "../../src/broker/session/ClientConnection.ts"
+import { storedSubscription, Subscriptions } from "../../src/broker/session/subscriptions/Subscriptions.ts"
 import { rulesOf, subjectOf } from "../access/rules/asking.ts"
 
 const authorizationOf = (text: string) =>

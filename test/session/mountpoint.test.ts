@@ -2,7 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
-import { listenerMount, mountedFilter, mountpointFor, MountTranslation } from "../../src/session/mountpoint.ts"
+import { listenerMount, mountedFilter, mountpointFor, MountTranslation } from "../../src/broker/session/mountpoint.ts"
 
 describe("mountpointFor", () => {
   it("puts the names in", () => {

@@ -1,6 +1,6 @@
 // Which queues give way when the store is short of space.
 import { expect, it } from "vitest"
-import { type EvictionLimits, planEviction, type QueueSize } from "../../src/session/outgoing/planEviction.ts"
+import { type EvictionLimits, planEviction, type QueueSize } from "../../src/broker/session/outgoing/planEviction.ts"
 
 const day = 86_400_000
 

@@ -2,8 +2,8 @@
 // and in the client's events, on one node and in a cluster.
 import { describe, expect, it } from "vitest"
 import { type ClientEvent, combinedEvents } from "../../src/manage/events/api.ts"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
+import { sinkDefaults } from "../../src/features/messageRules/settings/sinks.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { withService } from "../messageRules/withService.ts"

@@ -1,8 +1,8 @@
 // Who pays for the births of Sparkplug B, and which births a broker knows after a restart.
 import { describe, expect, it, onTestFinished } from "vitest"
-import { Tally } from "../../src/ledger/Tally.ts"
+import { Tally } from "../../src/metrics/ledger/Tally.ts"
 import { certificateOf } from "../../src/mqtt/sparkplug/sparkplugTopic.ts"
-import { Births, UsageTree } from "../../src/publish/Births.ts"
+import { Births, UsageTree } from "../../src/broker/publish/Births.ts"
 import { eventually } from "../support/eventually.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"

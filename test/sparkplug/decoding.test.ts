@@ -4,7 +4,7 @@ import { decodeSparkplug, valueAt, valuesByName } from "../../src/mqtt/sparkplug
 import { MetricNames } from "../../src/mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError } from "../../src/mqtt/sparkplug/readProtobuf.ts"
 import { birthFiltersOf, certificateOf, isBirthTopic, sparkplugTopic } from "../../src/mqtt/sparkplug/sparkplugTopic.ts"
-import { unpackSparkplug } from "../../src/platform/unpackSparkplug.ts"
+import { unpackSparkplug } from "../../src/broker/publish/unpackSparkplug.ts"
 import { valueOf } from "../messageRules/sql/functions/evaluate.ts"
 import {
   boilerBirth,

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { RateMeter } from "../../src/std/RateMeter.ts"
+import { RateMeter } from "../../src/base/std/RateMeter.ts"
 
 describe("RateMeter", () => {
   it("is the average of the last ten seconds, also of the first one", () => {

@@ -1,5 +1,5 @@
 import { describe, it } from "@effect/vitest"
-import { TokenBucket } from "../../src/std/TokenBucket.ts"
+import { TokenBucket } from "../../src/base/std/TokenBucket.ts"
 import { randomOf } from "../router/recorder.ts"
 import { assert } from "../support/quickAssert.ts"
 

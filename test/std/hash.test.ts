@@ -1,5 +1,5 @@
 import { assert, it } from "@effect/vitest"
-import { fnv1a, mixed, rendezvousAmong } from "../../src/std/hash.ts"
+import { fnv1a, mixed, rendezvousAmong } from "../../src/base/std/hash.ts"
 
 it("rendezvous hashing chooses as the released versions do, whatever the names have in common", () => {
   const workers = Array.from({ length: 53 }, (_, at) => `emqttd@10.0.0.1#${at + 1}`)

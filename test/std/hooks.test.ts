@@ -1,5 +1,5 @@
 import { assert, it } from "vitest"
-import { SetOnce, Signal } from "../../src/std/hooks.ts"
+import { SetOnce, Signal } from "../../src/base/std/hooks.ts"
 
 it("a second listener does not replace the first", () => {
   const [signal, heard] = [new Signal<[number]>(), new Array<string>()]

@@ -1,7 +1,7 @@
 import { assert, it } from "vitest"
-import { backoffMillis, withJitter } from "../../src/std/backoff.ts"
-import { BoundedMap, evictOldest } from "../../src/std/BoundedMap.ts"
-import { getOrInsert } from "../../src/std/collections.ts"
+import { backoffMillis, withJitter } from "../../src/base/std/backoff.ts"
+import { BoundedMap, evictOldest } from "../../src/base/std/BoundedMap.ts"
+import { getOrInsert } from "../../src/base/std/collections.ts"
 
 it("a bounded map evicts the entry that was set or touched longest ago", () => {
   const map = new BoundedMap(3).set("a", 1).set("b", 2).set("c", 3).set("a", 4)

@@ -1,7 +1,7 @@
 // The cost of long and full queues in the store. A drop writes no more than an append.
 import { assert } from "@effect/vitest"
 import { Effect } from "effect"
-import { sumOf } from "../../src/std/collections.ts"
+import { sumOf } from "../../src/base/std/collections.ts"
 import type { Engine } from "../../src/store/Engine.ts"
 import { changes, numbers, queued, session } from "./rows.ts"
 import { type TestStore, withPostgres } from "./TestStore.ts"

@@ -9,7 +9,7 @@ import { openStore, startStoreWorkers } from "../../src/app/store/openStore.ts"
 import { maxSilenceMillis } from "../../src/app/store/StoredClock.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { Supervisor } from "../../src/otp/Supervisor.ts"
+import { Supervisor } from "../../src/base/otp/Supervisor.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { engineWith } from "../support/engineWith.ts"
 

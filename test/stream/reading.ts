@@ -4,9 +4,9 @@ import type { Broker } from "../../src/app/Broker.ts"
 import { streamDefaults } from "../../src/config/sections/streams.ts"
 import type { Settings, StreamSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { brokerSource } from "../../src/publish/Source.ts"
-import type { Position } from "../../src/stream/reading/Position.ts"
-import { forever, type Start } from "../../src/stream/streamFilter.ts"
+import { brokerSource } from "../../src/broker/publish/Source.ts"
+import type { Position } from "../../src/broker/stream/reading/Position.ts"
+import { forever, type Start } from "../../src/broker/stream/streamFilter.ts"
 import type { TestClient } from "../support/TestClient.ts"
 
 export const withStream = (own: Partial<StreamSettings> = {}) => (settings: Settings): Settings => ({

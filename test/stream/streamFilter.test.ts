@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { commonFilter } from "../../src/mqtt/topicRelations.ts"
-import { Position } from "../../src/stream/reading/Position.ts"
-import { forever, parseRange, parseStart, parseStreamFilter, parseTime } from "../../src/stream/streamFilter.ts"
+import { Position } from "../../src/broker/stream/reading/Position.ts"
+import { forever, parseRange, parseStart, parseStreamFilter, parseTime } from "../../src/broker/stream/streamFilter.ts"
 
 const now = Date.UTC(2026, 0, 2)
 const day = Date.UTC(2026, 0, 1)

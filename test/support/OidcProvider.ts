@@ -6,7 +6,7 @@ import * as http from "node:http"
 import * as https from "node:https"
 import { text } from "node:stream/consumers"
 import { Provider } from "oidc-provider"
-import { fetchTrusting, type Trusting } from "../../src/platform/outbound/fetchTrusting.ts"
+import { fetchTrusting, type Trusting } from "../../src/base/platform/outbound/fetchTrusting.ts"
 import { freePort } from "./freePort.ts"
 
 export interface ProviderUser {

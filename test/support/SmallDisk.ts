@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { errorCode } from "../../src/std/errors.ts"
+import { errorCode } from "../../src/base/std/errors.ts"
 
 /** For `onlyIf`. */
 export const canMount = process.platform === "linux" &&

@@ -1,6 +1,6 @@
 // Makes CAs, certificates and CRLs with any dates, without a process. Their keys are ECDSA P-256.
 import { generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto"
-import * as der from "../../src/listener/certificates/writeDer.ts"
+import * as der from "../../src/broker/listener/certificates/writeDer.ts"
 
 export const day = 86_400_000
 

@@ -1,7 +1,7 @@
 // One request to the management API of a broker in this process, over its socket file.
 import { Effect } from "effect"
 import * as path from "node:path"
-import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
+import { requestHttpSocket } from "../../src/broker/http/requestHttpSocket.ts"
 import type { InnerBroker } from "./innerBroker.ts"
 
 /** `body` is sent as JSON. */

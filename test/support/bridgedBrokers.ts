@@ -1,8 +1,8 @@
 // Runs several brokers in this process, with bridges between them. `settle` waits until no message is on its way. The
 // brokers share one thread, so one look at all sessions gives an exact result for QoS 1 and 2.
 import { Effect } from "effect"
-import { TopicMappings } from "../../src/bridge/topics/TopicMappings.ts"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { TopicMappings } from "../../src/features/bridges/topics/TopicMappings.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import type { BridgeSettings, BridgeTopic, Settings } from "../../src/config/Settings.ts"
 import { eventually } from "./eventually.ts"
 import { freePort } from "./freePort.ts"

@@ -1,5 +1,5 @@
 // Holds back the ack of a session to the next connection that attaches to it, as a slow store does.
-import type { Session } from "../../src/session/Session.ts"
+import type { Session } from "../../src/broker/session/Session.ts"
 
 /** Resolves when the connection is attached. Call the result to let the client have its CONNACK. */
 export const heldAck = (session: Session): Promise<() => void> =>

@@ -1,8 +1,8 @@
 // Reads private state that only tests need, so the broker has no methods for it.
 import type { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
 import type { RuleSet } from "../../src/access/rules/RuleSet.ts"
-import type { Matches } from "../../src/router/Matches.ts"
-import type { RouteTable } from "../../src/router/RouteTable.ts"
+import type { Matches } from "../../src/broker/router/Matches.ts"
+import type { RouteTable } from "../../src/broker/router/RouteTable.ts"
 
 /** The checks that run or wait. */
 export const checkCount = (checks: PasswordChecks): number =>

@@ -1,5 +1,5 @@
 import type { Broker } from "../../src/app/Broker.ts"
-import { Overload } from "../../src/listener/Overload.ts"
+import { Overload } from "../../src/broker/listener/Overload.ts"
 
 /**
  * Moves the broker's clock forward. Its next tick then seems late, and two such ticks in a row would be an overload. So

@@ -3,7 +3,7 @@ import { createRequire } from "node:module"
 import { settingsTree } from "../../src/config/renderSettings.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import type * as Library from "../../src/library/index.ts"
-import { missingSqlite } from "../../src/platform/sqlite.ts"
+import { missingSqlite } from "../../src/base/platform/sqlite.ts"
 
 export const usesPackage = process.env["EMQTTD_TEST_PACKAGE"] === "1"
 

@@ -7,7 +7,7 @@ import {
   passwordFileParser
 } from "../../src/access/authenticators/passwordFileParser.ts"
 import { parsers, type RuleTextType } from "../../src/access/rules/loadRules.ts"
-import { atOnce } from "../../src/otp/inSlices.ts"
+import { atOnce } from "../../src/base/otp/inSlices.ts"
 
 const parseLines = <A extends { readonly errors: ReadonlyArray<FileError> }>(
   { parsed, take }: LineParser<A>,

@@ -3,7 +3,7 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { errorCode } from "../../src/std/errors.ts"
+import { errorCode } from "../../src/base/std/errors.ts"
 import { signal } from "./signal.ts"
 
 const variable = "TEST_RUN_DIRECTORY"

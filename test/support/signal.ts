@@ -1,5 +1,5 @@
 // Sends a signal to a process that may have ended.
-import { errorCode } from "../../src/std/errors.ts"
+import { errorCode } from "../../src/base/std/errors.ts"
 
 /** Returns false if the process has ended. */
 export const signal = (pid: number, name: NodeJS.Signals | 0): boolean => {

@@ -1,4 +1,4 @@
-import type { Session } from "../../src/session/Session.ts"
+import type { Session } from "../../src/broker/session/Session.ts"
 
 /** The end of each session fills a whole turn of the scheduler, as on an overloaded machine. */
 export const slowDownEnds = (sessions: Iterable<Session>): void => {

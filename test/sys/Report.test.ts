@@ -1,8 +1,8 @@
 // The payloads and names of `$SYS`, as the original writes them.
 import { assert, describe, it } from "@effect/vitest"
 import { Counters } from "../../src/metrics/Counters.ts"
-import { connectedJson, disconnectedJson, presenceTopic } from "../../src/sys/clientPresence.ts"
-import { datetimeText, type Gauges, metricsOf, MosquittoTree, Peaks, uptimeText } from "../../src/sys/Report.ts"
+import { connectedJson, disconnectedJson, presenceTopic } from "../../src/broker/sys/clientPresence.ts"
+import { datetimeText, type Gauges, metricsOf, MosquittoTree, Peaks, uptimeText } from "../../src/broker/sys/Report.ts"
 
 const second = 1_000
 const minute = 60 * second

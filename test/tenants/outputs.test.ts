@@ -1,6 +1,6 @@
 // Message rules and plugins show the tenant beside the client id, and no such field for other clients.
 import { assert, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { inProcess, withPlugins } from "../plugin/support.ts"
 import { adminCall } from "../support/adminCall.ts"

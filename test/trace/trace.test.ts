@@ -2,8 +2,8 @@
 import { Effect } from "effect"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
-import { maxTraces } from "../../src/trace/Tracer.ts"
+import { requestHttpSocket } from "../../src/broker/http/requestHttpSocket.ts"
+import { maxTraces } from "../../src/features/trace/Tracer.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { publishBytes } from "../support/packets.ts"
 

@@ -1,11 +1,11 @@
 // The plain parts of the watches: what they select, their grace periods, and the table of topics.
 import { expect, it } from "vitest"
-import { watchDefaults } from "../../src/config/sections/watches.ts"
-import { deviceMissing } from "../../src/manage/watches/alerts.ts"
-import { Lateness } from "../../src/manage/watches/Lateness.ts"
-import { deviceSelector, topicSelector } from "../../src/manage/watches/selection.ts"
-import { Uptime } from "../../src/manage/watches/Uptime.ts"
-import { WatchedTopics } from "../../src/manage/watches/WatchedTopics.ts"
+import { watchDefaults } from "../../src/features/devices/settings/watches.ts"
+import { deviceMissing } from "../../src/features/devices/watches/alerts.ts"
+import { Lateness } from "../../src/features/devices/watches/Lateness.ts"
+import { deviceSelector, topicSelector } from "../../src/features/devices/watches/selection.ts"
+import { Uptime } from "../../src/features/devices/watches/Uptime.ts"
+import { WatchedTopics } from "../../src/features/devices/watches/WatchedTopics.ts"
 import { matches } from "../../src/mqtt/Topic.ts"
 
 const hour = 3_600_000

@@ -1,7 +1,7 @@
 // The page /docs: it shows every operation, runs and loads nothing, and turns no value into HTML.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { request } from "node:http"
-import { html } from "../../src/web/htmlPage.ts"
+import { html } from "../../src/manage/web/htmlPage.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 
 describe("/docs", () => {

@@ -1,7 +1,7 @@
 // The OpenAPI document of a running broker: it describes every operation, and every operation keeps to the roles that the document names.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { exampleRequest } from "../../src/web/docsPage.ts"
-import type { ApiDocument } from "../../src/web/openApi.ts"
+import { exampleRequest } from "../../src/manage/web/docsPage.ts"
+import type { ApiDocument } from "../../src/manage/web/openApi.ts"
 import { basic, type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 
 describe("the OpenAPI document", () => {

@@ -1,7 +1,7 @@
 // Web pages of other sites and the HTTP API: the rules, and what a real browser makes of them.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { isKnownHost, refusePage, withOrigin } from "../../src/web/pageGuard.ts"
+import { isKnownHost, refusePage, withOrigin } from "../../src/manage/web/pageGuard.ts"
 import { Browser, missing } from "../e2e/support/Browser.ts"
 import { httpPort, startHttpBroker } from "../http/httpBroker.ts"
 import { adminCall } from "../support/adminCall.ts"

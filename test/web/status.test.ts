@@ -1,7 +1,7 @@
 // The status pages that install scripts and uptime monitors read, without credentials.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { statusResponse } from "../../src/web/health.ts"
+import { statusResponse } from "../../src/manage/web/health.ts"
 import { needs } from "../support/applicable.ts"
 import { startCurlBroker } from "./emqx/curlBroker.ts"
 

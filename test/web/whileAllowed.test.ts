@@ -1,6 +1,6 @@
 // A streamed response ends when its principal has lost the right to it.
 import { assert, describe, it } from "@effect/vitest"
-import { whileAllowed } from "../../src/web/whileAllowed.ts"
+import { whileAllowed } from "../../src/manage/web/whileAllowed.ts"
 
 describe("a streamed response", () => {
   const streamed = (onCancel: () => void) => {

@@ -1,13 +1,13 @@
 // Bundles the command, the library and the threads into JavaScript for Node.js, Bun and Deno.
 // Invariant: the bundle imports no package. Only effect.js imports one, the Effect of the user's project.
 import * as path from "node:path"
-import { dashboardFiles } from "../../../src/web/dashboard/dashboardFiles.ts"
+import { dashboardFiles } from "../../../src/manage/web/dashboard/dashboardFiles.ts"
 import { buildDate } from "../buildDate.ts"
 import { root } from "../compile.ts"
 import { kafkaWireOnly } from "../kafkaWireOnly.ts"
 import { threads } from "../threads.ts"
 
-/** All modules stand in one folder (see src/platform/threads.ts). They are not minified, so stack traces can be read. */
+/** All modules stand in one folder (see src/base/platform/threads.ts). They are not minified, so stack traces can be read. */
 const build = (outdir: string, entries: ReadonlyArray<string>, options: Partial<Bun.BuildConfig>) =>
   Bun.build({
     entrypoints: entries.map((entry) => path.join(root, entry)),

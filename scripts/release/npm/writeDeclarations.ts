@@ -11,7 +11,7 @@ const publicModules: Readonly<Record<string, ReadonlyArray<string>>> = {
   "src/library/effect": ["effect"],
   "src/library/LibraryApi": [],
   "packaging/generated/BrokerSettings": [],
-  "src/plugin/PluginApi": []
+  "src/features/plugins/PluginApi": []
 }
 
 /** The compiler gets copies of the public modules. With all that they import, it would need ten times as long. */

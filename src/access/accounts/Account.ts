@@ -2,7 +2,7 @@
 // separate from an MQTT user of the same name. The record is JSON, and never contains the password itself.
 import { Effect, Result, Schema } from "effect"
 import type { TenantKey } from "../../config/tenantNames.ts"
-import { isDotName } from "../../platform/isDotName.ts"
+import { isDotName } from "../../base/platform/isDotName.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import {
   decoyOf,

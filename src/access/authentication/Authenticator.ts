@@ -3,7 +3,7 @@
 import type { Effect } from "effect"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
-import type { Applicant } from "../../otp/AdmissionQueue.ts"
+import type { Applicant } from "../../base/otp/AdmissionQueue.ts"
 import type { RuleFile, Subject } from "../rules/Rule.ts"
 import type { Claims, Signer } from "../tokens/claims.ts"
 import type { PasswordHash } from "./passwords/PasswordHash.ts"

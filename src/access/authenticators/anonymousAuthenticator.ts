@@ -3,7 +3,7 @@
 // clients that give a name.
 import type { AnonymousAccess } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { isLoopback } from "../../platform/addresses.ts"
+import { isLoopback } from "../../base/platform/addresses.ts"
 import { allow, type Authenticator, deny, ignore } from "../authentication/Authenticator.ts"
 
 /**

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import type { AuthSqlSettings, Settings } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import {
   type Authenticator,
   type AuthenticatorFailure,

@@ -2,7 +2,7 @@
 // file is read in several turns, so clients do not wait.
 import { Effect, FileSystem } from "effect"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { isWindows } from "../../platform/windows/isWindows.ts"
+import { isWindows } from "../../base/platform/windows/isWindows.ts"
 import { type FileError, type LineParser, linesOfFile } from "./passwordFileParser.ts"
 
 /** Reading this many lines takes a few ms. Then other work runs, because a file may have a hundred thousand lines. */

@@ -5,7 +5,7 @@
 import { type Cause, Effect, Exit, Scope } from "effect"
 import type { BackendSettings } from "../../config/Settings.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
-import { AdmissionQueue } from "../../otp/AdmissionQueue.ts"
+import { AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
 import { Breaker } from "../http/Breaker.ts"
 import { whenAdmitted } from "../whenAdmitted.ts"
 import { type BackendFailure, backendFailure, type BackendHost } from "./Backend.ts"

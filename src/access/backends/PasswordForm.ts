@@ -3,7 +3,7 @@
 // that cannot be compared is an error in the table, not a match.
 import { Effect } from "effect"
 import { createHash, pbkdf2, timingSafeEqual } from "node:crypto"
-import type { Busy } from "../../otp/AdmissionQueue.ts"
+import type { Busy } from "../../base/otp/AdmissionQueue.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import type { PasswordChecks } from "../authentication/passwords/PasswordChecks.ts"
 import {

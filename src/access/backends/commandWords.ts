@@ -1,6 +1,6 @@
 // Splits the template of a Redis command into its arguments, for authentication, access rules and sinks. Pure. Only a
 // space outside of quotes, JSON and placeholders ends a word. Unclear quotes are an error.
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 
 export interface CommandWord {
   /** Without the quotes around the whole word. */

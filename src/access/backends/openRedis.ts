@@ -2,7 +2,7 @@
 // reports, the connection is still usable. All other failures count as "away".
 import { createClient, ErrorReply } from "@redis/client"
 import { Effect, type Scope } from "effect"
-import { messageWithCauses } from "../../std/errors.ts"
+import { messageWithCauses } from "../../base/std/errors.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { DatabaseConnection } from "./ConnectionPool.ts"
 import { backendDialer, connectFailure, type ReachSettings, readDatabase } from "./transport.ts"

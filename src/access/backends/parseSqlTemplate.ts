@@ -1,7 +1,7 @@
 // Turns the original emqttd's SQL with placeholders into a statement with parameters. '%u' and %u each become one
 // parameter, and so does a literal that contains more ('device-%c'). Every placeholder becomes a parameter, or the
 // template is refused.
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { cutTemplate, fill, type Names, type Placeholder, placeholdersIn, type Template } from "./placeholders.ts"
 import { parameterSign, scanSql, type SqlDialect } from "./scanSql.ts"
 

@@ -1,8 +1,8 @@
 // The placeholders of the original emqttd in queries, commands and DNs, and their values for one client.
 import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
-import { InputError } from "../../std/InputError.ts"
-import { joinTemplate, type SplitTemplate, splitTemplate } from "../../std/template.ts"
+import { InputError } from "../../base/std/InputError.ts"
+import { joinTemplate, type SplitTemplate, splitTemplate } from "../../base/std/template.ts"
 
 const fields = {
   "%u": "userName",

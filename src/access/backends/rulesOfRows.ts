@@ -1,6 +1,6 @@
 // Turns rows of the original emqttd's table mqtt_acl, and its Redis hashes, into access rules. If one row cannot be
 // read, none of the client's rows count, because the unreadable one may be the one that denies.
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 import { anyQoS, type Rule, type RuleFile, showValue, type TopicSpec, type Who } from "../rules/Rule.ts"
 import { topicSpecOf } from "../rules/topicSpecOf.ts"

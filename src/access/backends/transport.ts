@@ -4,8 +4,8 @@ import { databaseOf, type UrlSettings } from "../../config/database/databaseOf.t
 import type { DatabaseKind } from "../../config/database/splitUrl.ts"
 import { readSecret, type Secret } from "../../config/Secret.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
-import { type Database, databaseDialer, handshakeAdvice } from "../../platform/outbound/Database.ts"
-import { errorCode, messageWithCauses } from "../../std/errors.ts"
+import { type Database, databaseDialer, handshakeAdvice } from "../../base/platform/outbound/Database.ts"
+import { errorCode, messageWithCauses } from "../../base/std/errors.ts"
 import { type BackendFailure, backendFailure, type Made } from "./Backend.ts"
 
 /** The address of a database and how to reach it, with the password itself. */

@@ -2,7 +2,7 @@
 // once and its ban can be found again.
 import { sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
-import { tryOr } from "../../std/errors.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { latestTime } from "../latestTime.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 

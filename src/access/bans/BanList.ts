@@ -3,8 +3,8 @@
 // Invariants: a ban that has ended has no effect, even before it is removed. There is at most one ban for each value.
 import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
-import { Tally } from "../../ledger/Tally.ts"
-import { getOrInsert } from "../../std/collections.ts"
+import { Tally } from "../../metrics/ledger/Tally.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { addressBytes, AddressRange } from "../rules/AddressRange.ts"
 import { type Ban, banKey, type BanKind, bannedId, maskedBytes } from "./Ban.ts"
 

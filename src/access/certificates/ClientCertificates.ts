@@ -2,8 +2,8 @@
 // They are a grow-only set: a revocation is a record of its own, and no record is ever replaced by another state or
 // deleted. So no merge, limit or clock can undo a revocation.
 import { Schema } from "effect"
-import { certificateId } from "../../platform/revocation.ts"
-import { Signal } from "../../std/hooks.ts"
+import { certificateId } from "../../base/platform/revocation.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { StoredTenantKey } from "../tenants/Tenant.ts"

@@ -3,10 +3,10 @@
 // listener follows the steps from the CA that its files name, wherever these files come from.
 // Invariant: no step of the stage "distrusted" is ever deleted.
 import { X509Certificate } from "node:crypto"
-import { hasSigned, shortName } from "../../platform/certificateChain.ts"
-import { pemBlocks } from "../../platform/pem.ts"
-import { ascending } from "../../std/collections.ts"
-import { tryOr } from "../../std/errors.ts"
+import { hasSigned, shortName } from "../../base/platform/certificateChain.ts"
+import { pemBlocks } from "../../base/platform/pem.ts"
+import { ascending } from "../../base/std/collections.ts"
+import { tryOr } from "../../base/std/errors.ts"
 
 /** Servers and clients have separate CAs, so a certificate of one side is worth nothing on the other. */
 export type Side = "server" | "client"

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
-import { Signal } from "../../std/hooks.ts"
+import { Signal } from "../../base/std/hooks.ts"
 
 const UserRemoval = Schema.Struct({
   name: Schema.String,

@@ -1,7 +1,7 @@
 // Reads the part of Erlang's term notation that the original emqttd's files use: tuples, lists, atoms, strings,
 // binaries and integers. A full stop ends each term, and "%" begins a comment. An error affects only its own term.
 // Reading continues after the next full stop.
-import { Scanner } from "../../std/Scanner.ts"
+import { Scanner } from "../../base/std/Scanner.ts"
 import type { RuleError } from "./Rule.ts"
 
 export type Term =

@@ -3,7 +3,7 @@
 // FetchedSource, and each connection has its own FetchedRules. No decision is made before the rules arrive. If a fetch
 // fails, the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect } from "effect"
-import { AdmissionQueue } from "../../otp/AdmissionQueue.ts"
+import { AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
 import { authenticatorFailing } from "../alerts.ts"
 import type { SourceParts } from "../backends/Backend.ts"
 import { applicantOf } from "../whenAdmitted.ts"

@@ -3,16 +3,16 @@
 // cost is at most the length of the name multiplied by the size of the expression.
 // Their syntax is not PCRE, and they match UTF-16 units: characters, `.`, classes, `\d \w \s` and their opposites,
 // groups, `|`, `* + ? {m,n}`. `^` at the beginning and `$` at the end are accepted and change nothing.
-import type { ByteSet } from "../../platform/regex/byteSets.ts"
-import { compileTree, type Regex } from "../../platform/regex/compileRegex.ts"
-import { type Item, RegexRefused } from "../../platform/regex/parseRegex.ts"
-import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
-import { ascending, getOrInsert, sumOf } from "../../std/collections.ts"
-import { catching } from "../../std/errors.ts"
-import { InputError } from "../../std/InputError.ts"
-import { invariant } from "../../std/invariant.ts"
-import { Scanner } from "../../std/Scanner.ts"
-import { firstWhere } from "../../std/SortedMap.ts"
+import type { ByteSet } from "../../base/platform/regex/byteSets.ts"
+import { compileTree, type Regex } from "../../base/platform/regex/compileRegex.ts"
+import { type Item, RegexRefused } from "../../base/platform/regex/parseRegex.ts"
+import { RegexSearch } from "../../base/platform/regex/RegexSearch.ts"
+import { ascending, getOrInsert, sumOf } from "../../base/std/collections.ts"
+import { catching } from "../../base/std/errors.ts"
+import { InputError } from "../../base/std/InputError.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import { Scanner } from "../../base/std/Scanner.ts"
+import { firstWhere } from "../../base/std/SortedMap.ts"
 
 /** Names up to this length are checked, in UTF-16 units. For a longer one the result is unknown. */
 export const maxNameLength = 1024

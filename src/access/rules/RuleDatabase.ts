@@ -5,9 +5,9 @@
 // erased, because other nodes take the records one by one.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
-import { increment } from "../../std/collections.ts"
-import { Signal } from "../../std/hooks.ts"
-import { InputError } from "../../std/InputError.ts"
+import { increment } from "../../base/std/collections.ts"
+import { Signal } from "../../base/std/hooks.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"

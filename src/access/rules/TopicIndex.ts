@@ -2,7 +2,7 @@
 // with %u or %c is compared with the names of the client in question. With the same entries, it finds the same rule as
 // TopicList (test/property/accessRules.test.ts). It skips branches that cannot have an earlier rule than the best match
 // so far.
-import { getOrInsert } from "../../std/collections.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, isConditional, type TopicSpec } from "./Rule.ts"
 import { isPersonal, isPersonalLevel } from "./substitute.ts"

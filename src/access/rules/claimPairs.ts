@@ -1,6 +1,6 @@
 // Claims as people type them into a flag or a form: NAME=VALUE. A name that is repeated has a list of values.
-import { getOrInsert } from "../../std/collections.ts"
-import { InputError } from "../../std/InputError.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { InputError } from "../../base/std/InputError.ts"
 
 type ClaimTable = { readonly [name: string]: string | ReadonlyArray<string> }
 

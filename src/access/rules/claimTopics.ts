@@ -3,7 +3,7 @@
 // Invariants: a value stays within its level. A value that is unknown or no level allows nothing, and lifts no denial.
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { claimNameError, type ClaimValues } from "./clientClaims.ts"
 import { type ClaimLevel, showValue, type TopicSpec } from "./Rule.ts"
 import { isPersonalLevel } from "./substitute.ts"

@@ -1,7 +1,7 @@
 // The claims of a client's token, as access rules see them. A client keeps them as JSON, which takes less memory than
 // objects do. It keeps all of them, because an access rule may name another claim while the client is connected.
 import { Predicate } from "effect"
-import { JsonError, readRoundedJson } from "../../platform/json/readJson.ts"
+import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { claimAt, type Claims, type Signer } from "../tokens/claims.ts"
 
 /** These differ in each token of one client. Without them, a new token with the same rights has the same text. */

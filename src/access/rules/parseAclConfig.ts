@@ -8,8 +8,8 @@
 // A filter may have %u and %c (older: $u and $c) as whole levels. The words of EMQX 4 and 5 work too: username,
 // clientid, {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
 // The parser reports every error with its line, and returns no invalid rule.
-import type { Steps } from "../../otp/inSlices.ts"
-import { InputError } from "../../std/InputError.ts"
+import type { Steps } from "../../base/otp/inSlices.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { readTerms, type Term } from "./ErlangTerms.ts"
 import { NamePattern } from "./NamePattern.ts"

@@ -2,8 +2,8 @@
 // and %c. It keeps Mosquitto's order: denials before grants, a user's topics before patterns, and everything else is
 // denied. Topics above the first `user` apply only to clients without a user name. Every error is found, with its line.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import type { Steps } from "../../otp/inSlices.ts"
-import { InputError } from "../../std/InputError.ts"
+import type { Steps } from "../../base/otp/inSlices.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, type Who } from "./Rule.ts"
 import { topicSpecOf } from "./topicSpecOf.ts"
 

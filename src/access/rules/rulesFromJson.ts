@@ -2,7 +2,7 @@
 // two forms: lists of topics by action, and a list of rules in the broker's own form or in EMQX's words. If one part
 // cannot be read, the result is an error, never fewer rules.
 import { Predicate } from "effect"
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import { anyQoS, type Rule, type RuleFile, showValue, type TopicSpec } from "./Rule.ts"
 import { topicSpecOf } from "./topicSpecOf.ts"

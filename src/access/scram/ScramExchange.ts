@@ -4,8 +4,8 @@
 import { isUtf8 } from "node:buffer"
 import { timingSafeEqual } from "node:crypto"
 import type { RefusalCause } from "../../mqtt/ReasonCode.ts"
-import { digest, hashOf, hmac } from "../../platform/scram.ts"
-import { InputError } from "../../std/InputError.ts"
+import { digest, hashOf, hmac } from "../../base/platform/scram.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import type { ScramKeys, ScramMechanism } from "./ScramKeys.ts"
 
 export type ScramStep =

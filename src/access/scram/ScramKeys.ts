@@ -3,8 +3,8 @@
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
 import type { ScramMechanism } from "../../config/sections/scramMechanisms.ts"
-import { prepared } from "../../platform/saslprep.ts"
-import { deriveKeys, hashOf, hmac } from "../../platform/scram.ts"
+import { prepared } from "../../base/platform/saslprep.ts"
+import { deriveKeys, hashOf, hmac } from "../../base/platform/scram.ts"
 
 export { type ScramMechanism, scramMechanisms } from "../../config/sections/scramMechanisms.ts"
 

@@ -4,10 +4,10 @@
 import { Option, Schema } from "effect"
 import * as path from "node:path"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { readDataFile, replaceDataFile } from "../../platform/dataFiles.ts"
-import { readRoundedJson } from "../../platform/json/readJson.ts"
-import { errorMessage, tryOr } from "../../std/errors.ts"
-import { Signal } from "../../std/hooks.ts"
+import { readDataFile, replaceDataFile } from "../../base/platform/dataFiles.ts"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { errorMessage, tryOr } from "../../base/std/errors.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import { tokenKeysStale } from "../alerts.ts"
 
 export interface Kept {

@@ -3,8 +3,8 @@
 // Invariant: a key verifies only the algorithms of its own type (RFC 8725 section 3.1). A public key is never a secret.
 import { Predicate } from "effect"
 import { constants, createHmac, createPublicKey, hash, type KeyObject, timingSafeEqual, verify } from "node:crypto"
-import { readRoundedJson } from "../../platform/json/readJson.ts"
-import { tryOr } from "../../std/errors.ts"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import type { Token } from "./Token.ts"
 
 export interface SigningKey {

@@ -1,7 +1,7 @@
 // Reads a JWT in the compact form (RFC 7519), and tells its kind. Pure. Anybody can send a token, so nothing in it
 // counts before TokenVerifier.ts has checked it.
 import { Predicate } from "effect"
-import { JsonError, readRoundedJson } from "../../platform/json/readJson.ts"
+import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import type { Claims } from "./claims.ts"
 
 export interface Token {

@@ -1,6 +1,6 @@
 // Finds the uploaded CRLs that a new one replaces. A CA may publish one each day, and uploads are limited. Pure.
-import { type Element, extensionOf, signedFields } from "../../platform/der.ts"
-import { derOf, pemBlocks } from "../../platform/pem.ts"
+import { type Element, extensionOf, signedFields } from "../../base/platform/der.ts"
+import { derOf, pemBlocks } from "../../base/platform/pem.ts"
 import { hasOnlyLists, type Upload } from "./Upload.ts"
 
 const [sequence, utcTime, generalizedTime] = [0x30, 0x17, 0x18]

@@ -2,7 +2,7 @@
 // start, and the management API changes them.
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
-import { Signal } from "../../std/hooks.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { isGenerated } from "../authentication/passwords/PasswordHash.ts"

@@ -1,5 +1,5 @@
 // Says why a text cannot be the name of a stored user.
-import { isDotName } from "../../platform/isDotName.ts"
+import { isDotName } from "../../base/platform/isDotName.ts"
 
 /** The limit in bytes of UTF-8. MQTT allows no longer text. */
 const longestName = 65_535

@@ -6,15 +6,15 @@ import { maxHandshakes, tooManyHandshakes } from "../../cluster/links/Links.ts"
 import { PendingHandshakes } from "../../cluster/links/PendingHandshakes.ts"
 import { readTls } from "../../cluster/readClusterFiles.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
-import { clusterSetup, withoutTls } from "../../listener/certificates/TlsSetup.ts"
+import { clusterSetup, withoutTls } from "../../broker/listener/certificates/TlsSetup.ts"
 import type { ClusterTransport } from "../../manage/cluster/ClusteredNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { strangersCauseIt } from "../../metrics/generalAlerts.ts"
-import { networkKey } from "../../platform/addresses.ts"
-import type { ClientTls } from "../../platform/outbound/connect.ts"
-import { tcp } from "../../platform/runtimeTcp.ts"
-import { makeTls } from "../../platform/Tls.ts"
+import { networkKey } from "../../base/platform/addresses.ts"
+import type { ClientTls } from "../../base/platform/outbound/connect.ts"
+import { tcp } from "../../base/platform/runtimeTcp.ts"
+import { makeTls } from "../../base/platform/Tls.ts"
 
 export const makeClusterTransport = Effect.fnUntraced(function* (
   settings: ClusterSettings,
@@ -54,7 +54,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
     }, certificatesOf(tls)),
     invalid
   )
-  const { TlsInForce } = yield* Effect.promise(() => import("../../listener/certificates/TlsInForce.ts"))
+  const { TlsInForce } = yield* Effect.promise(() => import("../../broker/listener/certificates/TlsInForce.ts"))
   const checked = new TlsInForce(log, clusterSetup(settings, tls))
   return {
     tcp: secured,

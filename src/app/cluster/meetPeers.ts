@@ -6,7 +6,7 @@ import { Refusal } from "../../cluster/links/handshake.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { until, untilNone } from "../../otp/until.ts"
+import { until, untilNone } from "../../base/otp/until.ts"
 
 /** A running peer has its link within this time, in ms. */
 const dialMillis = 1_000

@@ -5,7 +5,7 @@ import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
-import { untilNone } from "../../otp/until.ts"
+import { untilNone } from "../../base/otp/until.ts"
 
 /** Completes when no other worker reads its store. The parent knows that (cli/workers/WorkerProcess.ts). */
 export const AwaitWorkers = Context.Reference<(settings: Settings) => Effect.Effect<void>>("emqttd/AwaitWorkers", {

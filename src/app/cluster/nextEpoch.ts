@@ -2,8 +2,8 @@
 import { Effect } from "effect"
 import { join } from "node:path"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
-import { readDataFile, replaceDataFile } from "../../platform/dataFiles.ts"
-import { errorMessage } from "../../std/errors.ts"
+import { readDataFile, replaceDataFile } from "../../base/platform/dataFiles.ts"
+import { errorMessage } from "../../base/std/errors.ts"
 
 /**
  * Returns a number for this start. It is based on the time, but always exceeds that of earlier starts with this data

@@ -2,8 +2,8 @@
 import { Effect } from "effect"
 import { announceStop, confirmStop } from "../../cluster/previous/directory/announceStop.ts"
 import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
-import { untilNone } from "../../otp/until.ts"
-import type { Sessions } from "../../session/Sessions.ts"
+import { untilNone } from "../../base/otp/until.ts"
+import type { Sessions } from "../../broker/session/Sessions.ts"
 import { handOverBridges } from "./bridgesOfCluster.ts"
 
 export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effect<void> => {

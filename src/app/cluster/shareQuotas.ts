@@ -2,9 +2,9 @@
 import { OwnerCounts } from "../../cluster/sessions/OwnerCounts.ts"
 import { lookUp, sessionLookup } from "../../cluster/sessions/sessionLookup.ts"
 import { slowdownOf } from "../../config/crowding.ts"
-import type { Owner } from "../../ledger/Owner.ts"
+import type { Owner } from "../../metrics/ledger/Owner.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
-import type { Found, OwnPart } from "../../session/Admission.ts"
+import type { Found, OwnPart } from "../../broker/session/Admission.ts"
 import type { Core } from "../startCore.ts"
 
 /** Call this before the first link is up. */

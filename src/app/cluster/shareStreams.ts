@@ -6,10 +6,10 @@ import { LogHandOver } from "../../cluster/streams/LogHandOver.ts"
 import { StreamRequests } from "../../cluster/streams/StreamRequests.ts"
 import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
-import { until } from "../../otp/until.ts"
-import type { SessionServices } from "../../session/SessionServices.ts"
+import { until } from "../../base/otp/until.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
-import { holderKind } from "../../stream/log/records.ts"
+import { holderKind } from "../../broker/stream/log/records.ts"
 
 /**
  * After its start, a node waits this long for its links before it counts a member as absent. So a restart of all nodes

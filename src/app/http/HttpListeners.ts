@@ -15,11 +15,11 @@ import {
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { givesWay, httpDefaults } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
-import type { HttpError } from "../../http/HttpConnection.ts"
-import { type HttpHandler, HttpServer, type HttpServerOptions, type HttpServerRules } from "../../http/HttpServer.ts"
-import { proxyLoginOf } from "../../http/proxyLogin.ts"
-import { bind } from "../../listener/bind.ts"
-import { encryptedTransport, type ListenerFailed, plainTransport } from "../../listener/transport.ts"
+import type { HttpError } from "../../broker/http/HttpConnection.ts"
+import { type HttpHandler, HttpServer, type HttpServerOptions, type HttpServerRules } from "../../broker/http/HttpServer.ts"
+import { proxyLoginOf } from "../../broker/http/proxyLogin.ts"
+import { bind } from "../../broker/listener/bind.ts"
+import { encryptedTransport, type ListenerFailed, plainTransport } from "../../broker/listener/transport.ts"
 import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
@@ -30,17 +30,17 @@ import {
   raisedBeside,
   setupProblem
 } from "../../metrics/generalAlerts.ts"
-import { nextQuietBeat } from "../../otp/beats.ts"
-import { admitsBy } from "../../platform/network.ts"
-import { openFileLimit } from "../../platform/openFileLimit.ts"
-import { markManagementPort } from "../../platform/outbound/addressGuard.ts"
-import type { CheckAccessToken } from "../../web/makeAccessTokens.ts"
-import { type HealthChecks, healthResponse, statusResponse } from "../../web/health.ts"
-import { KnownPrincipals } from "../../web/KnownPrincipals.ts"
-import { LoginTokens } from "../../web/LoginTokens.ts"
-import { errorResponse } from "../../web/responses.ts"
+import { nextQuietBeat } from "../../base/otp/beats.ts"
+import { admitsBy } from "../../base/platform/network.ts"
+import { openFileLimit } from "../../base/platform/openFileLimit.ts"
+import { markManagementPort } from "../../base/platform/outbound/addressGuard.ts"
+import type { CheckAccessToken } from "../../features/sso/makeAccessTokens.ts"
+import { type HealthChecks, healthResponse, statusResponse } from "../../manage/web/health.ts"
+import { KnownPrincipals } from "../../manage/web/KnownPrincipals.ts"
+import { LoginTokens } from "../../manage/web/LoginTokens.ts"
+import { errorResponse } from "../../manage/web/responses.ts"
 import type { AccessControl } from "../access/startAccess.ts"
-import type { LiveSettings } from "../LiveSettings.ts"
+import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { loadKeysFile } from "./loadKeysFile.ts"
 
@@ -341,7 +341,7 @@ export const lazySite = (node: ManagedNode, accessTokens: () => CheckAccessToken
   const known = new KnownPrincipals({ ...parts, tokens })
   const load = async () => {
     await loadDefinition()
-    const { site } = await loadStage(() => import("../../web/site.ts"))
+    const { site } = await loadStage(() => import("../../manage/web/site.ts"))
     return site({ ...services, ...parts, accessTokens, known, tokens })
   }
   let loaded: Promise<HttpHandler> | undefined

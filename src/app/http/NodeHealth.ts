@@ -3,16 +3,16 @@
 // nodes out of service.
 import { Effect } from "effect"
 import { encryptedListeners } from "../../config/httpListeners.ts"
-import { usesAcme } from "../../config/sections/acme.ts"
+import { usesAcme } from "../../features/certificates/settings/acme.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { listenersExamined } from "../../manage/certificates/examinedInForce.ts"
+import { listenersExamined } from "../../features/certificates/examinedInForce.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { SetOnce } from "../../std/hooks.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { renewMillis } from "../../store/shared/LeaseWatch.ts"
-import type { HealthCheck, HealthChecks } from "../../web/health.ts"
+import type { HealthCheck, HealthChecks } from "../../manage/web/health.ts"
 import type { DurableStore } from "../store/openStore.ts"
 
 const phases = {

@@ -7,7 +7,7 @@ import { clientsLockedOut } from "../../access/alerts.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { until } from "../../otp/until.ts"
+import { until } from "../../base/otp/until.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
 import type { DurableStore } from "../store/openStore.ts"
 

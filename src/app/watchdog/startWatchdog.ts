@@ -4,8 +4,8 @@ import { Effect, type Scope } from "effect"
 import { clearTimeout, setTimeout } from "node:timers"
 import { serviceEnvironment } from "../../config/environment.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
-import { quietMillis, untilBeat } from "../../otp/beats.ts"
-import { threads } from "../../platform/threads.ts"
+import { quietMillis, untilBeat } from "../../base/otp/beats.ts"
+import { threads } from "../../base/platform/threads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 
 /** The data of the thread. */

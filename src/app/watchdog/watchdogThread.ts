@@ -3,9 +3,9 @@
 // machine, is not a hang.
 import { workerData } from "node:worker_threads"
 import { formatJson, formatLogfmt } from "../../metrics/logLines.ts"
-import { runningTaskIn } from "../../otp/RunningTask.ts"
-import { killThisProcess } from "../../platform/firstProcess.ts"
-import { isJournal, withPriority } from "../../platform/journalStream.ts"
+import { runningTaskIn } from "../../base/otp/RunningTask.ts"
+import { killThisProcess } from "../../base/platform/firstProcess.ts"
+import { isJournal, withPriority } from "../../base/platform/journalStream.ts"
 import type { Watch } from "./startWatchdog.ts"
 
 const { beats, checkMillis, isJson, isOver, limit, limitMillis, runningTask }: Watch = workerData

@@ -1,16 +1,16 @@
 // `emqttd sub --since`: makes the topic filters that read a stream, and understands the broker's responses and notices.
 // A history that is refused or incomplete never ends with exit code 0.
-import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
-import { reasonText } from "../../bridge/client/BrokerFailed.ts"
+import type { BrokerClient } from "../../manage/mqttClient/BrokerClient.ts"
+import { reasonText } from "../../manage/mqttClient/BrokerFailed.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { birthFiltersOf } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
-import { readRoundedJson } from "../../platform/json/readJson.ts"
-import { isNotice } from "../../session/streams/notices.ts"
-import { lossText } from "../../stream/reading/LogSource.ts"
-import { isStreamFilter, maxLast, parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { isNotice } from "../../broker/session/streams/notices.ts"
+import { lossText } from "../../broker/stream/reading/LogSource.ts"
+import { isStreamFilter, maxLast, parseStart, parseTime, startForms } from "../../broker/stream/streamFilter.ts"
 import { UsageError } from "./ClientArguments.ts"
 import type { Warn } from "./StandardOutput.ts"
 

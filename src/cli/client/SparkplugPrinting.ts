@@ -6,9 +6,9 @@ import { ProtobufError, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { birthFiltersOf, certificateOf, sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { covers } from "../../mqtt/topicRelations.ts"
-import { writeJson } from "../../platform/json/writeJson.ts"
-import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
-import { Births } from "../../publish/Births.ts"
+import { writeJson } from "../../base/platform/json/writeJson.ts"
+import { unpackSparkplug } from "../../broker/publish/unpackSparkplug.ts"
+import { Births } from "../../broker/publish/Births.ts"
 import type { Warn } from "./StandardOutput.ts"
 
 const birthsMemory = 256 * 1024 * 1024

@@ -1,6 +1,6 @@
 // Lists `emqttd pub`, `sub` and `bench` in the help of emqttd. main.ts runs them.
 import { Command } from "effect/cli"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { type ClientCommandName, clientCommands } from "./options.ts"
 
 const subcommand = (name: ClientCommandName) =>

@@ -2,7 +2,7 @@
 // Payloads are printed unchanged. Therefore all texts here are bytes, in strings of the encoding latin1.
 import { Property } from "../../mqtt/Properties.ts"
 import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
-import { JsonError, readJson } from "../../platform/json/readJson.ts"
+import { JsonError, readJson } from "../../base/platform/json/readJson.ts"
 import { UsageError } from "./ClientArguments.ts"
 import { strftime } from "./strftime.ts"
 

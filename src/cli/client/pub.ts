@@ -1,9 +1,9 @@
 // Publishes messages for `emqttd pub`. The exit codes are those of mosquitto_pub.
 import { buffer } from "node:stream/consumers"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
-import { BrokerClient, type ClientSession } from "../../bridge/client/BrokerClient.ts"
-import { BrokerFailed, reasonText } from "../../bridge/client/BrokerFailed.ts"
+import type { BrokerAccess } from "../../manage/mqttClient/BrokerAccess.ts"
+import { BrokerClient, type ClientSession } from "../../manage/mqttClient/BrokerClient.ts"
+import { BrokerFailed, reasonText } from "../../manage/mqttClient/BrokerFailed.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { brokerOf, contentOf, messageOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"

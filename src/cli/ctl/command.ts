@@ -6,8 +6,8 @@ import { Command } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { helpGroups, Target } from "../../manage/ctl/subcommand.ts"
-import { type ExitWith, JsonErrors } from "../../terminal/Exit.ts"
-import { switchFlag, textFlag } from "../../terminal/flags.ts"
+import { type ExitWith, JsonErrors } from "../../base/terminal/Exit.ts"
+import { switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import type * as all from "./subcommands.ts"
 
 export type CtlSubcommands = ReadonlyArray<(typeof all)[keyof typeof all]>

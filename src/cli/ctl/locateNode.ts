@@ -16,9 +16,9 @@ import {
 } from "../../config/SettingsSource.ts"
 import { maxWorkers, workerDirectory, workersFile } from "../../config/workerSettings.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
-import { readDataFile } from "../../platform/dataFiles.ts"
-import { hasPrivateSockets } from "../../platform/unixSocket.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { readDataFile } from "../../base/platform/dataFiles.ts"
+import { hasPrivateSockets } from "../../base/platform/unixSocket.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 
 const needed: ReadonlyArray<Path> = [["node", "data_dir"], ["admin", "socket"]]
 

@@ -3,8 +3,8 @@
 import { socketOfEnvironment } from "../../config/socketOfEnvironment.ts"
 import { statusLines } from "../../manage/ctl/statusLines.ts"
 import type { Status } from "../../manage/node/api.ts"
-import { readRoundedJson } from "../../platform/json/readJson.ts"
-import { fetchOwnSocket } from "../../platform/outbound/fetchOwnSocket.ts"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { fetchOwnSocket } from "../../base/platform/outbound/fetchOwnSocket.ts"
 
 const limitMillis = 1_000
 

@@ -1,8 +1,8 @@
 // Asks a question of `emqttd init`, and ends the command at wrong usage.
 import { Effect } from "effect"
-import { askLine } from "../../terminal/askLine.ts"
-import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
-import { plain } from "../../terminal/render.ts"
+import { askLine } from "../../base/terminal/askLine.ts"
+import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
+import { plain } from "../../base/terminal/render.ts"
 
 export const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${plain(message)}`])
 

@@ -2,11 +2,11 @@
 import { Clock, Effect } from "effect"
 import { readFileSync } from "node:fs"
 import { accountNameError, accountPasswordError, hashAccountPassword } from "../../access/accounts/Account.ts"
-import { askPassword } from "../../terminal/askPassword.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
-import { printNotice } from "../../terminal/printNotice.ts"
-import { plain } from "../../terminal/render.ts"
+import { askPassword } from "../../base/terminal/askPassword.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
+import { printNotice } from "../../base/terminal/printNotice.ts"
+import { plain } from "../../base/terminal/render.ts"
 import { askOrEnd, badUsage } from "./askOrEnd.ts"
 
 export interface AccountFlags {

@@ -14,10 +14,10 @@ import { type Assignment, assignmentSource, mergeTrees, valueAt } from "../../co
 import { sectionOf, settingAt } from "../../config/stored/keys.ts"
 import { writtenValue } from "../../config/stored/shownValues.ts"
 import { isFileOnly } from "../../config/table.ts"
-import { createDataFile, createDataFolder } from "../../platform/dataFiles.ts"
-import { errorCode } from "../../std/errors.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { createDataFile, createDataFolder } from "../../base/platform/dataFiles.ts"
+import { errorCode } from "../../base/std/errors.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 
 /** `write` returns false if it has left an existing file alone. */
 const create = (file: string, write: () => boolean) =>

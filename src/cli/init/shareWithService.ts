@@ -3,9 +3,9 @@
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { serviceUserFor } from "../../platform/installation.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { serviceUserFor } from "../../base/platform/installation.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 
 const attempt = (file: string, change: () => void) =>
   Effect.catch(

@@ -3,9 +3,9 @@ import { Effect, Result, type Schema } from "effect"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { changeValues } from "../../config/stored/changeValues.ts"
 import { errorLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
-import { readHosts } from "../../listener/certificates/hostNames.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { plain } from "../../terminal/render.ts"
+import { readHosts } from "../../broker/listener/certificates/hostNames.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { plain } from "../../base/terminal/render.ts"
 
 export type Values = Readonly<Record<string, Schema.Json>>
 

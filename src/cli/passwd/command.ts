@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { algorithms } from "../../access/authentication/passwords/PasswordHash.ts"
-import { numberFlag, optionalArgument, switchFlag } from "../../terminal/flags.ts"
+import { numberFlag, optionalArgument, switchFlag } from "../../base/terminal/flags.ts"
 
 export const passwdCommand = Command.make("passwd", {
   generate: switchFlag("generate", "Make a random password and print it once. Devices log in much faster with it"),

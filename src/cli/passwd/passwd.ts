@@ -13,11 +13,11 @@ import {
 } from "../../access/authentication/passwords/PasswordHash.ts"
 import { hasArgon2id, hashPassword } from "../../access/authentication/passwords/verifyPassword.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { askPassword } from "../../terminal/askPassword.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { printNotice } from "../../terminal/printNotice.ts"
-import { readNames } from "../../terminal/readNames.ts"
-import { standardStream } from "../../terminal/standardStreams.ts"
+import { askPassword } from "../../base/terminal/askPassword.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { printNotice } from "../../base/terminal/printNotice.ts"
+import { readNames } from "../../base/terminal/readNames.ts"
+import { standardStream } from "../../base/terminal/standardStreams.ts"
 import { replaceFile } from "./replaceFile.ts"
 
 export interface PasswdAsked {

@@ -5,8 +5,8 @@ import { Data, Effect } from "effect"
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
-import { errorCode } from "../../std/errors.ts"
-import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { errorCode } from "../../base/std/errors.ts"
+import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 
 class FileNotReplaced extends Data.TaggedError("FileNotReplaced")<{
   readonly message: string

@@ -5,8 +5,8 @@ import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { ExitWith } from "../../terminal/Exit.ts"
-import { optionalArgument, switchFlag } from "../../terminal/flags.ts"
+import type { ExitWith } from "../../base/terminal/Exit.ts"
+import { optionalArgument, switchFlag } from "../../base/terminal/flags.ts"
 import type * as Jobs from "./jobs.ts"
 
 const file = (description: string) => Argument.String("file").pipe(Argument.withDescription(description))

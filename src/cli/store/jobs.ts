@@ -9,11 +9,11 @@ import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { createDataFolder } from "../../platform/dataFiles.ts"
-import { hints, installationOf } from "../../platform/installation.ts"
-import { sumOf } from "../../std/collections.ts"
-import { backUpNode } from "../../store/backup/backUpNode.ts"
-import { restoreBackup } from "../../store/backup/restoreBackup.ts"
+import { createDataFolder } from "../../base/platform/dataFiles.ts"
+import { hints, installationOf } from "../../base/platform/installation.ts"
+import { sumOf } from "../../base/std/collections.ts"
+import { backUpNode } from "../../features/backups/copy/backUpNode.ts"
+import { restoreBackup } from "../../features/backups/copy/restoreBackup.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure, StoreStats } from "../../store/Engine.ts"
 import { nameOf } from "../../store/log/LossRecorder.ts"
@@ -27,8 +27,8 @@ import { enterOwners, type ImportRefused, importStores, requireEmpty } from "../
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import { memberStore, type WorkerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
-import { ExitCode, exitWith, failIfInterrupted, orExit } from "../../terminal/Exit.ts"
-import { aligned } from "../../terminal/render.ts"
+import { ExitCode, exitWith, failIfInterrupted, orExit } from "../../base/terminal/Exit.ts"
+import { aligned } from "../../base/terminal/render.ts"
 import {
   chunksOf,
   refuseTerminal,
@@ -36,12 +36,12 @@ import {
   standardOutput,
   standardStream,
   writeAll
-} from "../../terminal/standardStreams.ts"
+} from "../../base/terminal/standardStreams.ts"
 import { printError } from "../client/StandardOutput.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { isBrokerRunning } from "../init/openIdleStore.ts"
 import { type JoinFlags, onFile, prepareJoin } from "./prepareJoin.ts"
-import { backupFromInput, backUpToOutput, roomOfOutput } from "./streamBackup.ts"
+import { backupFromInput, backUpToOutput, roomOfOutput } from "../../features/backups/cli/streamBackup.ts"
 
 const runJob = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) => failIfInterrupted(orExit(work))
 

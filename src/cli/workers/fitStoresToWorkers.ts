@@ -11,7 +11,7 @@ import { mayHaveData } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openReader } from "../../store/workers/workerStores.ts"
-import { orExit } from "../../terminal/Exit.ts"
+import { orExit } from "../../base/terminal/Exit.ts"
 
 export const fitStores = Effect.fnUntraced(
   function* (loaded: LoadedSettings) {

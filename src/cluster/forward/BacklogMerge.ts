@@ -3,7 +3,7 @@
 // and delivers the runs by their stamps. Meanwhile its own clients' messages wait. A part of the cluster.
 // Invariant: a run is delivered only if each other peer has a later run here, or has had nothing left after this run had
 // arrived. A peer that fails leaves the merge, and sends as usual from the last position that was delivered.
-import type { Hooks, PublishGate } from "../../publish/MessageHooks.ts"
+import type { Hooks, PublishGate } from "../../broker/publish/MessageHooks.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import type { PeerRequests } from "../requests/PeerRequests.ts"
 import { requestKind } from "../requests/RequestKind.ts"

@@ -2,7 +2,7 @@
 // outboxes of all others, which can take many seconds. Meanwhile their barriers wait behind these messages, and newer
 // ones must not overtake them. So a node announces its backlog to all peers. A part of the cluster. A backlog counts
 // only while it makes progress, so a silent member holds no session up.
-import { getOrInsert } from "../../std/collections.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { type Entry, isAfter, type Position } from "./Entry.ts"

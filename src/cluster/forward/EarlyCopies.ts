@@ -4,7 +4,7 @@
 // Invariant: only sessions with a deduplication window take an early copy, because they skip the copy in the stream.
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { MessageId } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../broker/router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
 import { type Entry, isAfter, nowhere, originalPosition, type Position } from "./Entry.ts"

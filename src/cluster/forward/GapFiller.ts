@@ -5,8 +5,8 @@
 // gaps of all peers are filled.
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { RouteLevel } from "../../router/RemoteRoutes.ts"
-import { getOrInsert } from "../../std/collections.ts"
+import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import * as Layout from "../Layout.ts"
 import { overtakenCopies, sendEarly } from "./EarlyCopies.ts"

@@ -4,9 +4,9 @@
 // leaves the disk only when the peer has it, or when it is dropped and counted.
 import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
-import { Forward, RouteLevel } from "../../router/RemoteRoutes.ts"
-import { invariant } from "../../std/invariant.ts"
-import { firstIndex } from "../../std/SortedMap.ts"
+import { Forward, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import { firstIndex } from "../../base/std/SortedMap.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import type { BodyWriter } from "../frameBody.ts"

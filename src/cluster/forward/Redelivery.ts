@@ -4,7 +4,7 @@
 // Invariants: the copies keep their order. A message that is kept for several of the members is copied once.
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { Forward, type MessageId, RouteLevel } from "../../router/RemoteRoutes.ts"
+import { Forward, type MessageId, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import type { BusPart, Peer } from "../Bus.ts"
 import {
   type Entry,

@@ -3,8 +3,8 @@
 // code runs in the cluster's turns.
 // Invariant: such a peer gets no kept message before the copies are made, because its acknowledgement deletes them.
 import { Buffer } from "node:buffer"
-import { tryOr } from "../../std/errors.ts"
-import { Signal } from "../../std/hooks.ts"
+import { tryOr } from "../../base/std/errors.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import { peerStoreKind } from "../../store/workers/storedMember.ts"
 import type { BusPart, MemberChange, MembersListener, Peer } from "../Bus.ts"
 import * as Layout from "../Layout.ts"

@@ -3,7 +3,7 @@
 // with the bytes of the PUBLISH that its client has sent. Between nodes, a bridge mark (mqtt/bridgeMark.ts) travels in
 // the properties.
 import { Buffer } from "node:buffer"
-import { noOwner, originWithOwner } from "../../ledger/Owner.ts"
+import { noOwner, originWithOwner } from "../../metrics/ledger/Owner.ts"
 import { markApart } from "../../mqtt/markApart.ts"
 import { Message, type Origin } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"

@@ -3,10 +3,10 @@
 // the peer. Plain functions. Invariant: the keys of one peer sort in the order of its stream.
 import { Buffer } from "node:buffer"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import { tryOr } from "../../std/errors.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import type { RouteLevel } from "../../router/RemoteRoutes.ts"
+import type { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { Entry, noGroupKeys, type Position } from "./Entry.ts"
 import { packetAt } from "./forwardFrames.ts"
 

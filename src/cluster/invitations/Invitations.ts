@@ -3,7 +3,7 @@
 // Invariant: a token is marked as used on disk before the secret is sent.
 import { Option, Schema } from "effect"
 import { membershipFile, writeMembershipFile } from "../../config/KeptMembership.ts"
-import { readDataFile } from "../../platform/dataFiles.ts"
+import { readDataFile } from "../../base/platform/dataFiles.ts"
 import { keyOfToken, newToken } from "../links/invitation.ts"
 
 export const maxOpenInvitations = 32

@@ -14,9 +14,9 @@ import { clusterListensOn, isEverywhere, nodeNameOf } from "../../config/nodeAdd
 import { clusterPort } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { SettingsSource } from "../../config/SettingsSource.ts"
-import { tcp } from "../../platform/runtimeTcp.ts"
-import { hostPort, type TcpHandlers } from "../../platform/Tcp.ts"
-import { errorMessage } from "../../std/errors.ts"
+import { tcp } from "../../base/platform/runtimeTcp.ts"
+import { hostPort, type TcpHandlers } from "../../base/platform/Tcp.ts"
+import { errorMessage } from "../../base/std/errors.ts"
 import { ClusterFailed } from "../ClusterFailed.ts"
 import { Standing } from "../membership/Provenance.ts"
 

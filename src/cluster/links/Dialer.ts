@@ -3,9 +3,9 @@
 // Invariant: each target has at most one attempt at a time, and none while its link is up. Two attempts are never
 // closer together than the exponential back-off.
 import type { NodeAddress } from "../../config/sections/cluster.ts"
-import { hostPort } from "../../platform/Tcp.ts"
-import { backoffMillis, withJitter } from "../../std/backoff.ts"
-import { getOrInsert } from "../../std/collections.ts"
+import { hostPort } from "../../base/platform/Tcp.ts"
+import { backoffMillis, withJitter } from "../../base/std/backoff.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 
 export interface Target {
   readonly address: NodeAddress

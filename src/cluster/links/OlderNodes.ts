@@ -1,8 +1,8 @@
 // The nodes that were refused because their release is too old for a rolling upgrade. Two clusters would then run side by
 // side. So the side that has come later refuses its clients, until the old nodes are upgraded or stopped.
 // Invariant: only a node that has proved the secret is noted here, so a stranger cannot lock clients out.
-import { BoundedMap } from "../../std/BoundedMap.ts"
-import { Signal } from "../../std/hooks.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import type { Identity } from "./handshake.ts"
 
 /** The oldest release that may have a link to this one. */

@@ -2,7 +2,7 @@
 // for each network and in total. Used by Links.ts, and for TLS handshakes by makeClusterTransport.ts. Pure. A new
 // connection always gets a slot. If no slot is free, the oldest connection of the network with the most connections is
 // closed. Within a network, connections that have long been silent are closed first.
-import { getOrInsert } from "../../std/collections.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 
 /**
  * A node sends its Hello as soon as it is connected. When no slot is free, a connection may be closed if it has been

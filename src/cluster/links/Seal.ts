@@ -4,7 +4,7 @@
 // decrypted, and its link is closed.
 import { createCipheriv, createDecipheriv } from "node:crypto"
 import { FrameKind } from "../Bus.ts"
-import type { TcpSocket } from "../../platform/Tcp.ts"
+import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { frameHeaderBytes } from "./FrameCutter.ts"
 
 const algorithm = "aes-256-gcm"

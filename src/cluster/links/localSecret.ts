@@ -6,8 +6,8 @@ import { randomBytes } from "node:crypto"
 import { constants, type Stats } from "node:fs"
 import { lstat, open, rename, rm } from "node:fs/promises"
 import { basename, join, resolve } from "node:path"
-import { isOwnFile, keepPrivate } from "../../platform/windows/accessLists.ts"
-import { isWindows } from "../../platform/windows/isWindows.ts"
+import { isOwnFile, keepPrivate } from "../../base/platform/windows/accessLists.ts"
+import { isWindows } from "../../base/platform/windows/isWindows.ts"
 
 /** The attributes of a file that this process has just written, as the file system reports them. */
 export type WrittenAs = Pick<Stats, "dev" | "uid" | "mode">

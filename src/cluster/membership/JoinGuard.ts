@@ -4,7 +4,7 @@
 // Invariant: a peer and the own store get a new provenance before the data that belongs to it. So neither a crash nor
 // a chain of empty nodes mixes two origins.
 import { isDeepStrictEqual } from "node:util"
-import { BoundedMap } from "../../std/BoundedMap.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { Refusal } from "../links/handshake.ts"
 import type { LinkGuard, Objection } from "../links/Link.ts"

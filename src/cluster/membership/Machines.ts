@@ -2,7 +2,7 @@
 // together, and have one vote. Every release sends what this needs: the name and the address of a member.
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { Signal } from "../../std/hooks.ts"
+import { Signal } from "../../base/std/hooks.ts"
 
 export class Machines {
   /** The other workers of this node, from its settings. They are never forgotten, because their stores are here. */

@@ -2,8 +2,8 @@
 // Invariant: entries applied in any order and any number of times give the same table. The greater epoch (a restart)
 // wins. Within one epoch, the greater incarnation wins, which only the member itself raises. If both are equal, the
 // worse status wins.
-import { ascending } from "../../std/collections.ts"
-import { fnv1a } from "../../std/hash.ts"
+import { ascending } from "../../base/std/collections.ts"
+import { fnv1a } from "../../base/std/hash.ts"
 import type { MemberStatus } from "../Bus.ts"
 import type { BodyReader, BodyWriter } from "../frameBody.ts"
 

@@ -2,7 +2,7 @@
 // provenance in its store and shows it in each handshake. Pure.
 import { Option, Schema } from "effect"
 import { createHmac } from "node:crypto"
-import { readJson } from "../../platform/json/readJson.ts"
+import { readJson } from "../../base/platform/json/readJson.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import { provenanceKind } from "../../store/workers/storedMember.ts"
 

@@ -3,7 +3,7 @@
 // compare digests when a link comes up, and at intervals. Retained messages and records use this.
 // Invariants: a timestamp is stored in the same batch as its change. A node that returns with old data overwrites
 // nothing newer.
-import { nextBeat } from "../../otp/beats.ts"
+import { nextBeat } from "../../base/otp/beats.ts"
 import type { BusPart, FrameKind, Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { fromMillis, millisOf } from "../HybridClock.ts"

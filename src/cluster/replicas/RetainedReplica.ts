@@ -3,7 +3,7 @@
 // A change from another node does not count as a change of this one.
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { FoundBy, RetainedReplicas, Retainer } from "../../retain/Retainer.ts"
+import type { FoundBy, RetainedReplicas, Retainer } from "../../broker/retain/Retainer.ts"
 import { contentOf, messageOf, publisherWithOwner } from "../../store/storedMessage.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"

@@ -1,7 +1,7 @@
 // The last-writer-wins timestamp of each replicated key, and the tombstones. Each bucket of keys has a checksum, so
 // anti-entropy can compare all data of two nodes with 2 KB. Plain class.
 // Invariant: the digest of a bucket covers exactly its keys.
-import { fnv1a, fnvBasis, mixed } from "../../std/hash.ts"
+import { fnv1a, fnvBasis, mixed } from "../../base/std/hash.ts"
 
 /** When a key was last changed (HybridClock), and on which node. */
 export interface Timestamp {

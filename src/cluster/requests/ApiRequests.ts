@@ -1,7 +1,7 @@
 // Sends requests of the management API to other nodes, and responds to theirs. The other node trusts the role that this
 // node sends. A reader ignores what follows the fields that it knows, so later versions can add fields.
-import { sum } from "../../std/collections.ts"
-import { SetOnce } from "../../std/hooks.ts"
+import { sum } from "../../base/std/collections.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import type { PeerRequests } from "./PeerRequests.ts"

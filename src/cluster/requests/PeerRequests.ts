@@ -3,7 +3,7 @@
 // Invariants: each request ends once, at most one tick after its time limit. A pause of this node does not count.
 // Requests of one kind reach a peer in order. They go only over links that know the secret of the cluster.
 import { longestTickMillis } from "../../config/crowding.ts"
-import { getOrInsert, increment } from "../../std/collections.ts"
+import { getOrInsert, increment } from "../../base/std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
   errorLayout,

@@ -6,9 +6,9 @@ import { Buffer } from "node:buffer"
 import { isOfClient } from "../../config/sessionIds.ts"
 import { hasWildcard } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { RouteLevel } from "../../router/RemoteRoutes.ts"
-import type { Route } from "../../router/Route.ts"
-import { getOrInsert } from "../../std/collections.ts"
+import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import type { Route } from "../../broker/router/Route.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import {
   type Bus,

@@ -6,17 +6,17 @@
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { hasDurableSubscriber } from "../../router/Matches.ts"
-import { noQueues } from "../../router/Queues.ts"
+import { hasDurableSubscriber } from "../../broker/router/Matches.ts"
+import { noQueues } from "../../broker/router/Queues.ts"
 import {
   type Forward,
   type ForwardResult,
   type MessageId,
   type RemoteRoutes,
   RouteLevel
-} from "../../router/RemoteRoutes.ts"
-import type { SharedGroup } from "../../router/SharedGroup.ts"
-import { invariant } from "../../std/invariant.ts"
+} from "../../broker/router/RemoteRoutes.ts"
+import type { SharedGroup } from "../../broker/router/SharedGroup.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { setMessageId } from "../../store/messageId.ts"
 import type { BusPart } from "../Bus.ts"
 import {

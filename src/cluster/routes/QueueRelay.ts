@@ -10,8 +10,8 @@ import {
   type OtherMembers,
   type Queues,
   type Taker
-} from "../../router/Queues.ts"
-import { sumOf } from "../../std/collections.ts"
+} from "../../broker/router/Queues.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { maxHops, searchHops } from "../forward/Entry.ts"
 import type { ForwardContext, Forwarder } from "../forward/Forwarder.ts"

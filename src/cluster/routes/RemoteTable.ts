@@ -3,9 +3,9 @@
 // tries. Invariant: a cached result is what `match` would compute now.
 import { hasWildcard, isSystemTopic, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { RouteLevel } from "../../router/RemoteRoutes.ts"
-import type { SharedGroup } from "../../router/SharedGroup.ts"
-import { TopicTrie } from "../../router/TopicTrie.ts"
+import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import type { SharedGroup } from "../../broker/router/SharedGroup.ts"
+import { TopicTrie } from "../../broker/router/TopicTrie.ts"
 import { connectedOf, isGroupKey, membersOf } from "./routeRows.ts"
 import { FilterHash, TopicHashTable } from "./TopicHashTable.ts"
 

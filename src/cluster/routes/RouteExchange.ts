@@ -4,9 +4,9 @@
 // a peer sees in the digest that changes are missing, it requests them or the complete set (anti-entropy).
 // Invariant: if a set does not change and the link is up, the peer's copy becomes equal to it, even after lost frames.
 import { Buffer } from "node:buffer"
-import { nextBeat } from "../../otp/beats.ts"
-import { RouteLevel } from "../../router/RemoteRoutes.ts"
-import { getOrInsert } from "../../std/collections.ts"
+import { nextBeat } from "../../base/otp/beats.ts"
+import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import {

@@ -4,8 +4,8 @@
 import type { SharedStrategy } from "../../config/Settings.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { type Random, tiesMessages } from "../../router/SharedGroup.ts"
-import { fnv1a, mixed } from "../../std/hash.ts"
+import { type Random, tiesMessages } from "../../broker/router/SharedGroup.ts"
+import { fnv1a, mixed } from "../../base/std/hash.ts"
 import type { NodeMembers, RemoteGroup } from "./RemoteTable.ts"
 import { backlogBit, connectedOf, membersOf } from "./routeRows.ts"
 

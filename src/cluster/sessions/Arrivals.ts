@@ -3,8 +3,8 @@
 // adopted without a client. Owned by Takeover. Invariants: each claim gets one response. The former holder gets a
 // confirmation only for data that is on disk here.
 import { kindOf } from "../../config/sessionIds.ts"
-import type { SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
-import { invariant } from "../../std/invariant.ts"
+import type { SessionHead, SessionState } from "../../broker/session/move/RemoteSessions.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"

@@ -1,5 +1,5 @@
 // The parts of a node that ownership, moves and repair all use. app/cluster/startTakeover.ts makes this record once.
-import type { Sessions } from "../../session/Sessions.ts"
+import type { Sessions } from "../../broker/session/Sessions.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { Bus, Members } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"

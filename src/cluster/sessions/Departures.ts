@@ -2,9 +2,9 @@
 // the sending side. Owned by Takeover. Invariants: a session ends here only after the other node has all of it on disk.
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
 import { kindOf } from "../../config/sessionIds.ts"
-import type { SessionReadout } from "../../session/move/SessionReadout.ts"
-import { backoffMillis } from "../../std/backoff.ts"
-import { invariant } from "../../std/invariant.ts"
+import type { SessionReadout } from "../../broker/session/move/SessionReadout.ts"
+import { backoffMillis } from "../../base/std/backoff.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"

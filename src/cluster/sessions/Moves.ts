@@ -1,6 +1,6 @@
 // The records of the sessions that move in one direction. It applies `step` to them and runs the actions.
 // Invariant: a move has its new phase before its actions run, and it is removed when it is done.
-import { invariant } from "../../std/invariant.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { Backlogs } from "../forward/Backlogs.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeRows.ts"

@@ -2,9 +2,9 @@
 // of other nodes arrive in parts (Arrivals.ts), and sessions of this node leave on an order (Departures.ts). This code
 // runs in the cluster's turns, but the registry calls `mustResync`, `sessionEnded` and `post` in its own.
 // Invariant: a session leaves only when all of its parts have arrived here.
-import { evictOldest } from "../../std/BoundedMap.ts"
-import { rendezvous } from "../../std/hash.ts"
-import { invariant } from "../../std/invariant.ts"
+import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { rendezvous } from "../../base/std/hash.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { type BusPart, FrameKind, type Parts, type Peer } from "../Bus.ts"
 import { requestKind, shortFrames } from "../requests/RequestKind.ts"
 import type { SetVersion } from "../routes/routeRows.ts"

@@ -1,9 +1,9 @@
 // The frames of a session that moves between two nodes: first its state, then its messages. Plain functions. The rows
 // are those of the store, whose layouts only grow with its version. A read beyond the end throws a RangeError, which
 // closes the link.
-import { readDedup, readIds, writeDedup, writeIds } from "../../session/move/DedupWindow.ts"
-import type { SessionHead } from "../../session/move/RemoteSessions.ts"
-import { readTaken, writeTaken } from "../../session/move/TakenDeliveries.ts"
+import { readDedup, readIds, writeDedup, writeIds } from "../../broker/session/move/DedupWindow.ts"
+import type { SessionHead } from "../../broker/session/move/RemoteSessions.ts"
+import { readTaken, writeTaken } from "../../broker/session/move/TakenDeliveries.ts"
 import type { StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"

@@ -3,12 +3,12 @@
 // Invariant: a log counts as lost only when all members have responded. If it turns up again, its tombstone is deleted.
 import { Effect, Latch, Option, Schema } from "effect"
 import type { RecordRow } from "../../store/Engine.ts"
-import { historyDamaged } from "../../stream/alerts.ts"
-import { holderKind, tombstoneOf } from "../../stream/log/records.ts"
-import type { LogSource } from "../../stream/reading/LogSource.ts"
-import type { Stream } from "../../stream/Stream.ts"
-import { forever } from "../../stream/streamFilter.ts"
-import type { Streams } from "../../stream/Streams.ts"
+import { historyDamaged } from "../../broker/stream/alerts.ts"
+import { holderKind, tombstoneOf } from "../../broker/stream/log/records.ts"
+import type { LogSource } from "../../broker/stream/reading/LogSource.ts"
+import type { Stream } from "../../broker/stream/Stream.ts"
+import { forever } from "../../broker/stream/streamFilter.ts"
+import type { Streams } from "../../broker/stream/Streams.ts"
 import type { BusPart, MemberChange, MembersListener, Peer } from "../Bus.ts"
 import type { LogHandOver, StreamNode } from "./LogHandOver.ts"
 

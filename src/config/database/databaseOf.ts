@@ -4,8 +4,8 @@
 // in the folder `files`. An error begins with the key, and has no secret.
 import { Result } from "effect"
 import * as path from "node:path"
-import type { Dialling } from "../../platform/outbound/addressGuard.ts"
-import type { Database, DatabaseTls, TlsFile, TlsFiles } from "../../platform/outbound/Database.ts"
+import type { Dialling } from "../../base/platform/outbound/addressGuard.ts"
+import type { Database, DatabaseTls, TlsFile, TlsFiles } from "../../base/platform/outbound/Database.ts"
 import { pathError } from "../guard/filesFolder.ts"
 import { schemaOf } from "../storeUrl.ts"
 import { readParameters, type Requested, type SslMode, stricter, tlsFiles } from "./readParameters.ts"

@@ -2,7 +2,7 @@
 // An error stops a start or a change. But a URL that an earlier release has stored stays in the settings, and each of its
 // connections fails. So the other stored settings stay in force, and a message rule keeps its queue until the repair.
 import { Record, Result } from "effect"
-import type { Database } from "../../platform/outbound/Database.ts"
+import type { Database } from "../../base/platform/outbound/Database.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
 import { authenticatorTables } from "../sections/authentication.ts"
 import { sinkDeclarations } from "../sections/declarations.ts"

@@ -2,7 +2,7 @@
 // usual clients. Pure.
 // A parameter that asks for protection, or looks like one, is honoured or refused. No text quotes a value.
 import { Result } from "effect"
-import type { Database, TlsFile } from "../../platform/outbound/Database.ts"
+import type { Database, TlsFile } from "../../base/platform/outbound/Database.ts"
 import { nearest } from "../suggest.ts"
 import type { DatabaseKind, UrlParts } from "./splitUrl.ts"
 

@@ -2,7 +2,7 @@
 // several hosts, and a user without a host. Pure.
 // An error quotes no part of the URL.
 import { Record, Result } from "effect"
-import type { Server } from "../../platform/outbound/Database.ts"
+import type { Server } from "../../base/platform/outbound/Database.ts"
 
 export type DatabaseKind = "postgres" | "mysql" | "redis" | "ldap" | "influx"
 

@@ -2,7 +2,7 @@
 // A secret goes only to an address that was set with it, or before it. The same holds for the settings that decide
 // which server the broker trusts at this address.
 import { Array as Arrays } from "effect"
-import { destinationOf, type DialLimits, refusalOf } from "../../platform/outbound/addressGuard.ts"
+import { destinationOf, type DialLimits, refusalOf } from "../../base/platform/outbound/addressGuard.ts"
 import { databaseErrors } from "../database/databasesIn.ts"
 import { serversIn } from "../database/splitUrl.ts"
 import type { Settings } from "../Settings.ts"

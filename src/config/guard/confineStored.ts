@@ -4,7 +4,7 @@
 // with a stored address has `dialLimits`, and no secret of the file.
 import { Record, Result } from "effect"
 import * as path from "node:path"
-import { unixPath } from "../../platform/hostPort.ts"
+import { unixPath } from "../../base/platform/hostPort.ts"
 import { namesFile } from "../Secret.ts"
 import { sections, type Settings, settingsBy } from "../Settings.ts"
 import { hidden } from "../shownAddress.ts"

@@ -1,5 +1,5 @@
 // Makes the limits for addresses that came over the network, from `[outbound]` and the node's own ports. Pure.
-import type { DialLimits } from "../../platform/outbound/addressGuard.ts"
+import type { DialLimits } from "../../base/platform/outbound/addressGuard.ts"
 import { enabledHttpListeners } from "../httpListeners.ts"
 import { clusterListensOn } from "../nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "../sections/cluster.ts"

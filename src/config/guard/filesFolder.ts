@@ -2,8 +2,8 @@
 // A path that passes `pathError` stays in the folder, also after its links are resolved (no path traversal).
 import { lstatSync, realpathSync } from "node:fs"
 import * as path from "node:path"
-import { isWindows } from "../../platform/windows/isWindows.ts"
-import { errorCode } from "../../std/errors.ts"
+import { isWindows } from "../../base/platform/windows/isWindows.ts"
+import { errorCode } from "../../base/std/errors.ts"
 import type { FileUse } from "../settingCodecs.ts"
 
 export const filesFolderName = "files"

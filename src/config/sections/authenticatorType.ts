@@ -1,6 +1,6 @@
 // Each authenticator declares its table `[auth_<type>]` in its `declaration.ts`, and a reload applies that table.
 // This file has the type of such a declaration, and the settings that database and directory authenticators share.
-import type { Dialling } from "../../platform/outbound/addressGuard.ts"
+import type { Dialling } from "../../base/platform/outbound/addressGuard.ts"
 import type { DatabaseKind } from "../database/splitUrl.ts"
 import {
   addressWithoutPassword,

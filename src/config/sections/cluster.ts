@@ -1,5 +1,5 @@
 // `[cluster]`: the other nodes of this broker. There is no cluster while `listen`, `peers` and `discovery` are empty.
-import type { Dialling } from "../../platform/outbound/addressGuard.ts"
+import type { Dialling } from "../../base/platform/outbound/addressGuard.ts"
 import {
   choice,
   duration,

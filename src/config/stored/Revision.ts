@@ -4,8 +4,8 @@
 import { Option, Schema } from "effect"
 import { randomBytes } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
-import { readJson } from "../../platform/json/readJson.ts"
-import { ascending } from "../../std/collections.ts"
+import { readJson } from "../../base/platform/json/readJson.ts"
+import { ascending } from "../../base/std/collections.ts"
 
 /** Values as in the file, by keys such as "listeners.tls.port". They contain the secrets. */
 export type StoredValues = ReadonlyMap<string, Schema.Json>

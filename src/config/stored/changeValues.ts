@@ -1,7 +1,7 @@
 // Applies `set` and `unset` to the stored values. It checks the keys and the size. withStored.ts checks the values. Pure.
 import { Result, Schema } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import { JsonError, readJson } from "../../platform/json/readJson.ts"
+import { JsonError, readJson } from "../../base/platform/json/readJson.ts"
 import { suggestionFor } from "../decodeSettings.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
 import { parseToml } from "../parseToml.ts"

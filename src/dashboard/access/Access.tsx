@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks"
 import { tokenOfPairs } from "../../access/rules/claimPairs.ts"
 import type { AccessResult } from "../../manage/accessRules/api.ts"
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { ask, isOpen, mayChange, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
@@ -24,7 +24,7 @@ const AccessRules = onDemand(async () => (await import("./AccessRules.tsx")).Acc
 
 const Tokens = onDemand(async () => (await import("./Tokens.tsx")).Tokens)
 const IssuerPage = onDemand(async () => (await import("./Tokens.tsx")).IssuerPage)
-const SsoForm = onDemand(async () => (await import("../sso/SsoForm.tsx")).SsoForm)
+const SsoForm = onDemand(async () => (await import("../../features/sso/dashboard/SsoForm.tsx")).SsoForm)
 
 export const Access = () => {
   const { parameters } = useShared(route)

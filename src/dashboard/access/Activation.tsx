@@ -3,7 +3,7 @@
 import type { Activation, Subject } from "../../manage/activation/api.ts"
 import type { ConfigChange, ConfigChanged } from "../../manage/config/api.ts"
 import type { Reloaded } from "../../manage/node/api.ts"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { ask, isOpen, mayChange, messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"

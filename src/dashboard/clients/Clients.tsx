@@ -4,7 +4,7 @@ import { useState } from "preact/hooks"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import type { Attention } from "../../manage/overview/api.ts"
 import type { SessionsPage } from "../../manage/sessions/api.ts"
-import { OrWatchForm, Watches } from "../../manage/watches/Watches.tsx"
+import { OrWatchForm, Watches } from "../../features/devices/dashboard/Watches.tsx"
 import { counted, protocolText } from "../format/numbers.ts"
 import { fitsInPath, isOpen, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
@@ -20,9 +20,9 @@ import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
 import { ClientLink, tenantColumn, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
 import { DeleteSessions } from "./DeleteSessions.tsx"
-import type { DeviceFilter } from "./DeviceList.tsx"
+import type { DeviceFilter } from "../../features/devices/dashboard/DeviceList.tsx"
 
-const DeviceList = onDemand(async () => (await import("./DeviceList.tsx")).DeviceList)
+const DeviceList = onDemand(async () => (await import("../../features/devices/dashboard/DeviceList.tsx")).DeviceList)
 const ClientDetails = onDemand(async () => (await import("./ClientDetails.tsx")).ClientDetails)
 
 const t = texts.clients

@@ -1,5 +1,5 @@
 // Prepares untrusted text for the page and for the shell.
-import { plainLetters } from "../../platform/plainLetters.ts"
+import { plainLetters } from "../../base/platform/plainLetters.ts"
 
 /** Control, direction and zero-width characters, and all spaces but the usual one. */
 export const invisible = /((?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}])/gu

@@ -1,5 +1,5 @@
 // Writes a change of settings as TOML and as a command. Pure. Neither text has a password or the value of a header.
-import { getOrInsert } from "../../std/collections.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { commandText, invisible } from "../format/names.ts"
 import { type Basis, type Change, findSetting, hidden, isPassword, type Value } from "./draft.ts"
 

@@ -2,7 +2,7 @@
 // whose entries differ from the store. So it never sends a hidden secret back.
 import type { Config, SettingDeclaration, TableDeclaration } from "../../manage/config/api.ts"
 import type { ListedSetting } from "../../manage/support/api.ts"
-import { tryOr } from "../../std/errors.ts"
+import { tryOr } from "../../base/std/errors.ts"
 
 export type Value = ListedSetting["value"]
 

@@ -3,7 +3,7 @@
 // Entries may be passwords. They stay only in the memory of this page, and another user does not get them.
 import { type FunctionComponent, render } from "preact"
 import { useLayoutEffect, useRef } from "preact/hooks"
-import type { Login } from "../../web/dashboard/login.ts"
+import type { Login } from "../../manage/web/dashboard/login.ts"
 import { login } from "../state/api.ts"
 import { question } from "../widgets/Dialog.tsx"
 

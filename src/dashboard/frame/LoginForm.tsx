@@ -1,7 +1,7 @@
 // Logs in by single sign-on, with an account or with an API key. It does not reveal whether the broker has accounts.
 import { useLayoutEffect, useState } from "preact/hooks"
-import type { LoginMethods } from "../../web/dashboard/login.ts"
-import { beginSso, ssoError } from "../sso/ssoLogin.ts"
+import type { LoginMethods } from "../../manage/web/dashboard/login.ts"
+import { beginSso, ssoError } from "../../features/sso/dashboard/ssoLogin.ts"
 import { loadLogin, logInWithKey, logInWithPassword, messageOf, proxyRefusal, request } from "../state/api.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"

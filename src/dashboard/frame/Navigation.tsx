@@ -1,6 +1,6 @@
 // The list of the parts. It stays at the side of a wide screen. On a narrow one, a button in the state line opens it.
 import { OwnPassword } from "../access/OwnPassword.tsx"
-import { isQuiet, useActiveAlerts } from "../alerts/useActiveAlerts.ts"
+import { isQuiet, useActiveAlerts } from "../../features/alerts/dashboard/useActiveAlerts.ts"
 import { isLoginByProxy, login, logOut } from "../state/api.ts"
 import { useFeatures } from "../state/inUse.ts"
 import { type Group, groups, partsIn } from "../state/parts.ts"

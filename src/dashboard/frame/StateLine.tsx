@@ -1,7 +1,7 @@
 // The first line of the page. It names the broker or the tenant, and says in words whether it works.
 import { useEffect } from "preact/hooks"
 import type { HealthState } from "../../metrics/AlertRow.ts"
-import { isQuiet, useActiveAlerts } from "../alerts/useActiveAlerts.ts"
+import { isQuiet, useActiveAlerts } from "../../features/alerts/dashboard/useActiveAlerts.ts"
 import { withMarks } from "../format/names.ts"
 import { spanText } from "../format/numbers.ts"
 import { login } from "../state/api.ts"

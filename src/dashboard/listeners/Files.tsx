@@ -1,5 +1,5 @@
 // The certificates and keys in the store. The card is hidden while there are none.
-import type { Certificates } from "../../manage/certificates/api.ts"
+import type { Certificates } from "../../features/certificates/api.ts"
 import type { FilesList, ListedFile } from "../../manage/files/api.ts"
 import { isOwnCa } from "../forms/PemFile.tsx"
 import { inPath } from "../state/api.ts"

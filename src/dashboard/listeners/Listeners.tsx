@@ -1,7 +1,7 @@
 // The addresses on which clients connect, the certificates for them, and the form for a listener.
 import { useState } from "preact/hooks"
 import { isTlsType, isWebSocketType, usualPorts } from "../../config/listenerTypes.ts"
-import type { CertificateMade, Certificates } from "../../manage/certificates/api.ts"
+import type { CertificateMade, Certificates } from "../../features/certificates/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import { type OpenDraft, useBasis, useDraft } from "../forms/basis.tsx"
 import { Control } from "../forms/Control.tsx"
@@ -19,11 +19,11 @@ import { plainText } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { AcmeConcerns, AcmeFields, AcmeHelp, hasDomains, useAcmeConcerns } from "./Acme.tsx"
+import { AcmeConcerns, AcmeFields, AcmeHelp, hasDomains, useAcmeConcerns } from "../../features/certificates/dashboard/Acme.tsx"
 import { CaButton, Files } from "./Files.tsx"
 
-const Cas = onDemand(async () => (await import("./Cas.tsx")).Cas)
-const ClientCertificates = onDemand(async () => (await import("./ClientCertificates.tsx")).ClientCertificates)
+const Cas = onDemand(async () => (await import("../../features/certificates/dashboard/Cas.tsx")).Cas)
+const ClientCertificates = onDemand(async () => (await import("../../features/certificates/dashboard/ClientCertificates.tsx")).ClientCertificates)
 
 const t = texts.listeners
 const manual = "docs/reference/listeners.md"

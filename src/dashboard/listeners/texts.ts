@@ -1,5 +1,5 @@
 // The texts of the card of the broker's own CAs.
-import type { Ca } from "../../manage/certificates/caApi.ts"
+import type { Ca } from "../../features/certificates/caApi.ts"
 import { counted } from "../format/numbers.ts"
 
 export const caTexts = {

@@ -1,9 +1,9 @@
 // Finds the simplest way for a client into the broker, for the commands that the page shows.
 import { isTlsType, isWebSocketType } from "../../config/listenerTypes.ts"
-import type { Certificates } from "../../manage/certificates/api.ts"
+import type { Certificates } from "../../features/certificates/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
-import { isLoopback } from "../../platform/addresses.ts"
+import { isLoopback } from "../../base/platform/addresses.ts"
 import { login } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 

@@ -1,10 +1,10 @@
 // Explains how to connect. Its badge turns green when the broker gets its first client.
 import { useEffect, useState } from "preact/hooks"
-import type { Certificates } from "../../manage/certificates/api.ts"
+import type { Certificates } from "../../features/certificates/api.ts"
 import type { Config } from "../../manage/config/api.ts"
 import type { CurrentLoad } from "../../manage/overview/api.ts"
 import type { UsersPage } from "../../manage/users/api.ts"
-import { isLoopback } from "../../platform/addresses.ts"
+import { isLoopback } from "../../base/platform/addresses.ts"
 import { commandText } from "../format/names.ts"
 import { CaButton } from "../listeners/Files.tsx"
 import { type Entrance, useEntrances } from "../listeners/useEntrance.ts"

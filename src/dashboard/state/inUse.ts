@@ -2,7 +2,7 @@
 // not in use, apart from the search of the settings and a choice after "Add".
 import type { Config } from "../../manage/config/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
-import type { TenantsPage } from "../../manage/tenants/api.ts"
+import type { TenantsPage } from "../../features/tenants/api.ts"
 import { isOpen } from "./api.ts"
 import { useResponses } from "./live.ts"
 import { Shared, useShared } from "./Shared.ts"

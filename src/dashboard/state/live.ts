@@ -2,7 +2,7 @@
 // the responses to all of them (web/dashboard/liveResponses.ts).
 // Invariant: there is at most one stream, and none while the page is hidden.
 import { useLayoutEffect, useState } from "preact/hooks"
-import type { LiveEvent } from "../../web/dashboard/liveResponses.ts"
+import type { LiveEvent } from "../../manage/web/dashboard/liveResponses.ts"
 import { texts } from "../texts.ts"
 import { isOpen, messageOf, request, withQuery } from "./api.ts"
 import { Shared } from "./Shared.ts"

@@ -1,5 +1,5 @@
 // Chooses the light or the dark theme. The page follows the system, until the user chooses the other theme.
-import { tryOr } from "../../std/errors.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { Shared } from "./Shared.ts"
 
 const system = matchMedia("(prefers-color-scheme: dark)")

@@ -1,6 +1,6 @@
 // The state of a bridge, a message rule, a plugin or a member, with its reason and its start.
-import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
-import { sumOf } from "../../std/collections.ts"
+import type { ListedMessageRule } from "../../features/messageRules/api.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { numberText, spanText, timeText } from "../format/numbers.ts"
 import { texts } from "../texts.ts"
 import { Badge, type Tone } from "../widgets/notices.tsx"

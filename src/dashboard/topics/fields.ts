@@ -2,7 +2,7 @@
 import { keysOf } from "../../manage/streams/fieldTable.ts"
 import { valueAt } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
-import { tryOr } from "../../std/errors.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import type { Content } from "../format/payload.ts"
 import type { ChartedField } from "./address.ts"
 

@@ -1,6 +1,6 @@
 // Shows and asks for the tenant of a row. None of this appears on a broker without tenants, or for a tenant's login.
 import { useEffect, useId, useState } from "preact/hooks"
-import type { TenantsPage } from "../../manage/tenants/api.ts"
+import type { TenantsPage } from "../../features/tenants/api.ts"
 import { ask, isOpen, withQuery } from "../state/api.ts"
 import { useInUse } from "../state/inUse.ts"
 import { route } from "../state/route.ts"

@@ -14,9 +14,9 @@ import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { qualifiedUserName } from "../../config/tenantNames.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
-import { inTimeSlices } from "../../otp/inSlices.ts"
-import { JsonError, readRoundedJson } from "../../platform/json/readJson.ts"
-import { InputError } from "../../std/InputError.ts"
+import { inTimeSlices } from "../../base/otp/inSlices.ts"
+import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
 import {
   auditChange,

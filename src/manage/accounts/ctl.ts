@@ -3,8 +3,8 @@ import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { qualifiedUserName } from "../../config/tenantNames.ts"
-import { listFlags, namedArgument, onlyTenant, tenantFlag, textFlag } from "../../terminal/flags.ts"
-import { plain, timeText } from "../../terminal/render.ts"
+import { listFlags, namedArgument, onlyTenant, tenantFlag, textFlag } from "../../base/terminal/flags.ts"
+import { plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the account, such as ann or acme/ann")
@@ -67,7 +67,7 @@ export const accountsCommand = Command.make("accounts").pipe(
   inHelp("Access", 4)
 )
 
-const logins = Effect.promise(() => import("../ctl/logIn.ts"))
+const logins = Effect.promise(() => import("../../features/sso/cli/logIn.ts"))
 
 export const loginCommand = Command.make("login", {
   ca: textFlag("provider-cacert", "FILE", "Trust the CA in this PEM file for the provider. The login remembers it")

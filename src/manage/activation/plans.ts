@@ -2,7 +2,7 @@
 // in after it. Pure. The page, `emqttd ctl` and `emqttd init` show these sentences.
 // A plan removes no authenticator and no source of access rules.
 import { isTlsType } from "../../config/listenerTypes.ts"
-import { isLoopback } from "../../platform/addresses.ts"
+import { isLoopback } from "../../base/platform/addresses.ts"
 import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
 import { readSources, writeSource } from "../../config/sections/authorization.ts"
 import type { AnonymousAccess, ListenerSettings, Settings } from "../../config/Settings.ts"

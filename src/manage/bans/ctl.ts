@@ -1,8 +1,8 @@
 // `emqttd ctl bans`.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../terminal/flags.ts"
-import { plain } from "../../terminal/render.ts"
+import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../base/terminal/flags.ts"
+import { plain } from "../../base/terminal/render.ts"
 import { ask, askForPage, inHelp, print, requireTenant } from "../ctl/subcommand.ts"
 import type { Ban } from "./api.ts"
 

@@ -8,7 +8,7 @@ import { Author } from "../Principal.ts"
 import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
-import { noTenant } from "../tenants/handlers.ts"
+import { noTenant } from "../../features/tenants/handlers.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
 
 export const handlers: Handlers<typeof BansApi> = (node) => ({

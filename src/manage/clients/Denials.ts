@@ -2,8 +2,8 @@
 // Invariant: the table is bounded, and strangers take no room in it.
 import { isStranger } from "../../access/isStranger.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
-import type { Sessions } from "../../session/Sessions.ts"
-import { BoundedMap } from "../../std/BoundedMap.ts"
+import type { Sessions } from "../../broker/session/Sessions.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { crowd, maxRefused } from "./Lockouts.ts"
 
 const recentMillis = 5 * 60_000

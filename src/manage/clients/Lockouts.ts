@@ -2,12 +2,12 @@
 // docs/operate/troubleshoot.md explains its rule. A name alone is never evidence, because anybody can claim one.
 // Invariant: all tables are bounded. An accepted CONNECT costs one lookup, and memory only for a new address.
 import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
-import { isPrivate, networkKey } from "../../platform/addresses.ts"
-import { withoutPort } from "../../platform/hostPort.ts"
-import type { Sessions } from "../../session/Sessions.ts"
-import { BoundedMap } from "../../std/BoundedMap.ts"
-import { getOrInsert } from "../../std/collections.ts"
-import type { Devices } from "../devices/Devices.ts"
+import { isPrivate, networkKey } from "../../base/platform/addresses.ts"
+import { withoutPort } from "../../base/platform/hostPort.ts"
+import type { Sessions } from "../../broker/session/Sessions.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import type { Devices } from "../../features/devices/Devices.ts"
 
 export const maxRefused = 5_000
 const maxNetworks = 2_048

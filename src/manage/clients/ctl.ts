@@ -1,7 +1,7 @@
 // `emqttd ctl clients`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import {
   listFlags,
   namedArgument,
@@ -10,8 +10,8 @@ import {
   sortFlag,
   tenantOfClient,
   textFlag
-} from "../../terminal/flags.ts"
-import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
+} from "../../base/terminal/flags.ts"
+import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
 import { askEvents, eventLines, lastSeenLines } from "../events/ctl.ts"
 import type { ClientDetails } from "./api.ts"

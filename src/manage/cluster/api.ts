@@ -1,7 +1,7 @@
 // The endpoints for the members of a cluster.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { type All, alone, everyone, merged, Missing, notWithWorkers } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"

@@ -8,8 +8,8 @@ import {
   memberStopped
 } from "../../cluster/alerts.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
-import { counted } from "../../std/text.ts"
-import type { AlertCheck } from "../alerts/AlertCheck.ts"
+import { counted } from "../../base/std/text.ts"
+import type { AlertCheck } from "../health/AlertCheck.ts"
 import { type ManagedNode, nodeName, oncePerNode } from "../server/ManagedNode.ts"
 
 const dayMillis = 86_400_000

@@ -1,14 +1,14 @@
 // `emqttd ctl cluster`. Each worker of a node is a member of its own.
 import { Array, Console, Effect, Schema } from "effect"
 import { Command } from "effect/cli"
-import { formatDuration } from "../../config/Quantity.ts"
+import { formatDuration } from "../../base/std/Quantity.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
-import { noNodeHint, permissionHint } from "../../platform/installation.ts"
-import { sumOf } from "../../std/collections.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { namedArgument, readLifetime, switchFlag, textFlag } from "../../terminal/flags.ts"
-import { aligned, plain, timeText } from "../../terminal/render.ts"
-import { backupCommand } from "../backups/ctl.ts"
+import { noNodeHint, permissionHint } from "../../base/platform/installation.ts"
+import { sumOf } from "../../base/std/collections.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { namedArgument, readLifetime, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import { aligned, plain, timeText } from "../../base/terminal/render.ts"
+import { backupCommand } from "../../features/backups/ctl.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
@@ -19,7 +19,7 @@ const pollMillis = 100
 const restartMillis = 5 * 60_000
 
 const send = Effect.fnUntraced(function* (socket: string, request: InviteRequest) {
-  const { requestHttpSocket } = yield* Effect.promise(() => import("../../http/requestHttpSocket.ts"))
+  const { requestHttpSocket } = yield* Effect.promise(() => import("../../broker/http/requestHttpSocket.ts"))
   const { InviteResponse } = yield* Effect.promise(() => import("./inviteMessages.ts"))
   const body = Buffer.from(JSON.stringify(request))
   const response = yield* requestHttpSocket(socket, new URL("http://localhost/invite"), {

@@ -1,7 +1,7 @@
 // Counts the records that no hand-over moves, so that a leave or an adoption can name them. They do not prevent it.
 import { Effect } from "effect"
-import { deadLetterKind } from "../../messageRules/DeadLetters.ts"
-import { stateKind } from "../../plugin/PluginStates.ts"
+import { deadLetterKind } from "../../features/messageRules/DeadLetters.ts"
+import { stateKind } from "../../features/plugins/PluginStates.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 

@@ -1,9 +1,9 @@
 // `emqttd ctl config`.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
-import { plain, timeText } from "../../terminal/render.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import { plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, askSecret, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import { getCommand } from "../support/ctl.ts"
 import type { Config, ConfigChange, ConfigChanged, Difference, NodeOutcome, RevisionEntry } from "./api.ts"

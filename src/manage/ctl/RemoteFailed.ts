@@ -1,6 +1,6 @@
 // A request of `emqttd ctl --url` that has failed, at the node or at the provider of its login.
 import { Data, Predicate } from "effect"
-import { exitWith } from "../../terminal/Exit.ts"
+import { exitWith } from "../../base/terminal/Exit.ts"
 
 /** `message` is one line without "emqttd:". */
 export class RemoteFailed extends Data.TaggedError("RemoteFailed")<{

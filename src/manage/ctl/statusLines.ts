@@ -1,6 +1,6 @@
 // The text of `emqttd ctl status`. Plain code, so that a health check can print it without loading Effect.
-import { hostPort } from "../../platform/hostPort.ts"
-import { aligned, bytesText, plain, spanText } from "../../terminal/render.ts"
+import { hostPort } from "../../base/platform/hostPort.ts"
+import { aligned, bytesText, plain, spanText } from "../../base/terminal/render.ts"
 import type { ListenerStatus } from "../listeners/api.ts"
 import type { Status } from "../node/api.ts"
 import { stateOf } from "../node/stateOf.ts"

@@ -3,9 +3,9 @@
 // Each run of `ctl` loads all subcommands. So they import only types from api.ts, and get the HTTP client
 // through this file when they run.
 import { Console, Context, Effect } from "effect"
-import { askPassword } from "../../terminal/askPassword.ts"
-import { ExitCode, type ExitWith, exitWith, JsonErrors } from "../../terminal/Exit.ts"
-import { aligned, plain } from "../../terminal/render.ts"
+import { askPassword } from "../../base/terminal/askPassword.ts"
+import { ExitCode, type ExitWith, exitWith, JsonErrors } from "../../base/terminal/Exit.ts"
+import { aligned, plain } from "../../base/terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
 
 /** The help of `emqttd ctl` lists the subcommands by task, in this order. */

@@ -1,7 +1,7 @@
 // `emqttd ctl dashboard`. It prints only the link on stdout, so that another program can open it.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { printNotice } from "../../terminal/printNotice.ts"
+import { printNotice } from "../../base/terminal/printNotice.ts"
 import { ask, inHelp, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 
 export const dashboardCommand = Command.make("dashboard", {}, () =>

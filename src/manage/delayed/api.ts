@@ -1,7 +1,7 @@
 // The endpoints for delayed messages. Each message waits on one node.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"

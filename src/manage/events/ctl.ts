@@ -1,9 +1,9 @@
 // `emqttd ctl events`: what happened to a client or an address. `emqttd ctl clients show` prints events too.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { namedArgument, switchFlag, tenantOfClient } from "../../terminal/flags.ts"
-import { plain, timeText } from "../../terminal/render.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { namedArgument, switchFlag, tenantOfClient } from "../../base/terminal/flags.ts"
+import { plain, timeText } from "../../base/terminal/render.ts"
 import { inHelp, nodeClient, print, printsJson, wrongUsage } from "../ctl/subcommand.ts"
 import type { ClientEvent } from "./api.ts"
 

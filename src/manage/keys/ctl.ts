@@ -2,9 +2,9 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
-import { isDotName } from "../../platform/isDotName.ts"
-import { listFlags, namedArgument, onlyTenant, readLifetime, tenantFlag, textFlag } from "../../terminal/flags.ts"
-import { plain } from "../../terminal/render.ts"
+import { isDotName } from "../../base/platform/isDotName.ts"
+import { listFlags, namedArgument, onlyTenant, readLifetime, tenantFlag, textFlag } from "../../base/terminal/flags.ts"
+import { plain } from "../../base/terminal/render.ts"
 import { ask, askForPage, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import type { ListedKey } from "./api.ts"
 

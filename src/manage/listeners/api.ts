@@ -1,7 +1,7 @@
 // The endpoints for the MQTT listeners.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { type All, everyone, merged } from "../combining.ts"
 import { changeByName, declared, group } from "../endpoint.ts"
 

@@ -1,9 +1,9 @@
 // Finds the limits at which the listeners refuse new clients.
 import { clientsLockedOut } from "../../access/alerts.ts"
-import { addressLimit, limitReached } from "../../listener/alerts.ts"
-import { isLimitOfAddress } from "../../listener/Overload.ts"
-import { counted } from "../../std/text.ts"
-import type { AlertCheck } from "../alerts/AlertCheck.ts"
+import { addressLimit, limitReached } from "../../broker/listener/alerts.ts"
+import { isLimitOfAddress } from "../../broker/listener/Overload.ts"
+import { counted } from "../../base/std/text.ts"
+import type { AlertCheck } from "../health/AlertCheck.ts"
 
 export const checks: ReadonlyArray<AlertCheck> = [{
   kinds: [limitReached, addressLimit],

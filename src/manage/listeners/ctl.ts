@@ -1,7 +1,7 @@
 // `emqttd ctl listeners`. `emqttd ctl status` prints the listeners too.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument } from "../../terminal/flags.ts"
+import { namedArgument } from "../../base/terminal/flags.ts"
 import { listenerLines } from "../ctl/statusLines.ts"
 import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 

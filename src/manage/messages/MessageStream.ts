@@ -3,12 +3,12 @@
 // Invariants: the queue has a limit in bytes. Messages above it are dropped, and the reader learns how many messages
 // are missing and where. After a change of the access rules the subscriptions are checked again before the next message
 // is sent. A message of a shared group that the reader does not get goes back to the group.
-import { noOwner, type Owner } from "../../ledger/Owner.ts"
+import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { RetainedReading } from "../../retain/RetainedTree.ts"
-import type { Route, Subscriber } from "../../router/Route.ts"
-import type { Subscription } from "../../router/Subscription.ts"
-import type { Groups } from "../../session/groups/Groups.ts"
+import type { RetainedReading } from "../../broker/retain/RetainedTree.ts"
+import type { Route, Subscriber } from "../../broker/router/Route.ts"
+import type { Subscription } from "../../broker/router/Subscription.ts"
+import type { Groups } from "../../broker/session/groups/Groups.ts"
 import {
   costOf,
   littleBytes,
@@ -16,8 +16,8 @@ import {
   MemoryUsage,
   partOf,
   sizeOf
-} from "../../session/outgoing/MemoryHolder.ts"
-import type { SessionServices } from "../../session/SessionServices.ts"
+} from "../../broker/session/outgoing/MemoryHolder.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
 
 type Entry =
   | { readonly _tag: "Message"; readonly message: Message; readonly isRetained: boolean }

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { Buffer } from "node:buffer"
-import { namedArgument, optionalArgument, switchFlag } from "../../terminal/flags.ts"
+import { namedArgument, optionalArgument, switchFlag } from "../../base/terminal/flags.ts"
 import { inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import { Refused } from "../errors.ts"
 

@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"

@@ -1,6 +1,6 @@
 // Finds the alerts about the parts of the node, and about its clock.
-import { counted } from "../../std/text.ts"
-import type { AlertCheck } from "../alerts/AlertCheck.ts"
+import { counted } from "../../base/std/text.ts"
+import type { AlertCheck } from "../health/AlertCheck.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { clockNotSet, clockStepped, partDown } from "./alerts.ts"
 

@@ -1,10 +1,10 @@
 // Collects the status of the node. It needs no part of the API, so a health check does not make the broker load that.
 import packageJson from "../../../package.json" with { type: "json" }
-import { memoryLimit } from "../../platform/memoryLimit.ts"
-import { runtimeName } from "../../platform/runtimeName.ts"
+import { memoryLimit } from "../../base/platform/memoryLimit.ts"
+import { runtimeName } from "../../base/platform/runtimeName.ts"
 import { lockReason } from "../../store/Losses.ts"
-import { monitorOf } from "../alerts/AlertMonitor.ts"
-import { alertHealth } from "../alerts/nodeHealth.ts"
+import { monitorOf } from "../health/AlertMonitor.ts"
+import { alertHealth } from "../health/nodeHealth.ts"
 import type { ListenerStatus } from "../listeners/api.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { recordersOf } from "../server/recorders.ts"

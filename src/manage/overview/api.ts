@@ -2,7 +2,7 @@
 import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { concernKinds, severities } from "../../metrics/AlertKind.ts"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { curveNames, curveRanges, joinValues, rounded } from "./curveNames.ts"

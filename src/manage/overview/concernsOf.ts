@@ -1,9 +1,9 @@
 // Lists the active alerts of this node in the form that `emqttd ctl attention` has had since its first release.
 import { strangersRefused } from "../../access/alerts.ts"
-import { clientLoop, clientsReconnecting } from "../../connection/alerts.ts"
+import { clientLoop, clientsReconnecting } from "../../broker/connection/alerts.ts"
 import { concernKinds, severities } from "../../metrics/AlertKind.ts"
 import type { Alert, Finding } from "../../metrics/Alerts.ts"
-import { alertRow } from "../alerts/alertRows.ts"
+import { alertRow } from "../health/alertRows.ts"
 import { reconnectingClients, refusedAddresses } from "../clients/checks.ts"
 import { wholeBroker } from "../Scope.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"

@@ -1,6 +1,6 @@
 // `emqttd ctl load` and `attention`. They print what the first page of the dashboard shows.
 import { Command } from "effect/cli"
-import { aligned, plain } from "../../terminal/render.ts"
+import { aligned, plain } from "../../base/terminal/render.ts"
 import { askAndPrint, inHelp } from "../ctl/subcommand.ts"
 import type { Attention, CurrentLoad } from "./api.ts"
 

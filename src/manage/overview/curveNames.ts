@@ -1,5 +1,5 @@
 // The curves that the broker keeps, and their ranges. The dashboard needs them without loading the API.
-import { sum } from "../../std/collections.ts"
+import { sum } from "../../base/std/collections.ts"
 
 const ofConsumer = ["in_per_second", "out_per_second", "dropped_per_second", "queued_messages"] as const
 

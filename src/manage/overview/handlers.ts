@@ -1,7 +1,7 @@
 // Returns the load that LoadRecorder.ts has recorded, and what needs attention.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { monitorOf } from "../alerts/AlertMonitor.ts"
+import { monitorOf } from "../health/AlertMonitor.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { recordersOf } from "../server/recorders.ts"
 import type { CurvesResponse, OverviewApi } from "./api.ts"

@@ -1,5 +1,5 @@
 // Reads the figures for the curves of a node. Each is a number that some part keeps, so clients cost no time.
-import { sum, sumOf } from "../../std/collections.ts"
+import { sum, sumOf } from "../../base/std/collections.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { NodeFigures } from "./LoadRecorder.ts"
 import type { Sample } from "./Curves.ts"

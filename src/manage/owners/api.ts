@@ -1,7 +1,7 @@
 // The endpoints that list the largest owners (ledger/Owner.ts) with what they hold.
 import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { ascending, sum, sumOf } from "../../std/collections.ts"
+import { ascending, sum, sumOf } from "../../base/std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { pageQuery } from "../pages.ts"

@@ -1,8 +1,8 @@
 // `emqttd ctl owners`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { numberFlag, optionalArgument, sortFlag } from "../../terminal/flags.ts"
-import { aligned, bytesText, plain } from "../../terminal/render.ts"
+import { numberFlag, optionalArgument, sortFlag } from "../../base/terminal/flags.ts"
+import { aligned, bytesText, plain } from "../../base/terminal/render.ts"
 import { ask, inHelp, print } from "../ctl/subcommand.ts"
 import { defaultLimit, withinLimit } from "../pages.ts"
 import { amountNames } from "./amounts.ts"

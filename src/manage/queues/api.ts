@@ -1,7 +1,7 @@
 // The endpoints for the messages in the queue of a session or a shared group.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { type All, holder, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"

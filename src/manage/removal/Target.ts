@@ -2,7 +2,7 @@
 import { hasEnded, type Published, type Removal } from "../../access/removal/Removals.ts"
 import { sessionIdOf, tenantOfSession } from "../../config/sessionIds.ts"
 import { isTenantKey, type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
-import { messageOwner, tenantOfOwner } from "../../ledger/Owner.ts"
+import { messageOwner, tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 

@@ -2,7 +2,7 @@
 // node deletes its own part when the marker arrives (purge.ts).
 import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sum } from "../../std/collections.ts"
+import { sum } from "../../base/std/collections.ts"
 import { type All, alone, merged, Missing, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"

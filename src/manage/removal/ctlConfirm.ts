@@ -1,8 +1,8 @@
 // The dialogue of `emqttd ctl tenants remove` and `emqttd ctl users delete --purge`.
 import { Console, Effect, Record } from "effect"
-import { askLine, hasPerson } from "../../terminal/askLine.ts"
-import { switchFlag } from "../../terminal/flags.ts"
-import { aligned, plain } from "../../terminal/render.ts"
+import { askLine, hasPerson } from "../../base/terminal/askLine.ts"
+import { switchFlag } from "../../base/terminal/flags.ts"
+import { aligned, plain } from "../../base/terminal/render.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, print, printsJson, wrongUsage } from "../ctl/subcommand.ts"
 import type { RemovalPreview, Removed } from "./api.ts"

@@ -8,7 +8,7 @@ import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { backoffMillis } from "../../std/backoff.ts"
+import { backoffMillis } from "../../base/std/backoff.ts"
 import { storeTrouble } from "../../store/alerts.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 

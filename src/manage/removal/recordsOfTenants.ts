@@ -1,7 +1,7 @@
 // The replicated records that go with their tenant. test/tenants/removalPolicies.ts accounts for all other kinds.
 import { accountKind } from "../../access/accounts/Account.ts"
 import { loginKind } from "../../access/accounts/Logins.ts"
-import { personLoginKind } from "../../access/accounts/PersonLogins.ts"
+import { personLoginKind } from "../../features/sso/PersonLogins.ts"
 import type { Ban } from "../../access/bans/Ban.ts"
 import { banKind } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKeys.ts"

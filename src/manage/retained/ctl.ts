@@ -1,7 +1,7 @@
 // `emqttd ctl retained`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import {
   listFlags,
   namedArgument,
@@ -10,8 +10,8 @@ import {
   sortFlag,
   tenantFlag,
   textFlag
-} from "../../terminal/flags.ts"
-import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
+} from "../../base/terminal/flags.ts"
+import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
 import type { ShownPayload } from "../messages/messageFields.ts"
 import type { RetainedMessage } from "./api.ts"

@@ -3,10 +3,10 @@
 // (jointResponse.ts).
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
-import type { Work } from "../../otp/inSlices.ts"
-import { BinaryHeap } from "../../std/BinaryHeap.ts"
-import { sumOf } from "../../std/collections.ts"
-import { fnv1a } from "../../std/hash.ts"
+import type { Work } from "../../base/otp/inSlices.ts"
+import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
+import { sumOf } from "../../base/std/collections.ts"
+import { fnv1a } from "../../base/std/hash.ts"
 import { Invalid } from "../errors.ts"
 import {
   comparePositions,

@@ -1,8 +1,8 @@
 // Reads the body of a request as JSON. All endpoints use it, so they have the same limits and the same messages.
 // The body is read as it was sent or not at all. `request.text()` would replace bytes that are not UTF-8.
 import { Buffer, isUtf8 } from "node:buffer"
-import { Decimal, type Json } from "../../platform/json/Json.ts"
-import { deepestJson, JsonError, readJson } from "../../platform/json/readJson.ts"
+import { Decimal, type Json } from "../../base/platform/json/Json.ts"
+import { deepestJson, JsonError, readJson } from "../../base/platform/json/readJson.ts"
 
 export class BodyError {
   /** It quotes nothing of the body, which may contain a password. */

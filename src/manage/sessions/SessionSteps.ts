@@ -1,7 +1,7 @@
 // Runs steps in the turns of many sessions, and waits for them. A later slice or timer does not prove that they have
 // run, because a busy scheduler spreads them over several turns.
 import { Effect, Latch } from "effect"
-import type { Session } from "../../session/Session.ts"
+import type { Session } from "../../broker/session/Session.ts"
 
 export class SessionSteps {
   private pending = 0

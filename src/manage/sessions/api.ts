@@ -1,7 +1,7 @@
 // The endpoints for sessions. A session may outlive the connection of its client.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { ClientDetails } from "../clients/api.ts"
 import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"

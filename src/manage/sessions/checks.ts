@@ -2,10 +2,10 @@
 import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
-import { abandonedQueue, jobStuck, longQueue } from "../../session/alerts.ts"
-import type { Session } from "../../session/Session.ts"
-import { counted } from "../../std/text.ts"
-import type { AlertCheck } from "../alerts/AlertCheck.ts"
+import { abandonedQueue, jobStuck, longQueue } from "../../broker/session/alerts.ts"
+import type { Session } from "../../broker/session/Session.ts"
+import { counted } from "../../base/std/text.ts"
+import type { AlertCheck } from "../health/AlertCheck.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 
 const dayMillis = 86_400_000

@@ -1,7 +1,7 @@
 // `emqttd ctl sessions`.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { parseDuration } from "../../config/Quantity.ts"
+import { parseDuration } from "../../base/std/Quantity.ts"
 import {
   choiceFlag,
   listFlags,
@@ -12,8 +12,8 @@ import {
   switchFlag,
   tenantOfClient,
   textFlag
-} from "../../terminal/flags.ts"
-import { plain, timeText } from "../../terminal/render.ts"
+} from "../../base/terminal/flags.ts"
+import { plain, timeText } from "../../base/terminal/render.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { SessionsDeleted } from "./api.ts"

@@ -1,7 +1,7 @@
 // The endpoints for the store of a running node: the size of each kind of state, and the losses by damage.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { merged, missing, sumByName } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"

@@ -2,8 +2,8 @@
 import { Effect } from "effect"
 import { statfs } from "node:fs/promises"
 import { thisNode } from "../../metrics/Alerts.ts"
-import { abandonedSessions } from "../../session/alerts.ts"
-import { bytesText, counted } from "../../std/text.ts"
+import { abandonedSessions } from "../../broker/session/alerts.ts"
+import { bytesText, counted } from "../../base/std/text.ts"
 import {
   backupFailing,
   diskNearlyFull,
@@ -14,7 +14,7 @@ import {
   storeNearlyFull
 } from "../../store/alerts.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
-import type { AlertCheck } from "../alerts/AlertCheck.ts"
+import type { AlertCheck } from "../health/AlertCheck.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 
 /** Abandoned sessions fill the disk on purpose, and give way when the space is needed. */

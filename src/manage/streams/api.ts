@@ -2,7 +2,7 @@
 // The node that gets a request for messages reads them from all nodes itself, and names those that are absent.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { type All, gathered, joinByName, merged, Missing, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"

@@ -2,9 +2,9 @@
 // A response that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
 import { Console, Effect, Stream } from "effect"
 import { Command, Flag } from "effect/cli"
-import { readRoundedJson } from "../../platform/json/readJson.ts"
-import { lossText } from "../../stream/reading/LogSource.ts"
-import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { lossText } from "../../broker/stream/reading/LogSource.ts"
+import { ExitCode, exitWith, failIfInterrupted } from "../../base/terminal/Exit.ts"
 import {
   choiceFlag,
   namedArgument,
@@ -13,8 +13,8 @@ import {
   requiredFlag,
   switchFlag,
   textFlag
-} from "../../terminal/flags.ts"
-import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
+} from "../../base/terminal/flags.ts"
+import { aligned, bytesText, plain, spanText, timeText } from "../../base/terminal/render.ts"
 import type { Missing } from "../combining.ts"
 import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"

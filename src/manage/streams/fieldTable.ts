@@ -1,7 +1,7 @@
 // Writes the values of fields as CSV for a spreadsheet, one column for each field. The broker uses it for streams, and
 // the page for live values. Pure. No cell is a formula, and a number keeps all its digits.
-import { startsAsFormula, withoutInnerFormulas } from "../../platform/spreadsheetText.ts"
-import { unicodeEscape } from "../../std/text.ts"
+import { startsAsFormula, withoutInnerFormulas } from "../../base/platform/spreadsheetText.ts"
+import { unicodeEscape } from "../../base/std/text.ts"
 import { isDecimal } from "../topicTree/chartedNumber.ts"
 import type { ExportQuery } from "./api.ts"
 

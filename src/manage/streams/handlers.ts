@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { shownStream } from "../../stream/tenantStreamNames.ts"
+import { shownStream } from "../../broker/stream/tenantStreamNames.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { CurrentPrincipal } from "../Principal.ts"

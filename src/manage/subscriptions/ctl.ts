@@ -9,8 +9,8 @@ import {
   sortFlag,
   tenantOfClient,
   textFlag
-} from "../../terminal/flags.ts"
-import { plain } from "../../terminal/render.ts"
+} from "../../base/terminal/flags.ts"
+import { plain } from "../../base/terminal/render.ts"
 import { clientId } from "../clients/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 

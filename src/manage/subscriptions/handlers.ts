@@ -2,9 +2,9 @@
 // of the session.
 import { Effect } from "effect"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
-import type { Subscription } from "../../router/Subscription.ts"
-import { AdministratorRequest, type ConnectionEvent } from "../../session/ClientConnection.ts"
-import type { Session } from "../../session/Session.ts"
+import type { Subscription } from "../../broker/router/Subscription.ts"
+import { AdministratorRequest, type ConnectionEvent } from "../../broker/session/ClientConnection.ts"
+import type { Session } from "../../broker/session/Session.ts"
 import { subscriptionRow } from "../clients/handlers.ts"
 import { NotFound, refuse, type Refused } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"

@@ -2,8 +2,8 @@
 // message while somebody asks for these figures (TrafficWatch.ts).
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
 import type { Message } from "../../mqtt/Message.ts"
-import type { MessageCounter } from "../../publish/MessageHooks.ts"
-import { longestName, maxLevels, shortValueBytes } from "../../stream/KeptTopics.ts"
+import type { MessageCounter } from "../../broker/publish/MessageHooks.ts"
+import { longestName, maxLevels, shortValueBytes } from "../../broker/stream/KeptTopics.ts"
 
 const windowMillis = 5_000
 

@@ -2,8 +2,8 @@
 // Counting stops two minutes after the last request. A message then costs only one comparison. After an hour the memory
 // is free.
 import { tenantOfTopic } from "../../config/tenantNames.ts"
-import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
-import type { Work } from "../../otp/inSlices.ts"
+import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import type { Work } from "../../base/otp/inSlices.ts"
 import { oncePerNode } from "../server/ManagedNode.ts"
 import { type Meter, Traffic } from "./Traffic.ts"
 

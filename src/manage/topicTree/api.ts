@@ -3,7 +3,7 @@
 // The size of a response is limited, however many topics and messages there are.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { ascending, sumOf } from "../../std/collections.ts"
+import { ascending, sumOf } from "../../base/std/collections.ts"
 import { type All, holder, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"

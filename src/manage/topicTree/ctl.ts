@@ -1,7 +1,7 @@
 // `emqttd ctl topics tree`.
 import { Command } from "effect/cli"
-import { optionalArgument, switchFlag, textFlag } from "../../terminal/flags.ts"
-import { aligned, plain } from "../../terminal/render.ts"
+import { optionalArgument, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import { aligned, plain } from "../../base/terminal/render.ts"
 import { askAndPrint } from "../ctl/subcommand.ts"
 import type { Branches } from "./api.ts"
 

@@ -2,8 +2,8 @@
 // Invariant: one search costs at most `maxSteps`, however many topics there are.
 import { nearest } from "../../config/suggest.ts"
 import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
-import type { Work } from "../../otp/inSlices.ts"
-import { longestName, maxLevels } from "../../stream/KeptTopics.ts"
+import type { Work } from "../../base/otp/inSlices.ts"
+import { longestName, maxLevels } from "../../broker/stream/KeptTopics.ts"
 import type { NearMiss } from "./api.ts"
 
 export interface KnownTopics<Entry> {

@@ -1,8 +1,8 @@
 // `emqttd ctl topics`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { listFlags, namedArgument, onlyTenant } from "../../terminal/flags.ts"
-import { plain } from "../../terminal/render.ts"
+import { listFlags, namedArgument, onlyTenant } from "../../base/terminal/flags.ts"
+import { plain } from "../../base/terminal/render.ts"
 import { ask, askForPage, inHelp, nodeClient, printPage } from "../ctl/subcommand.ts"
 import { withinLimit, writeCursor } from "../pages.ts"
 import { topicTreeCommand } from "../topicTree/ctl.ts"

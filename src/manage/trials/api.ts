@@ -5,7 +5,7 @@
 // `channel` sends a test.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { typesWithTables } from "../../config/sections/sinks.ts"
+import { typesWithTables } from "../../features/messageRules/settings/sinks.ts"
 import { type All, alone, merged } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
 import { declared, group } from "../endpoint.ts"

@@ -1,10 +1,10 @@
 // `emqttd ctl token`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { askToken } from "../../terminal/askPassword.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { textFlag } from "../../terminal/flags.ts"
-import { aligned, plain, timeText } from "../../terminal/render.ts"
+import { askToken } from "../../base/terminal/askPassword.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { textFlag } from "../../base/terminal/flags.ts"
+import { aligned, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { TokenDryRun } from "./api.ts"
 

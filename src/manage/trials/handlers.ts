@@ -2,18 +2,18 @@
 // Each connection of a dry run has the limits of `[outbound]`, even if its address is in the settings file. Only a
 // saved channel and a token are tested as they are, because these tests have to show what would really happen.
 import { Effect } from "effect"
-import { adviceFor, certificateText, stepText } from "../../bridge/dryRun/stepText.ts"
-import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "../../bridge/dryRun/tryRemote.ts"
+import { adviceFor, certificateText, stepText } from "../../features/bridges/dryRun/stepText.ts"
+import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "../../features/bridges/dryRun/tryRemote.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { BridgeSettings, Settings, SinkSettings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
-import { openSink } from "../../messageRules/openSink.ts"
-import { fullReason, type SinkFailed, type SinkHost } from "../../messageRules/Sink.ts"
-import { columnsError, createTableSql } from "../../messageRules/sinks/sql/proposeTable.ts"
-import type { TemplateInvalid } from "../../messageRules/template.ts"
+import { openSink } from "../../features/messageRules/openSink.ts"
+import { fullReason, type SinkFailed, type SinkHost } from "../../features/messageRules/Sink.ts"
+import { columnsError, createTableSql } from "../../features/messageRules/sinks/sql/proposeTable.ts"
+import type { TemplateInvalid } from "../../features/messageRules/template.ts"
 import { harmlessLimit } from "../../metrics/generalAlerts.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import { unknownKinds } from "../channels/unknownKinds.ts"
+import { unknownKinds } from "../../features/alerts/channels/unknownKinds.ts"
 import { draftChange, invalid, readOnlyBecause } from "../config/draftChange.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
@@ -31,9 +31,9 @@ import type {
   TokenDraft,
   TrialsApi
 } from "./api.ts"
-import { tryChannel } from "./tryChannel.ts"
-import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } from "./tryDraftRule.ts"
-import { trySso } from "./trySso.ts"
+import { tryChannel } from "../../features/alerts/channels/tryChannel.ts"
+import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } from "../../features/messageRules/tryDraftRule.ts"
+import { trySso } from "../../features/sso/trySso.ts"
 
 const maxDryRuns = 16
 /** Somebody waits for the response, so no step takes longer. */
@@ -104,7 +104,7 @@ const dryRunSink = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDr
 const dryRunKafkaSource = Effect.fnUntraced(function* (node: ManagedNode, draft: ChannelDraft) {
   const settings = yield* settingsOf(node, draft)
   const source = yield* named("kafka_sources", settings.kafka_sources, draft.name)
-  const { trySource } = yield* Effect.promise(() => import("../../bridge/kafka/trySource.ts"))
+  const { trySource } = yield* Effect.promise(() => import("../../features/kafka/source/trySource.ts"))
   yield* logChange(node, "kafka source tested", { source: source.name })
   return yield* trySource(limited(source, settings))
 })

@@ -3,7 +3,7 @@
 import type { KeptRule, RuleTable } from "../../access/rules/RuleDatabase.ts"
 import { shortUserName, type TenantKey } from "../../config/tenantNames.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
-import { InputError } from "../../std/InputError.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { obstacleToRule } from "../accessRules/handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 

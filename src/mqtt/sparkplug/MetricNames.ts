@@ -1,7 +1,7 @@
 // The names and types that a birth of Sparkplug B gives its metrics. Later messages may have only an alias, and no
 // type.
 // The memory is near the size of the birth. So there is one text and one table, and no object for a metric.
-import { ascending } from "../../std/collections.ts"
+import { ascending } from "../../base/std/collections.ts"
 import { orError, ProtobufError, ValueCount } from "./readProtobuf.ts"
 import { readWireNames, type WireMetric } from "./wirePayload.ts"
 

@@ -1,7 +1,7 @@
 // Reads a message of Protocol Buffers by a table of its fields, as far as Sparkplug needs it. It runs in browsers too.
 // No integer is rounded, and any bytes give either a result or a ProtobufError.
-import { getOrInsert } from "../../std/collections.ts"
-import { catching } from "../../std/errors.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { catching } from "../../base/std/errors.ts"
 import { isValidUtf8 } from "../scanUtf8.ts"
 
 /** An integer is a `number` up to 2^53 and a `bigint` above. */

@@ -2,8 +2,8 @@
 // runs in steps between the commits. Each step is one transaction. Part of the LogStore.
 // Invariants: the tail forgets a change only after the tables have it. A step that is done twice changes nothing the
 // second time, because it counts the users of messages by what it really adds and removes.
-import { sumOf } from "../../std/collections.ts"
-import { invariant } from "../../std/invariant.ts"
+import { sumOf } from "../../base/std/collections.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { seal } from "./checksums.ts"
 import { isShared, messageNumberOf, owedBytesOf, withExchange } from "./deliveryRecords.ts"

@@ -3,8 +3,8 @@
 // deletes the rows. SQLite's thread calls the methods one after the other. PostgreSQL's engine may read during a
 // commit, but not during a checkpoint step.
 // Invariant: the log never has much more than twice `tailBytes`. So memory and the replay at a start are bounded.
-import { invariant } from "../../std/invariant.ts"
-import { compareText } from "../../std/SortedMap.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import { compareText } from "../../base/std/SortedMap.ts"
 import type { PageWanted, StoredHighest, StoreStats } from "../Engine.ts"
 import { lossKind } from "../Loss.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"

@@ -1,6 +1,6 @@
 // The reading methods of both engines and of their readers. Each sends a request to the LogStore and decodes the page, on the event loop.
 import { Effect } from "effect"
-import { invariant } from "../../std/invariant.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import {
   type DeliveryPage,
   pageOf,

@@ -1,7 +1,7 @@
 // The changes of one session's queue that are in the log, and perhaps not in its chunks. Plain state of the Tail.
 // Invariant: a delivery in `added` that is not finished replaces one in a chunk. Any other delivery of a chunk counts
 // unless a range in `finished` has it. So it does no harm if the chunks have some of these changes already.
-import { firstWhere } from "../../std/SortedMap.ts"
+import { firstWhere } from "../../base/std/SortedMap.ts"
 import type { LogRecord } from "./LogRecord.ts"
 
 export interface Delivery {

@@ -1,7 +1,7 @@
 // Reads the queues of sessions: the chunks of the tables with the changes of the tail. Part of the LogStore. A damaged
 // delivery is never returned. It is reported once and counts as finished, so the next checkpoint removes it.
-import { increment, sumOf } from "../../std/collections.ts"
-import { invariant } from "../../std/invariant.ts"
+import { increment, sumOf } from "../../base/std/collections.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { deliveryPageBytes, type PageWanted } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { recordsIn } from "./checksums.ts"

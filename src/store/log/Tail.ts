@@ -2,8 +2,8 @@
 // each row. Reads lay it over the tables, and a Checkpoint empties it into them. Plain state of the LogStore.
 // Invariant: the tables with the tail give the same result if the tables have some of its changes already. So a start
 // can replay the whole log, wherever a checkpoint was interrupted.
-import { invariant } from "../../std/invariant.ts"
-import { SortedMap } from "../../std/SortedMap.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import { SortedMap } from "../../base/std/SortedMap.ts"
 import type { StoredHighest } from "../Engine.ts"
 import { messageNumberOf } from "./deliveryRecords.ts"
 import { type LogRecord, Operation } from "./LogRecord.ts"

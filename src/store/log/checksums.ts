@@ -1,5 +1,5 @@
 // Gives records their CRC-32 checksums, and checks them.
-import { crc32 } from "../../platform/crc32.ts"
+import { crc32 } from "../../base/platform/crc32.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { checksumSize, endOf, LogRecord } from "./LogRecord.ts"
 

@@ -1,6 +1,6 @@
 // Stores of the formats 1 and 2 have a row for each delivery and no log. Each engine shows such a row as a chunk with
 // one delivery. So the LogStore can read these stores, migrate them, and adopt them without changing their format.
-import { sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import type { StoredHighest } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"

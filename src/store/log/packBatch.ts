@@ -1,7 +1,7 @@
 // Packs a batch of changes into the records of one row of the log, on the event loop. The records are in the order in
 // which they must be applied. A message comes before its deliveries.
-import { increment } from "../../std/collections.ts"
-import { invariant } from "../../std/invariant.ts"
+import { increment } from "../../base/std/collections.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { Changes, MessageRow } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { exchangeOf, writeMessage, writeRecord, writeSession, writeSubscription } from "../records/rows.ts"

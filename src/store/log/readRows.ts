@@ -1,7 +1,7 @@
 // Reads pages of sessions, retained messages and records: the rows of the tables with the changes of the tail. A page
 // is bytes, which PageReader.ts reads on the event loop. Part of the LogStore. A page is empty only at the end.
-import { ascending, sumOf } from "../../std/collections.ts"
-import { compareText, firstWhere, type SortedMap } from "../../std/SortedMap.ts"
+import { ascending, sumOf } from "../../base/std/collections.ts"
+import { compareText, firstWhere, type SortedMap } from "../../base/std/SortedMap.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { type LogRecord, Operation } from "./LogRecord.ts"
 import type { Queues } from "./Queues.ts"

@@ -1,7 +1,7 @@
 // The tables of the LogStore in PostgreSQL. The caller says how statements and transactions run.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
-import { catching } from "../../std/errors.ts"
+import { catching } from "../../base/std/errors.ts"
 import { type LogRecord, Operation } from "../log/LogRecord.ts"
 import { recordKeyOf, topicOf } from "../log/packBatch.ts"
 import {

@@ -1,6 +1,6 @@
 // Reads and writes chunks and shared messages in PostgreSQL: in the tables of today, or in those of the formats 1 and 2.
 import { Effect } from "effect"
-import { catching } from "../../std/errors.ts"
+import { catching } from "../../base/std/errors.ts"
 import { recordsIn } from "../log/checksums.ts"
 import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/format2.ts"
 import {

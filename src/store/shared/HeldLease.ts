@@ -3,7 +3,7 @@
 // own lease sees no other lease as lost.
 import { Deferred, Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { Signal } from "../../std/hooks.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
 import { allowedSilence, leaseMillis, LeaseWatch, renewMillis } from "./LeaseWatch.ts"
 import { Stage } from "./OwnerTable.ts"

@@ -3,7 +3,7 @@
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { newDatabase } from "../../platform/sqlite.ts"
+import { newDatabase } from "../../base/platform/sqlite.ts"
 import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder } from "../log/LossRecorder.ts"
 import { runNow } from "../log/Tables.ts"

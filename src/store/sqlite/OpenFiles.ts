@@ -1,8 +1,8 @@
 // Remembers the inodes of an open store, and finds out whether their paths still lead to them. SQLite goes on writing to
 // a file that was deleted, replaced or hidden by a mount, and the next start would not find these commits.
 import * as fs from "node:fs"
-import { isWindows } from "../../platform/windows/isWindows.ts"
-import { errorCode } from "../../std/errors.ts"
+import { isWindows } from "../../base/platform/windows/isWindows.ts"
+import { errorCode } from "../../base/std/errors.ts"
 
 export interface DisplacedFile {
   readonly file: string

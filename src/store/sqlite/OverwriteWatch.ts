@@ -3,8 +3,8 @@
 // and the content decides: `touch`, and a WAL checkpoint of a tool such as sqlite3, leave a state of our own history.
 import * as fs from "node:fs"
 import { pathToFileURL } from "node:url"
-import { newDatabase } from "../../platform/sqlite.ts"
-import { tryOr } from "../../std/errors.ts"
+import { newDatabase } from "../../base/platform/sqlite.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { storeError } from "./failures.ts"
 
 /** How far the file alone has come, without its write-ahead log. */

@@ -3,7 +3,7 @@
 // a ballast of rows of zeros whose deletion makes free pages, and a margin that new messages leave free. Part of the
 // StoreFile. On a disk with much free space, only the write-ahead log is padded, once in a run.
 import * as fs from "node:fs"
-import { ownUser } from "../../platform/dataFiles.ts"
+import { ownUser } from "../../base/platform/dataFiles.ts"
 import { freeBytesAt, reservePartOf, reserveParts } from "../Space.ts"
 import type { Opened } from "./GuardedDatabase.ts"
 import type { Statements } from "./Statements.ts"

@@ -5,10 +5,10 @@ import { Effect, Latch } from "effect"
 import { statfsSync } from "node:fs"
 import * as path from "node:path"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { missingSqlite } from "../../platform/sqlite.ts"
-import { type LeanThread, threads } from "../../platform/threads.ts"
-import { errorMessage, tryOr } from "../../std/errors.ts"
-import { invariant } from "../../std/invariant.ts"
+import { missingSqlite } from "../../base/platform/sqlite.ts"
+import { type LeanThread, threads } from "../../base/platform/threads.ts"
+import { errorMessage, tryOr } from "../../base/std/errors.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import {
   type Changes,
   type Engine,

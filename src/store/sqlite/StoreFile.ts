@@ -4,7 +4,7 @@
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
+import { checkDataFile, createDataFile } from "../../base/platform/dataFiles.ts"
 import type { StoredHighest } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadResult } from "../log/LogStore.ts"

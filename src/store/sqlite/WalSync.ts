@@ -3,7 +3,7 @@
 // After a failed sync, Linux counts the pages as written, and SQLite believes in its commit. So this keeps their bytes.
 // Invariant: nothing else is written to the database until `repair` has brought these bytes to the disk.
 import * as fs from "node:fs"
-import { tryOr } from "../../std/errors.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { type Frame, pageBytes, readAt, scanWal } from "./pages/scanWal.ts"
 import type { Statements } from "./Statements.ts"
 

@@ -1,6 +1,6 @@
 // The checksum of a stored row: CRC-32 of its keys and its body, in the last four bytes of the body. It reveals changed
 // bytes, and a row under a wrong key.
-import { crc32 } from "../../platform/crc32.ts"
+import { crc32 } from "../../base/platform/crc32.ts"
 import { flipBack, intactChecksum } from "../log/checksums.ts"
 import { checksumSize } from "../log/LogRecord.ts"
 import type { Lost } from "../log/Tables.ts"

@@ -3,7 +3,7 @@
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import { pathToFileURL } from "node:url"
-import { newDatabase } from "../../platform/sqlite.ts"
+import { newDatabase } from "../../base/platform/sqlite.ts"
 import { storeError } from "./failures.ts"
 import { isWalDamaged } from "./integrity.ts"
 import { shareLock } from "./takeLock.ts"

@@ -1,8 +1,8 @@
 // Turns errors of SQLite into the broker's kinds of failure, by result codes and system error codes.
 import * as fs from "node:fs"
-import { checkDataFile, createDataFile, NotOwnFile } from "../../platform/dataFiles.ts"
-import { permissionHint } from "../../platform/installation.ts"
-import { errorCode, errorMessage } from "../../std/errors.ts"
+import { checkDataFile, createDataFile, NotOwnFile } from "../../base/platform/dataFiles.ts"
+import { permissionHint } from "../../base/platform/installation.ts"
+import { errorCode, errorMessage } from "../../base/std/errors.ts"
 import type { StoreFailureKind } from "../Engine.ts"
 
 /** A failure whose kind and text are final. */

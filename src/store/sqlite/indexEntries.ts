@@ -1,6 +1,6 @@
 // Notices a flipped bit in an entry of an index. `findDamage` has checked their order, so such an entry is still beside
 // its right position. But a search for its key would miss it.
-import { compareText } from "../../std/SortedMap.ts"
+import { compareText } from "../../base/std/SortedMap.ts"
 import { type Chunk, keyColumns } from "../log/Tables.ts"
 import { BrokenStructure } from "./failures.ts"
 import { asBytes, type Statements, wholeText } from "./Statements.ts"

@@ -3,7 +3,7 @@
 // each store has its snapshot. The snapshots together then show what a power failure at that moment would have left,
 // and a cluster recovers from that.
 import type { DatabaseSync } from "node:sqlite"
-import { newDatabase } from "../../platform/sqlite.ts"
+import { newDatabase } from "../../base/platform/sqlite.ts"
 import { StoreError, storeError } from "./failures.ts"
 import { numberOf } from "./schema.ts"
 

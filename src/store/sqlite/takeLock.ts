@@ -3,9 +3,9 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { DatabaseSync } from "node:sqlite"
-import { checkDataFile, createDataFile, syncFolder } from "../../platform/dataFiles.ts"
-import { hints, installationOf } from "../../platform/installation.ts"
-import { newDatabase } from "../../platform/sqlite.ts"
+import { checkDataFile, createDataFile, syncFolder } from "../../base/platform/dataFiles.ts"
+import { hints, installationOf } from "../../base/platform/installation.ts"
+import { newDatabase } from "../../base/platform/sqlite.ts"
 import { openError, StoreError, storeError } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
 

@@ -2,8 +2,8 @@
 // ignores whatever follows its last commit. Part of the Reserve.
 // Invariant: a kept log loses its header before SQLite sees it again, so none of its commits is ever replayed.
 import * as fs from "node:fs"
-import { checkDataFile } from "../../platform/dataFiles.ts"
-import { errorCode } from "../../std/errors.ts"
+import { checkDataFile } from "../../base/platform/dataFiles.ts"
+import { errorCode } from "../../base/std/errors.ts"
 import { freeBytesAt } from "../Space.ts"
 import { unusedWalByte } from "./pages/scanWal.ts"
 

@@ -1,8 +1,8 @@
 // The thread that uses the database. SQLite waits for the disk here and never on the event loop. This file is an entry
 // point of the build. It responds to every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
-import { CompilerPacer } from "../../platform/compiler.ts"
-import { heapLimiter } from "../../platform/heapLimiter.ts"
+import { CompilerPacer } from "../../base/platform/compiler.ts"
+import { heapLimiter } from "../../base/platform/heapLimiter.ts"
 import type { Space } from "../Space.ts"
 import { StoreError, storeError } from "./failures.ts"
 import {

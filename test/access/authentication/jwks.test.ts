@@ -10,7 +10,7 @@ import { makeAuthenticator } from "../../../src/access/authenticators/jwt/authen
 import type { AuthJwtSettings } from "../../../src/access/authenticators/jwt/declaration.ts"
 import { KeptKeys } from "../../../src/access/tokens/KeptKeys.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
-import { markManagementPort } from "../../../src/platform/outbound/addressGuard.ts"
+import { markManagementPort } from "../../../src/base/platform/outbound/addressGuard.ts"
 import { authenticatorParts } from "../../support/authenticatorParts.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type Provider, startProvider } from "./provider.ts"

@@ -4,7 +4,7 @@ import { type AclRow, rowsOfHash, rulesOfRows } from "../../../src/access/backen
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 
 const asked = (rows: ReadonlyArray<AclRow>, userName: string | undefined = "bob", address = "10.0.0.7") => {
   const rules = rulesOfRows("postgres", rows)

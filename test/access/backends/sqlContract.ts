@@ -6,7 +6,7 @@ import type { Backend } from "../../../src/access/backends/Backend.ts"
 import type { makeBackend } from "./makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import type { AuthSqlSettings } from "../../../src/config/Settings.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 import { attacks, type Host, host, made, names } from "./backendLog.ts"
 
 export interface SqlServer {

@@ -6,7 +6,7 @@ import { withNameColumns } from "../../../src/access/backends/makeSqlBackend.ts"
 import { parametersOf, parseSqlTemplate } from "../../../src/access/backends/parseSqlTemplate.ts"
 import type { SqlDialect } from "../../../src/access/backends/scanSql.ts"
 import { cutTemplate, type Names, passwordText } from "../../../src/access/backends/placeholders.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 
 const names: Names = {
   clientId: "c1",

@@ -12,7 +12,7 @@ import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import type { RuleFile, Subject } from "../../../src/access/rules/Rule.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
-import { atOnce } from "../../../src/otp/inSlices.ts"
+import { atOnce } from "../../../src/base/otp/inSlices.ts"
 import { rulesOf, subjectOf } from "../rules/asking.ts"
 
 const parse = (file: unknown) => atOnce(parseDynamicSecurity("d.json", JSON.stringify(file)))

@@ -8,7 +8,7 @@ import {
   RequestTemplate,
   type RequestValues
 } from "../../../src/access/authenticators/http/RequestTemplate.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 
 const values: RequestValues = {
   clientId: "c1",

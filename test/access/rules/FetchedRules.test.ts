@@ -10,7 +10,7 @@ import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown, type RuleFile, type Subject } from "../../../src/access/rules/Rule.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 
 /** A database that responds when the test says so. */
 class Database {

@@ -5,9 +5,9 @@ import { claimsText, withClaims } from "../../../src/access/rules/clientClaims.t
 import { findCovered } from "../../../src/access/rules/findCovered.ts"
 import { readRuleTable } from "../../../src/access/rules/parseTomlRules.ts"
 import { keptRuleOf, ruleKind } from "../../../src/access/rules/RuleDatabase.ts"
-import { atOnce } from "../../../src/otp/inSlices.ts"
-import { originOf } from "../../../src/publish/Source.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { atOnce } from "../../../src/base/otp/inSlices.ts"
+import { originOf } from "../../../src/broker/publish/Source.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 import { errorsOf, permissionsOf, rulesOf, subjectOf } from "./asking.ts"
 
 /** With more than 16 topics, the rules are in an index. */

@@ -5,7 +5,7 @@ import { readRuleTable } from "../../../src/access/rules/parseTomlRules.ts"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
 import { ruleFileOf, type RuleTable } from "../../../src/access/rules/RuleDatabase.ts"
 import { RuleSet } from "../../../src/access/rules/RuleSet.ts"
-import { atOnce } from "../../../src/otp/inSlices.ts"
+import { atOnce } from "../../../src/base/otp/inSlices.ts"
 
 const kept = (tables: ReadonlyArray<RuleTable>) =>
   tables.map((table, at) => ({ number: at + 1, table, rule: readRuleTable(table, at + 1).rule }))

@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { AddressRange } from "../../../src/access/rules/AddressRange.ts"
 import { maxNameLength, NamePattern } from "../../../src/access/rules/NamePattern.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 import { permissionsOf, rulesOf } from "./asking.ts"
 
 describe("AddressRange", () => {

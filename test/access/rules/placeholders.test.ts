@@ -7,7 +7,7 @@ import { keptRuleOf } from "../../../src/access/rules/RuleDatabase.ts"
 import { rulesFromJson } from "../../../src/access/rules/rulesFromJson.ts"
 import { substitute } from "../../../src/access/rules/substitute.ts"
 import { settingsWarnings } from "../../../src/config/settingsWarnings.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 import { decodeToml } from "../../publish/rewriteBroker.ts"
 import { parseRules } from "../../support/parseAccessFiles.ts"
 

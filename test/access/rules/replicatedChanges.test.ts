@@ -2,7 +2,7 @@
 import { assert, it } from "vitest"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
 import { RuleDatabase } from "../../../src/access/rules/RuleDatabase.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 
 it("another node is never without a denial that is moved or edited", () => {
   const denies: Array<boolean> = []

@@ -14,8 +14,8 @@ import {
   renewalFailing,
   tlsMisconfigured,
   tlsUnusable
-} from "../../../src/listener/alerts.ts"
-import { type CertifiedKey, makeCa, makeCertificate } from "../../../src/listener/certificates/makeCertificate.ts"
+} from "../../../src/broker/listener/alerts.ts"
+import { type CertifiedKey, makeCa, makeCertificate } from "../../../src/broker/listener/certificates/makeCertificate.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"

@@ -1,6 +1,6 @@
 import { Effect } from "effect"
-import { watchDefaults } from "../../../src/config/sections/watches.ts"
-import { sensorsLeftOut } from "../../../src/manage/watches/alerts.ts"
+import { watchDefaults } from "../../../src/features/devices/settings/watches.ts"
+import { sensorsLeftOut } from "../../../src/features/devices/watches/alerts.ts"
 import type { Cause } from "../Cause.ts"
 
 export const causes: ReadonlyArray<Cause> = [{

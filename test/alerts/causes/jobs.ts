@@ -1,5 +1,5 @@
 // The policies of shared groups.
-import { deadLetterKept, jobsDeadLettered, jobStuck, jobTimedOut } from "../../../src/session/alerts.ts"
+import { deadLetterKept, jobsDeadLettered, jobStuck, jobTimedOut } from "../../../src/broker/session/alerts.ts"
 import type { Cause, Scene } from "../Cause.ts"
 import { leave, publish, resume, withToml } from "../losing.ts"
 

@@ -4,8 +4,8 @@ import {
   kafkaOffsetsChanged,
   kafkaRecordsMissed,
   kafkaSourceDown
-} from "../../../src/bridge/kafka/alerts.ts"
-import { kafkaSourceDefaults } from "../../../src/config/sections/kafkaSources.ts"
+} from "../../../src/features/kafka/source/alerts.ts"
+import { kafkaSourceDefaults } from "../../../src/features/kafka/settings/kafkaSources.ts"
 import { reaches, reload, resetOffset, sourceOf } from "../../bridge/kafka/sourceScene.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { freePort } from "../../support/freePort.ts"

@@ -1,6 +1,6 @@
-import { watchDefaults, type WatchSettings } from "../../../src/config/sections/watches.ts"
+import { watchDefaults, type WatchSettings } from "../../../src/features/devices/settings/watches.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
-import { deviceMissing, topicSilent, watchFull } from "../../../src/manage/watches/alerts.ts"
+import { deviceMissing, topicSilent, watchFull } from "../../../src/features/devices/watches/alerts.ts"
 import type { Cause } from "../Cause.ts"
 
 const watching = (watch: Partial<WatchSettings>) => (settings: Settings): Settings => ({

@@ -18,12 +18,12 @@ import {
   nextAttemptAt,
   noAttempts,
   validating
-} from "../../../src/app/renewal/Attempts.ts"
+} from "../../../src/features/certificates/renewal/Attempts.ts"
 import { filesFolder } from "../../../src/config/guard/filesFolder.ts"
-import type { AcmeSettings } from "../../../src/config/sections/acme.ts"
+import type { AcmeSettings } from "../../../src/features/certificates/settings/acme.ts"
 import { defaultListener, defaultSettings } from "../../../src/config/Settings.ts"
-import { issueCertificate } from "../../../src/listener/certificates/issueCertificate.ts"
-import { makeCa, makeCertificate } from "../../../src/listener/certificates/makeCertificate.ts"
+import { issueCertificate } from "../../../src/features/certificates/issueCertificate.ts"
+import { makeCa, makeCertificate } from "../../../src/broker/listener/certificates/makeCertificate.ts"
 import {
   acmeCertificate,
   acmeStem,
@@ -31,8 +31,8 @@ import {
   renewedCertificate,
   renewedStem,
   servedCertificate
-} from "../../../src/listener/renewedCertificates.ts"
-import { buildDate } from "../../../src/otp/SteadyClock.ts"
+} from "../../../src/broker/listener/renewedCertificates.ts"
+import { buildDate } from "../../../src/base/otp/SteadyClock.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"

@@ -1,8 +1,8 @@
 // Which messages get a trace, and how many. And the variables that say so.
 import { assert, describe, it } from "@effect/vitest"
 import { Tracer } from "effect"
-import { MessageTracer, parseTraceParent } from "../../../src/app/telemetry/MessageTracer.ts"
-import { openTelemetrySettings, type Sampler } from "../../../src/config/openTelemetry.ts"
+import { MessageTracer, parseTraceParent } from "../../../src/features/telemetry/MessageTracer.ts"
+import { openTelemetrySettings, type Sampler } from "../../../src/features/telemetry/openTelemetry.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 

@@ -1,13 +1,13 @@
 // Gives records to the publisher of a Kafka source, as a fetch does. It needs no Kafka.
 import { Effect, Result } from "effect"
 import type { Broker } from "../../../src/app/Broker.ts"
-import type { KafkaRecord } from "../../../src/bridge/kafka/batches.ts"
-import { Mapping } from "../../../src/bridge/kafka/Mapping.ts"
-import { RecordPublisher } from "../../../src/bridge/kafka/RecordPublisher.ts"
-import { SourceLetters } from "../../../src/bridge/kafka/SourceLetters.ts"
-import { SourceTally } from "../../../src/bridge/kafka/SourceStatus.ts"
-import { kafkaSourceDefaults } from "../../../src/config/sections/kafkaSources.ts"
-import { DeadLetters } from "../../../src/messageRules/DeadLetters.ts"
+import type { KafkaRecord } from "../../../src/features/kafka/source/batches.ts"
+import { Mapping } from "../../../src/features/kafka/source/Mapping.ts"
+import { RecordPublisher } from "../../../src/features/kafka/source/RecordPublisher.ts"
+import { SourceLetters } from "../../../src/features/kafka/source/SourceLetters.ts"
+import { SourceTally } from "../../../src/features/kafka/source/SourceStatus.ts"
+import { kafkaSourceDefaults } from "../../../src/features/kafka/settings/kafkaSources.ts"
+import { DeadLetters } from "../../../src/features/messageRules/DeadLetters.ts"
 
 const settings = { ...kafkaSourceDefaults, name: "s", topic: "t", publishTopic: "${key}", publishFilter: "#" }
 

@@ -1,20 +1,20 @@
 // The parts of the Kafka source that need no server: topics and templates, unusual batches, and the plan of offsets.
 import { Effect, Fiber, Result, Schema } from "effect"
 import { assert, describe, it, vi } from "vitest"
-import type { KafkaRecord } from "../../../src/bridge/kafka/batches.ts"
-import { checkSource } from "../../../src/bridge/kafka/checkSource.ts"
-import { Fetcher, type FetcherParts, Partition } from "../../../src/bridge/kafka/Fetcher.ts"
-import { planOffsets, signature, type Situation } from "../../../src/bridge/kafka/planOffsets.ts"
-import type { Entry } from "../../../src/bridge/kafka/RecordPublisher.ts"
-import { fetchBytesOf } from "../../../src/bridge/kafka/TopicRequests.ts"
+import type { KafkaRecord } from "../../../src/features/kafka/source/batches.ts"
+import { checkSource } from "../../../src/features/kafka/source/checkSource.ts"
+import { Fetcher, type FetcherParts, Partition } from "../../../src/features/kafka/source/Fetcher.ts"
+import { planOffsets, signature, type Situation } from "../../../src/features/kafka/source/planOffsets.ts"
+import type { Entry } from "../../../src/features/kafka/source/RecordPublisher.ts"
+import { fetchBytesOf } from "../../../src/features/kafka/source/TopicRequests.ts"
 import {
   kafkaSourceDefaults,
   kafkaSources,
   type KafkaSourceSettings
-} from "../../../src/config/sections/kafkaSources.ts"
-import { type Compression, encodeBatch } from "../../../src/platform/kafka/recordBatch.ts"
-import { crc32c } from "../../../src/platform/kafka/wire.ts"
-import { InputError } from "../../../src/std/InputError.ts"
+} from "../../../src/features/kafka/settings/kafkaSources.ts"
+import { type Compression, encodeBatch } from "../../../src/features/kafka/client/recordBatch.ts"
+import { crc32c } from "../../../src/features/kafka/client/wire.ts"
+import { InputError } from "../../../src/base/std/InputError.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import { publishRecords } from "./publishRecords.ts"

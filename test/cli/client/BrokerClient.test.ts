@@ -1,8 +1,8 @@
 // The client of `emqttd copy` against small servers that speak as old brokers do.
 import { assert, describe, it } from "@effect/vitest"
 import * as net from "node:net"
-import { BrokerClient } from "../../../src/bridge/client/BrokerClient.ts"
-import { findRetained } from "../../../src/cli/copy/collectRetained.ts"
+import { BrokerClient } from "../../../src/manage/mqttClient/BrokerClient.ts"
+import { findRetained } from "../../../src/features/compat/copy/collectRetained.ts"
 
 const connack = (code: number) => Buffer.of(0x20, 2, 0, code)
 

@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { parseDynamicSecurity } from "../../../src/access/dynamicSecurity/parseDynamicSecurity.ts"
-import { atOnce } from "../../../src/otp/inSlices.ts"
+import { atOnce } from "../../../src/base/otp/inSlices.ts"
 import { mosquitto, mosquittoOn } from "./converted.ts"
 
 const open = "allow_anonymous true"

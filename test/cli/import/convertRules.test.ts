@@ -1,9 +1,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { Conversion } from "../../../src/cli/import/Conversion.ts"
-import { convertRules } from "../../../src/cli/import/emqx/convertRules.ts"
-import { Section } from "../../../src/cli/import/emqx/Section.ts"
-import { ensureStart } from "../../../src/cli/import/importSettings.ts"
+import { Conversion } from "../../../src/features/compat/import/Conversion.ts"
+import { convertRules } from "../../../src/features/compat/import/emqx/convertRules.ts"
+import { Section } from "../../../src/features/compat/import/emqx/Section.ts"
+import { ensureStart } from "../../../src/features/compat/import/importSettings.ts"
 import { hocon, read } from "./converted.ts"
 
 const emqx = async (...lines: ReadonlyArray<string>) => {

@@ -3,7 +3,7 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { afterAll, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { readFileSync } from "node:fs"
-import { importSettings } from "../../../src/cli/import/importSettings.ts"
+import { importSettings } from "../../../src/features/compat/import/importSettings.ts"
 import { ImportFolder, read } from "./converted.ts"
 
 const folder = new ImportFolder()

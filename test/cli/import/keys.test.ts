@@ -1,8 +1,8 @@
 // docs/reference/import-keys.md is made from the tables of the import. Run this file with --update after a change of them.
 import { assert, expect, it } from "@effect/vitest"
-import { brokerKeys, listenerKeys } from "../../../src/cli/import/emqx/keys.ts"
-import type { KeyTable } from "../../../src/cli/import/KeyTable.ts"
-import { bridgeOptions, brokerOptions, listenerOptions } from "../../../src/cli/import/mosquitto/keys.ts"
+import { brokerKeys, listenerKeys } from "../../../src/features/compat/import/emqx/keys.ts"
+import type { KeyTable } from "../../../src/features/compat/import/KeyTable.ts"
+import { bridgeOptions, brokerOptions, listenerOptions } from "../../../src/features/compat/import/mosquitto/keys.ts"
 import { knownKeys } from "../../../src/config/SettingsSchema.ts"
 
 const code = (words: string) => words.split(/\s+/).map((word) => `\`${word}\``).join(" ")

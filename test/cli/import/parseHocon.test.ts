@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
-import { HoconError, parseHocon } from "../../../src/cli/import/emqx/parseHocon.ts"
-import { flattenHocon } from "../../../src/cli/import/flatSettings.ts"
+import { HoconError, parseHocon } from "../../../src/features/compat/import/emqx/parseHocon.ts"
+import { flattenHocon } from "../../../src/features/compat/import/flatSettings.ts"
 import { hocon } from "./converted.ts"
 
 const valuesOf = (...lines: ReadonlyArray<string>) =>

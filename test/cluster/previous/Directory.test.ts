@@ -5,7 +5,7 @@ import { HybridClock } from "../../../src/cluster/HybridClock.ts"
 import type { Granted } from "../../../src/cluster/previous/directory/Claims.ts"
 import { Directory } from "../../../src/cluster/previous/directory/Directory.ts"
 import { Wanted, type Yield } from "../../../src/cluster/sessions/orderFrames.ts"
-import { rendezvous } from "../../../src/std/hash.ts"
+import { rendezvous } from "../../../src/base/std/hash.ts"
 import { MemoryNetwork } from "../MemoryBus.ts"
 
 class FixedMembers implements Members {

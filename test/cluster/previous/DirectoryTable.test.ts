@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { HybridClock, millisOf } from "../../../src/cluster/HybridClock.ts"
 import { DirectoryTable } from "../../../src/cluster/previous/directory/DirectoryTable.ts"
 import { Wanted } from "../../../src/cluster/sessions/orderFrames.ts"
-import { rendezvous } from "../../../src/std/hash.ts"
+import { rendezvous } from "../../../src/base/std/hash.ts"
 
 const tokenOf = (table: DirectoryTable, clientId: string): number => table["entryOf"](clientId)?.token ?? 0
 

@@ -1,7 +1,7 @@
 // A simulated MQTT 5 client. It keeps its session state as the specification says, connects to any node when it loses
 // its connection, and records what it sees for the checker.
 import { PacketType } from "../../../src/mqtt/Packet.ts"
-import type { TcpSocket } from "../../../src/platform/Tcp.ts"
+import type { TcpSocket } from "../../../src/base/platform/Tcp.ts"
 import { mqttPort } from "./Machine.ts"
 import type { Network } from "./Network.ts"
 import * as packets from "./packets.ts"

@@ -1,5 +1,5 @@
 // TCP in memory. Bytes arrive in order after a delay. A cut holds them back until it heals, as retransmission does.
-import type { TcpHandlers, TcpSocket } from "../../../src/platform/Tcp.ts"
+import type { TcpHandlers, TcpSocket } from "../../../src/base/platform/Tcp.ts"
 import type { Process, World } from "./World.ts"
 
 export class Socket implements TcpSocket {

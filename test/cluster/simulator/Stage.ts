@@ -1,5 +1,5 @@
 // Three simulated nodes for a scripted run (scenarios.ts). Its clients connect only where the script sends them.
-import { rendezvous } from "../../../src/std/hash.ts"
+import { rendezvous } from "../../../src/base/std/hash.ts"
 import { Client } from "./Client.ts"
 import { Database } from "./Database.ts"
 import { Machine } from "./Machine.ts"

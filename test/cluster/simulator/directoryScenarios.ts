@@ -1,6 +1,6 @@
 // Scripted runs in which the nodes find sessions as 0.3.0 does (src/cluster/previous/). scenarios.ts plays them.
 import assert from "node:assert/strict"
-import { rendezvous } from "../../../src/std/hash.ts"
+import { rendezvous } from "../../../src/base/std/hash.ts"
 import type { Machine } from "./Machine.ts"
 import type { Stage } from "./Stage.ts"
 

@@ -1,7 +1,7 @@
 // Scripted runs with a shared database. A node takes messages of a shared group out of its outbox, and fails before it
 // has committed that. scenarios.ts plays them.
 import assert from "node:assert/strict"
-import { RouteLevel } from "../../../src/router/RemoteRoutes.ts"
+import { RouteLevel } from "../../../src/broker/router/RemoteRoutes.ts"
 import type { Client } from "./Client.ts"
 import { databaseHost } from "./DatabaseServer.ts"
 import type { Stage } from "./Stage.ts"

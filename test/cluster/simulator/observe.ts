@@ -2,7 +2,7 @@
 import type { Broker } from "../../../src/app/Broker.ts"
 import { memberDataLost } from "../../../src/cluster/alerts.ts"
 import { FrameKind } from "../../../src/cluster/Bus.ts"
-import { sessionReplaced } from "../../../src/session/alerts.ts"
+import { sessionReplaced } from "../../../src/broker/session/alerts.ts"
 import type { RunHistory } from "./RunHistory.ts"
 import type { World } from "./World.ts"
 

@@ -1,6 +1,6 @@
 // Scripted runs in which an old copy of a session meets the client's later one. scenarios.ts plays them.
 import assert from "node:assert/strict"
-import { rendezvous } from "../../../src/std/hash.ts"
+import { rendezvous } from "../../../src/base/std/hash.ts"
 import type { Client } from "./Client.ts"
 import type { Machine } from "./Machine.ts"
 import type { Stage } from "./Stage.ts"

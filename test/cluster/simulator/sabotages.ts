@@ -33,7 +33,7 @@ export const sabotages: Record<string, Sabotage> = {
   },
   // A session takes messages that it has had.
   "no-dedup": {
-    file: "src/session/move/DedupWindow.ts",
+    file: "src/broker/session/move/DedupWindow.ts",
     text: "!== 0) return false",
     replacement: "!== 0) return true"
   },
@@ -57,13 +57,13 @@ export const sabotages: Record<string, Sabotage> = {
   },
   // Each QoS 2 message whose identifier waits since an earlier connection counts as a repeat.
   "no-digest": {
-    file: "src/connection/publish/Resumption.ts",
+    file: "src/broker/connection/publish/Resumption.ts",
     text: "if (known === digest && dup) return true",
     replacement: "return true"
   },
   // A reader of a stream is not told of a gap.
   "no-notice": {
-    file: "src/session/streams/StreamReaders.ts",
+    file: "src/broker/session/streams/StreamReaders.ts",
     text: "if (loss !== undefined) return this.lossNotice(reader, loss)",
     replacement: ""
   },
@@ -71,7 +71,7 @@ export const sabotages: Record<string, Sabotage> = {
   "no-shift": { file: "src/cluster/DelayedHandOver.ts", text: "topics, shift)", replacement: "topics, 0)" },
   // A member of a group that is away gives its messages back to nobody.
   "no-return": {
-    file: "src/session/groups/GiveBack.ts",
+    file: "src/broker/session/groups/GiveBack.ts",
     text: "if (!(group.messages ??= group.queue.beginReturn()).add(message, record)) return false",
     replacement: ""
   },

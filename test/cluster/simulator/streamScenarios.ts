@@ -82,7 +82,7 @@ export const streamScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     reader.topicFilter = "$stream/kept@earliest"
     await stage.visit(publisher, a)
     a.disk.slowness = 2_000
-    const { StreamLog } = await import("../../../src/stream/log/StreamLog.ts")
+    const { StreamLog } = await import("../../../src/broker/stream/log/StreamLog.ts")
     const { append } = StreamLog.prototype
     // A large message fills the head at once.
     StreamLog.prototype.append = function (...all) {

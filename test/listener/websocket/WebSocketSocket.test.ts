@@ -5,8 +5,8 @@ import {
   lingeringAtATime,
   webSocketHandlers,
   type WebSocketOptions
-} from "../../../src/listener/websocket/WebSocketSocket.ts"
-import type { TcpHandlers, TcpSocket } from "../../../src/platform/Tcp.ts"
+} from "../../../src/broker/listener/websocket/WebSocketSocket.ts"
+import type { TcpHandlers, TcpSocket } from "../../../src/base/platform/Tcp.ts"
 import { upgradeRequest } from "../../support/Wire.ts"
 import { clientFrame } from "../../support/wsPackage.ts"
 

@@ -1,6 +1,6 @@
 // The request with which a WebSocket begins: what is accepted, and what everybody else reads.
 import { assert, describe, it } from "@effect/vitest"
-import { checkUpgrade, notHttp, type UpgradeRules } from "../../../src/listener/websocket/upgrade.ts"
+import { checkUpgrade, notHttp, type UpgradeRules } from "../../../src/broker/listener/websocket/upgrade.ts"
 
 const rules: UpgradeRules = {
   paths: ["/mqtt"],

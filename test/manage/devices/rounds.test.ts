@@ -1,7 +1,7 @@
 // The number of requests with which a node tells its peers of new client ids.
 import { setImmediate } from "node:timers/promises"
 import { expect, it } from "vitest"
-import { DeviceSync } from "../../../src/app/cluster/DeviceSync.ts"
+import { DeviceSync } from "../../../src/features/devices/DeviceSync.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
 
 const withPeers = (count) => {

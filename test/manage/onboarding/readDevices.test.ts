@@ -1,8 +1,8 @@
 // Files of devices, as people and spreadsheets save them.
 import { assert, it } from "@effect/vitest"
 import { gzipSync } from "node:zlib"
-import { devicesCsv } from "../../../src/manage/onboarding/importFiles.ts"
-import { readDevices } from "../../../src/manage/onboarding/readDevices.ts"
+import { devicesCsv } from "../../../src/features/devices/onboarding/importFiles.ts"
+import { readDevices } from "../../../src/features/devices/onboarding/readDevices.ts"
 
 const read = (file: string | Uint8Array) => {
   const result = readDevices(Buffer.from(file))

@@ -2,9 +2,9 @@
 import { Redacted } from "effect"
 import { describe, expect, it } from "vitest"
 import { changeErrors } from "../../../src/config/guard/changeErrors.ts"
-import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
+import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
 import { defaultSettings, type SinkSettings } from "../../../src/config/Settings.ts"
-import { Sequences } from "../../../src/messageRules/sinks/kafka/Sequences.ts"
+import { Sequences } from "../../../src/features/kafka/sink/Sequences.ts"
 import { type GivenSink, withSink } from "./withSink.ts"
 
 /** It connects to nothing. */

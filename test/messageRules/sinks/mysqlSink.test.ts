@@ -1,7 +1,7 @@
 // The contract of the sink for MariaDB and MySQL: statements of many shapes, time zones, modes, and the classes of errors.
 // Each user has only the privileges of its statement. roundTrips.test.ts has all types of columns.
 import { afterAll, assert, beforeAll, describe, it, onTestFinished } from "@effect/vitest"
-import { runtime } from "../../../src/platform/runtimeName.ts"
+import { runtime } from "../../../src/base/platform/runtimeName.ts"
 import { onlyIf } from "../../support/applicable.ts"
 import { mariaDb, mysql, type MysqlProduct, MysqlServer } from "../../support/MysqlServer.ts"
 import { reasonsOf, results, verdictOf, withSink, writeOnce } from "./withSink.ts"

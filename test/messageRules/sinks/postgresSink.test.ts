@@ -1,6 +1,6 @@
 // The sink for PostgreSQL: tables that change, statements of many shapes, and the classes of errors.
 import { assert, beforeAll, describe, it } from "@effect/vitest"
-import type { ValueMap } from "../../../src/messageRules/sql/Value.ts"
+import type { ValueMap } from "../../../src/features/messageRules/sql/Value.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { reasonsOf, results, verdictOf, withSink, writeOnce } from "./withSink.ts"
 

@@ -1,8 +1,8 @@
 // The SQL of message rules: every form that people write, with its result, and errors with their location.
 import { assert, describe, it } from "@effect/vitest"
-import { parseRule } from "../../../src/messageRules/sql/parseRule.ts"
-import { columnsOf } from "../../../src/messageRules/sql/Scope.ts"
-import type { Value } from "../../../src/messageRules/sql/Value.ts"
+import { parseRule } from "../../../src/features/messageRules/sql/parseRule.ts"
+import { columnsOf } from "../../../src/features/messageRules/sql/Scope.ts"
+import type { Value } from "../../../src/features/messageRules/sql/Value.ts"
 
 const message = {
   id: "0001",

@@ -1,10 +1,10 @@
 // Exact numbers, missing values, and the forms of EMQX's SQL. Each case runs on a small and on a large payload, because
 // a large one is read lazily.
 import { assert, describe, it } from "@effect/vitest"
-import { RuleLimit } from "../../../src/messageRules/sql/Budget.ts"
-import { parseRule } from "../../../src/messageRules/sql/parseRule.ts"
-import { columnsOf } from "../../../src/messageRules/sql/Scope.ts"
-import { jsonOf } from "../../../src/messageRules/sql/Value.ts"
+import { RuleLimit } from "../../../src/features/messageRules/sql/Budget.ts"
+import { parseRule } from "../../../src/features/messageRules/sql/parseRule.ts"
+import { columnsOf } from "../../../src/features/messageRules/sql/Scope.ts"
+import { jsonOf } from "../../../src/features/messageRules/sql/Value.ts"
 
 const sample =
   `{"id": 1811234567890123457, "text": "1811234567890123457", "fine": 0.12345678901234567890123, "huge": 1e400,

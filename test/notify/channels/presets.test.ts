@@ -1,6 +1,6 @@
 // The web services, imitated on loopback. Each imitation refuses what the documentation of its service forbids.
 import { assert, describe, it } from "@effect/vitest"
-import type { Notification } from "../../../src/notify/Channel.ts"
+import type { Notification } from "../../../src/features/alerts/channels/Channel.ts"
 import { withService } from "../../messageRules/withService.ts"
 import type { Values } from "../../support/confinedSettings.ts"
 import { hostile, hostileNotification, hugeNotifications, notification, row, send, startedAt } from "./sending.ts"

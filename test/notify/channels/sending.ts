@@ -1,8 +1,8 @@
 // Notifications for the tests of channels, and a way to send one through a channel of the settings.
 import { Effect } from "effect"
 import type { AlertRow } from "../../../src/metrics/AlertRow.ts"
-import type { ChannelFailed, Notification } from "../../../src/notify/Channel.ts"
-import { openChannel } from "../../../src/notify/channels/openChannel.ts"
+import type { ChannelFailed, Notification } from "../../../src/features/alerts/channels/Channel.ts"
+import { openChannel } from "../../../src/features/alerts/channels/types/openChannel.ts"
 import { confinedSettings, type Values } from "../../support/confinedSettings.ts"
 
 export const startedAt = Date.UTC(2026, 0, 2, 3, 4)

@@ -1,6 +1,6 @@
 // Frames of a client, one rule of RFC 6455 a test.
 import { assert, describe, it } from "@effect/vitest"
-import { FrameDecoder } from "../../../src/platform/websocket/FrameDecoder.ts"
+import { FrameDecoder } from "../../../src/base/platform/websocket/FrameDecoder.ts"
 import { clientFrame } from "../../support/wsPackage.ts"
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex")

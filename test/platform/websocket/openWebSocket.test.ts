@@ -1,7 +1,7 @@
 // The client's side of a WebSocket against a remote broker that the test plays byte by byte.
 import { assert, describe, it } from "@effect/vitest"
 import { afterAll } from "vitest"
-import { acceptanceOf } from "../../../src/platform/httpHead.ts"
+import { acceptanceOf } from "../../../src/base/platform/httpHead.ts"
 import { clientFrame, serverFrame } from "../../support/wsPackage.ts"
 import { Dialed } from "../Dialed.ts"
 import { type Accepted, RemoteServers } from "../RemoteServers.ts"

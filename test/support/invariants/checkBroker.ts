@@ -1,8 +1,8 @@
 // Checks the state of a whole broker: each structure alone, and whether the structures agree with each other. The
 // broker must be a single node with a working store, without bridges or message rules.
-import { Connection } from "../../../src/connection/Connection.ts"
-import { Phase } from "../../../src/connection/Phase.ts"
-import { Session } from "../../../src/session/Session.ts"
+import { Connection } from "../../../src/broker/connection/Connection.ts"
+import { Phase } from "../../../src/broker/connection/Phase.ts"
+import { Session } from "../../../src/broker/session/Session.ts"
 import { checkHistory } from "./history.ts"
 import { checkOutgoing, checkQueuedMemory, linesOf } from "./outgoing.ts"
 import { checkRetainer } from "./retained.ts"

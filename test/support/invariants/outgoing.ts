@@ -1,6 +1,6 @@
-// Checks the invariants of src/session/outgoing: queue, inflight window, backlog and the memory that they share.
-import { ExchangeState } from "../../../src/session/outgoing/InflightWindow.ts"
-import { deliveryOverhead, messageOverhead, sizeOf } from "../../../src/session/outgoing/MemoryHolder.ts"
+// Checks the invariants of src/broker/session/outgoing: queue, inflight window, backlog and the memory that they share.
+import { ExchangeState } from "../../../src/broker/session/outgoing/InflightWindow.ts"
+import { deliveryOverhead, messageOverhead, sizeOf } from "../../../src/broker/session/outgoing/MemoryHolder.ts"
 import { rule, same, sum } from "./rule.ts"
 
 const messagesOf = (deliveries) => deliveries.map(({ message }) => message).filter((message) => message !== null)

@@ -1,6 +1,6 @@
-// Checks the invariants of src/retain: the shape of the tree, its sums and the limits.
-import { ownerOf } from "../../../src/ledger/Owner.ts"
-import { retainedSize } from "../../../src/retain/RetainedTallies.ts"
+// Checks the invariants of src/broker/retain: the shape of the tree, its sums and the limits.
+import { ownerOf } from "../../../src/metrics/ledger/Owner.ts"
+import { retainedSize } from "../../../src/broker/retain/RetainedTallies.ts"
 import { rule, same, sum } from "./rule.ts"
 
 export const checkRetainedTree = (tree): void => {

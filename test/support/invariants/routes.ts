@@ -1,6 +1,6 @@
-// Checks the invariants of src/router: the trie, the route table, its shared groups and its cache.
+// Checks the invariants of src/broker/router: the trie, the route table, its shared groups and its cache.
 import { isSystemTopic, matches } from "../../../src/mqtt/Topic.ts"
-import { Route } from "../../../src/router/Route.ts"
+import { Route } from "../../../src/broker/router/Route.ts"
 import { rule, same } from "./rule.ts"
 
 export const checkTrie = (trie): void => {

@@ -2,8 +2,8 @@
 // of EMQX.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
-import { nodeNames } from "../../../src/web/emqx/nodeNames.ts"
-import { messageRates } from "../../../src/web/emqx/nodes.ts"
+import { nodeNames } from "../../../src/features/compat/emqxApi/nodeNames.ts"
+import { messageRates } from "../../../src/features/compat/emqxApi/nodes.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
 import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"

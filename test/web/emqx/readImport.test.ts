@@ -1,9 +1,9 @@
 // The user import reads files as spreadsheets save them, or refuses them with line and cause.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { csvUsers, readImport } from "../../../src/web/emqx/readImport.ts"
-import { tableOf } from "../../../src/web/emqx/rules.ts"
-import { readForm } from "../../../src/web/publish/formerPublish.ts"
+import { csvUsers, readImport } from "../../../src/features/compat/emqxApi/readImport.ts"
+import { tableOf } from "../../../src/features/compat/emqxApi/rules.ts"
+import { readForm } from "../../../src/manage/web/publish/formerPublish.ts"
 import { assertCostBelow } from "../../support/cost.ts"
 
 /** Returns the users, or the message of the refusal. */

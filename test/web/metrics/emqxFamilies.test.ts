@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { startBroker } from "../../../scripts/dashboard/startBroker.ts"
 import { gauge } from "../../../src/metrics/Family.ts"
-import { emqxStats } from "../../../src/web/metrics/emqxFamilies.ts"
+import { emqxStats } from "../../../src/features/compat/emqxFamilies.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type MetricsBroker, startMetricsBroker, valueOf } from "./metricsBroker.ts"
 

@@ -3,7 +3,7 @@
 // the threads to end. Every question gets a response, even if its thread dies.
 import { Effect } from "effect"
 import type { Worker } from "node:worker_threads"
-import { threads } from "../../../platform/threads.ts"
+import { threads } from "../../../base/platform/threads.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../Authenticator.ts"
 
 export interface BcryptQuestion {

@@ -1,7 +1,7 @@
 // The entry point of a thread that checks bcrypt hashes. It responds to every question once, in order.
 import { compareSync } from "bcryptjs"
 import { parentPort } from "node:worker_threads"
-import { tryOr } from "../../../std/errors.ts"
+import { tryOr } from "../../../base/std/errors.ts"
 import type { BcryptQuestion } from "./askBcrypt.ts"
 
 const decoder = new TextDecoder("utf-8", { fatal: true })

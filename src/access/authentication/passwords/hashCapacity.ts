@@ -1,9 +1,9 @@
 // How much of the machine password hashes may use, unless `authentication.hashes_at_a_time` gives a number.
 // They get every core. The system runs a thread that wakes before those that compute, so connected clients keep their
 // service.
-import { cpuLimit } from "../../../platform/cpuLimit.ts"
-import { memoryLimit } from "../../../platform/memoryLimit.ts"
-import { runtime } from "../../../platform/runtimeName.ts"
+import { cpuLimit } from "../../../base/platform/cpuLimit.ts"
+import { memoryLimit } from "../../../base/platform/memoryLimit.ts"
+import { runtime } from "../../../base/platform/runtimeName.ts"
 import type { PasswordHash } from "./PasswordHash.ts"
 
 export interface HashCapacity {

@@ -2,7 +2,7 @@
 // name in the certificate as its user name. It allows no client without a verified certificate, and gives no other user
 // name.
 import { Effect } from "effect"
-import { InputError } from "../../../std/InputError.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import { type Credentials, ignore } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
 import { NamePattern } from "../../rules/NamePattern.ts"

@@ -3,7 +3,7 @@
 // name, so the client's user name does not count.
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { getOrInsert } from "../../../std/collections.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
 import { allow, type Authenticator, deny, unknownClientId } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
 import { AddressRange } from "../../rules/AddressRange.ts"

@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { setupProblem } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { inTimeSlices } from "../../../otp/inSlices.ts"
+import { inTimeSlices } from "../../../base/otp/inSlices.ts"
 import { type Authenticator, type AuthResult, deny } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
 import type { PasswordChecks } from "../../authentication/passwords/PasswordChecks.ts"

@@ -3,8 +3,8 @@
 // characters. It cannot break out of its field in a URL, form, JSON text or header. It cannot lead to another host or
 // path. A `%` in a value is not a placeholder.
 import { HttpClientRequest } from "effect/http"
-import { InputError } from "../../../std/InputError.ts"
-import { joinTemplate, type SplitTemplate, splitTemplate } from "../../../std/template.ts"
+import { InputError } from "../../../base/std/InputError.ts"
+import { joinTemplate, type SplitTemplate, splitTemplate } from "../../../base/std/template.ts"
 
 const letters = [
   ["c", "clientId"],

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { InputError } from "../../../std/InputError.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import {
   type Authenticator,
   type AuthenticatorFailure,

@@ -15,7 +15,7 @@ import {
 } from "../../../config/settingCodecs.ts"
 import { shownParameter } from "../../../config/shownAddress.ts"
 import { setting } from "../../../config/table.ts"
-import type { Dialling } from "../../../platform/outbound/addressGuard.ts"
+import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 
 const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))
 const method = choice(["post", "get", "json"])

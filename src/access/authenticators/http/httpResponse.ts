@@ -2,8 +2,8 @@
 // of the original emqttd is the status alone, with the body "ignore" for an unknown client. A response that is not
 // understood is a failure, never an allow.
 import { Predicate } from "effect"
-import { deepestJson, JsonError, readRoundedJson } from "../../../platform/json/readJson.ts"
-import { InputError } from "../../../std/InputError.ts"
+import { deepestJson, JsonError, readRoundedJson } from "../../../base/platform/json/readJson.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import type { HttpResponse } from "../../http/HttpBackend.ts"
 
 export interface HttpVerdict {

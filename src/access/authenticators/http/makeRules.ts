@@ -2,7 +2,7 @@
 // acl_req as in the original emqttd. All clients share one. If the service does not respond, `auth_http.acl_on_failure`
 // decides, and this decision is not kept. A client has only a few requests at a time.
 import { Effect } from "effect"
-import { InputError } from "../../../std/InputError.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import { authenticatorFailing } from "../../alerts.ts"
 import type { RulesFactory } from "../../authentication/AuthenticatorFactory.ts"
 import { headersOf, makeHttpBackend } from "../../http/HttpBackend.ts"

@@ -5,7 +5,7 @@ import { Effect, Predicate } from "effect"
 import type { Settings } from "../../../config/Settings.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { InputError } from "../../../std/InputError.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import { idTokensUsed, tokenClaimMissing } from "../../alerts.ts"
 import {
   type AdmittedClient,

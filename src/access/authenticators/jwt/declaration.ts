@@ -17,7 +17,7 @@ import {
 } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
 import { isTenantName } from "../../../config/tenantNames.ts"
-import type { Dialling } from "../../../platform/outbound/addressGuard.ts"
+import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 
 export const jwtAlgorithms = [
   ...["HS", "RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`)),

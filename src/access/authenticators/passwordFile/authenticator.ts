@@ -2,7 +2,7 @@
 // checking a wrong password. The client gets the same response to both.
 import { Effect } from "effect"
 import { setupProblem } from "../../../metrics/generalAlerts.ts"
-import { getOrInsert } from "../../../std/collections.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
 import {
   type Authenticator,
   noPassword,

@@ -2,7 +2,7 @@
 // the salt), super_cmd gives 1 for a superuser, and acl_cmd gives a hash of topics. A command is a list of arguments
 // from the settings, and a client's names are only ever part of an argument.
 import { Effect } from "effect"
-import { InputError } from "../../../std/InputError.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import {
   type Backend,
   type BackendFailure,

@@ -8,7 +8,7 @@ import type { NodeDetails } from "../../../cluster/Introductions.ts"
 import { schemaOf, withSchema } from "../../../config/storeUrl.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { logSink } from "../../../metrics/logSink.ts"
-import { until } from "../../../otp/until.ts"
+import { until } from "../../../base/otp/until.ts"
 import type { Engine } from "../../../store/Engine.ts"
 import {
   type MemberStore,

@@ -11,13 +11,13 @@ import {
 import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import { callerIsTold, nothingIsLost } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { until } from "../../../otp/until.ts"
-import type { SessionServices } from "../../../session/SessionServices.ts"
+import { until } from "../../../base/otp/until.ts"
+import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
-import { alertHandOver } from "./alertHandOver.ts"
+import { alertHandOver } from "../../../features/alerts/alertHandOver.ts"
 import { auditHandOver } from "./auditHandOver.ts"
-import { usageHandOver } from "./usageHandOver.ts"
+import { usageHandOver } from "../../../features/tenants/usage/usageHandOver.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const maxRounds = 10

@@ -7,7 +7,7 @@ import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import { auditLogOf, type KeyedEntries } from "../../../manage/support/AuditLog.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
-import { giveToFirst } from "./giveToFirst.ts"
+import { giveToFirst } from "../../../manage/cluster/giveToFirst.ts"
 
 /** The response comes when the entries are on disk. */
 const auditEntries = requestKind<KeyedEntries, boolean>("audit entries")

@@ -11,9 +11,9 @@ import { nodeAddressOf } from "../../../config/sections/cluster.ts"
 import { nodeOfWorker, otherWorkers } from "../../../config/workerSettings.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { callerIsTold } from "../../../metrics/generalAlerts.ts"
-import { hostPort } from "../../../platform/Tcp.ts"
-import { ascending } from "../../../std/collections.ts"
-import { errorMessage } from "../../../std/errors.ts"
+import { hostPort } from "../../../base/platform/Tcp.ts"
+import { ascending } from "../../../base/std/collections.ts"
+import { errorMessage } from "../../../base/std/errors.ts"
 import type { Broker } from "../../Broker.ts"
 
 /** One peer that responds is enough for a start. */

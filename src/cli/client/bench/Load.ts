@@ -2,9 +2,9 @@
 // the next message when the broker has delivered an earlier one. So queues stay short, and latencies are meaningful.
 // Invariant: `expected` counts a message once for each subscriber of its topic.
 import { performance } from "node:perf_hooks"
-import type { BrokerAccess } from "../../../bridge/client/BrokerAccess.ts"
-import { BrokerClient } from "../../../bridge/client/BrokerClient.ts"
-import { BrokerFailed, reasonText } from "../../../bridge/client/BrokerFailed.ts"
+import type { BrokerAccess } from "../../../manage/mqttClient/BrokerAccess.ts"
+import { BrokerClient } from "../../../manage/mqttClient/BrokerClient.ts"
+import { BrokerFailed, reasonText } from "../../../manage/mqttClient/BrokerFailed.ts"
 import type { Delivery } from "../../../mqtt/Delivery.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../../mqtt/Packet.ts"

@@ -1,8 +1,8 @@
 // Measures for `emqttd bench` how fast a broker delivers, with which latency, and how many messages it loses.
 import { performance } from "node:perf_hooks"
 import { setTimeout as sleep } from "node:timers/promises"
-import { hostPort } from "../../../platform/hostPort.ts"
-import { onSignals } from "../../../platform/Signals.ts"
+import { hostPort } from "../../../base/platform/hostPort.ts"
+import { onSignals } from "../../../base/platform/Signals.ts"
 import { brokerOf, versionOf } from "../brokerOf.ts"
 import { type ClientArguments, UsageError } from "../ClientArguments.ts"
 import type { benchOptions } from "../options.ts"

@@ -2,8 +2,8 @@
 // members join or leave, and when a link is new. At the end each peer is told that the list is complete. Plain code
 // that runs in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later,
 // and no other member waits for it. The frame that says "this was all" comes after all announcements.
-import { forNext, getOrInsert } from "../../../std/collections.ts"
-import { rendezvous } from "../../../std/hash.ts"
+import { forNext, getOrInsert } from "../../../base/std/collections.ts"
+import { rendezvous } from "../../../base/std/hash.ts"
 import { FrameKind } from "../../Bus.ts"
 import { BodyWriter } from "../../frameBody.ts"
 import type { ClusterContext } from "../../sessions/ClusterContext.ts"

@@ -1,8 +1,8 @@
 // The claims of this node that have no response yet, with the member that was asked and the deadline. Plain state.
 // Invariants: a claim is removed once, when it gets a response. If its member is out of reach, the claim goes to the
 // member that is responsible now.
-import { increment } from "../../../std/collections.ts"
-import { invariant } from "../../../std/invariant.ts"
+import { increment } from "../../../base/std/collections.ts"
+import { invariant } from "../../../base/std/invariant.ts"
 import type { ClusterContext } from "../../sessions/ClusterContext.ts"
 import type { Wanted } from "../../sessions/orderFrames.ts"
 import type { Announcing } from "./Announcing.ts"

@@ -1,5 +1,5 @@
 // A node of 0.3.0 asks before an order closes a connection. This part responds.
-import type { Sessions } from "../../../session/Sessions.ts"
+import type { Sessions } from "../../../broker/session/Sessions.ts"
 import * as Layout from "../../Layout.ts"
 import type { Arrivals } from "../../sessions/Arrivals.ts"
 import type { Directory } from "./Directory.ts"

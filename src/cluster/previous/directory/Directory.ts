@@ -3,7 +3,7 @@
 // its table responds. This file has both sides: the claimant and the responsible member. Plain code, called in turns of
 // the registry and of the cluster. Invariants: each claim gets one response, within `claimMillis`. If the member does
 // not respond, this node serves the client, and announces the session as soon as there is a link.
-import { invariant } from "../../../std/invariant.ts"
+import { invariant } from "../../../base/std/invariant.ts"
 import { type BusPart, FrameKind, type MemberChange, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../../sessions/ClusterContext.ts"
 import {

@@ -1,9 +1,9 @@
 // The ownership of 0.3.0. One member is responsible for each client id, and responds to the claims (Directory.ts). If it
 // does not respond, this node serves the client alone, and two sessions are merged later. The registry calls the methods
 // of RemoteSessions in its own turn. All other code runs in the cluster's turns.
-import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
-import { isSuperseded } from "../../../session/move/WaitingConnects.ts"
-import type { Session } from "../../../session/Session.ts"
+import type { Claimed, ClaimRequest, SessionState } from "../../../broker/session/move/RemoteSessions.ts"
+import { isSuperseded } from "../../../broker/session/move/WaitingConnects.ts"
+import type { Session } from "../../../broker/session/Session.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { FrameKind, type MemberChange, Parts, type Peer } from "../../Bus.ts"
 import type { OnArrival } from "../../sessions/Arrivals.ts"

@@ -3,8 +3,8 @@
 // Invariants: the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the
 // newest waiting claim is granted, the older ones are superseded, and then merges follow. An entry is void at once if
 // its node has gone or did not announce it again. `sweep` removes void entries later, in slices.
-import { getOrInsert } from "../../../std/collections.ts"
-import { invariant } from "../../../std/invariant.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { invariant } from "../../../base/std/invariant.ts"
 import type { HybridClock } from "../../HybridClock.ts"
 import { Wanted } from "../../sessions/orderFrames.ts"
 

@@ -3,7 +3,7 @@
 // has announced all its sessions. Plain state. If a node sees fewer members, each remaining member keeps all its client
 // ids and may get more. So if this node sees all members that a peer sees, the peer has announced all client ids for
 // which this node is responsible.
-import { rendezvousAmong } from "../../../std/hash.ts"
+import { rendezvousAmong } from "../../../base/std/hash.ts"
 import type { ClusterContext } from "../../sessions/ClusterContext.ts"
 
 /** After its start, a node waits this long for the members that it knows of, in ms. */

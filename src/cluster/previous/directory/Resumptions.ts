@@ -4,8 +4,8 @@
 // Invariant: around a planned stop and among workers, such a client gets a new session only if no awaited member may have its session
 // and every peer has said that it has none.
 import { isOfClient } from "../../../config/sessionIds.ts"
-import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
-import { sessionReplaced } from "../../../session/alerts.ts"
+import type { Claimed, ClaimRequest } from "../../../broker/session/move/RemoteSessions.ts"
+import { sessionReplaced } from "../../../broker/session/alerts.ts"
 import { FrameKind } from "../../Bus.ts"
 import * as Layout from "../../Layout.ts"
 import { requestKind, shortFrames } from "../../requests/RequestKind.ts"

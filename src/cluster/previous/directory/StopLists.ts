@@ -3,10 +3,10 @@
 // Lists are only in memory, because a member may have run again while this node was down. So after its own stop, a node
 // expects any session on each member, until it meets that member or a peer that knows better.
 // Invariant: another worker of this node is awaited after any absence and without a deadline, unless it is removed.
-import type { SessionServices } from "../../../session/SessionServices.ts"
-import { getOrInsert } from "../../../std/collections.ts"
-import { fnv1a, mixed } from "../../../std/hash.ts"
-import { firstIndex } from "../../../std/SortedMap.ts"
+import type { SessionServices } from "../../../broker/session/SessionServices.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { fnv1a, mixed } from "../../../base/std/hash.ts"
+import { firstIndex } from "../../../base/std/SortedMap.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
 import type { ClusterContext } from "../../sessions/ClusterContext.ts"

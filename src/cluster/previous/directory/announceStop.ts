@@ -1,7 +1,7 @@
 // A node that stops tells its peers which sessions stay on it, so that their clients wait for its return (StopLists.ts).
 import { Effect } from "effect"
-import { untilNone } from "../../../otp/until.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
+import { untilNone } from "../../../base/otp/until.ts"
+import type { Sessions } from "../../../broker/session/Sessions.ts"
 import { clusterTrouble } from "../../alerts.ts"
 import type { Takeover } from "../../sessions/Takeover.ts"
 import { DirectoryOwnership } from "./DirectoryOwnership.ts"

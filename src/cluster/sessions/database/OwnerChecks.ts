@@ -3,7 +3,7 @@
 // turns. Owned by DatabaseOwnership.
 // Invariant: a client id is not checked while this node claims it or its session moves.
 import { kindOf } from "../../../config/sessionIds.ts"
-import { forNext } from "../../../std/collections.ts"
+import { forNext } from "../../../base/std/collections.ts"
 import type { OwnerChange, OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { Wanted } from "../orderFrames.ts"
 import type { Takeover } from "../Takeover.ts"

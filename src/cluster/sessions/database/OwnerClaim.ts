@@ -4,8 +4,8 @@
 // its copy only after the row names this node. A CONNECT that only one user may make takes no token before its user is
 // checked, because a token supersedes all other claims.
 import { kindOf } from "../../../config/sessionIds.ts"
-import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
-import { isSuperseded } from "../../../session/move/WaitingConnects.ts"
+import type { Claimed, ClaimRequest, SessionState } from "../../../broker/session/move/RemoteSessions.ts"
+import { isSuperseded } from "../../../broker/session/move/WaitingConnects.ts"
 import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { FrameKind } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"

@@ -1,6 +1,6 @@
 // Finds the latest session of a client from the index, the sessions of this node and the votes of a poll. It only reads.
 // Invariant: a session is "nowhere" or "lost" only if no awaited member may have it.
-import type { Session } from "../../../session/Session.ts"
+import type { Session } from "../../../broker/session/Session.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../Takeover.ts"

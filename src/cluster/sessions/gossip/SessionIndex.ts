@@ -3,9 +3,9 @@
 // in the cluster's turns. The registry reads it, and calls `changed`.
 // Invariant: a node lists only what it has committed. So nobody yields to a copy that a crash undoes.
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
-import type { Session } from "../../../session/Session.ts"
-import { getOrInsert } from "../../../std/collections.ts"
-import { fnv1a, mixed } from "../../../std/hash.ts"
+import type { Session } from "../../../broker/session/Session.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { fnv1a, mixed } from "../../../base/std/hash.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { FrameKind } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"

@@ -1,7 +1,7 @@
 // Copies the wills of this node's clients to one peer, its backup node (WillBackup.ts). It also copies the wills that
 // this node has inherited from a dead one.
-import { forNext } from "../../../std/collections.ts"
-import { rendezvous } from "../../../std/hash.ts"
+import { forNext } from "../../../base/std/collections.ts"
+import { rendezvous } from "../../../base/std/hash.ts"
 import { type BusPart, FrameKind } from "../../Bus.ts"
 import { BodyWriter } from "../../frameBody.ts"
 import type { PostingContext } from "../ClusterContext.ts"

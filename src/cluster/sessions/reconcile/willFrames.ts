@@ -1,5 +1,5 @@
 // Encodes the wills that a node (WillCopies.ts) sends to its backup node (WillBackup.ts). Plain functions.
-import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
+import type { WillCopy } from "../../../broker/session/move/RemoteSessions.ts"
 import type { Peer } from "../../Bus.ts"
 import { BodyReader, type BodyWriter } from "../../frameBody.ts"
 import { requestKind } from "../../requests/RequestKind.ts"

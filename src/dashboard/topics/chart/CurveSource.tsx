@@ -3,7 +3,7 @@
 import { useEffect, useRef } from "preact/hooks"
 import type { Chart } from "../../../manage/streams/api.ts"
 import { chartedNumber, chartedState } from "../../../manage/topicTree/chartedNumber.ts"
-import { evictOldest } from "../../../std/BoundedMap.ts"
+import { evictOldest } from "../../../base/std/BoundedMap.ts"
 import { ask, messageOf, withQuery } from "../../state/api.ts"
 import { texts } from "../../texts.ts"
 import type { ChartedField } from "../address.ts"

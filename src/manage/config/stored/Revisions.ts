@@ -18,7 +18,7 @@ import {
   withLineage
 } from "../../../config/stored/Revision.ts"
 import { shownValue, withoutSecrets } from "../../../config/stored/shownValues.ts"
-import { Signal } from "../../../std/hooks.ts"
+import { Signal } from "../../../base/std/hooks.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../../store/Engine.ts"
 import { type Merge, mergeByKey, type RecordKind } from "../../../store/RecordKind.ts"

@@ -4,8 +4,8 @@
 // name among them decides which one.
 import { Effect, Schema } from "effect"
 import { type Revision, type StoredValues, ValuePairs } from "../../../config/stored/Revision.ts"
-import { monotonicMillis } from "../../../otp/monotonicMillis.ts"
-import { until } from "../../../otp/until.ts"
+import { monotonicMillis } from "../../../base/otp/monotonicMillis.ts"
+import { until } from "../../../base/otp/until.ts"
 import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
 import type { ApiHandler } from "../../Principal.ts"
 import { jsonOf, requestOf, whyRefused } from "../../server/OtherNodes.ts"

@@ -6,8 +6,8 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { enabledHttpListeners } from "../../../config/httpListeners.ts"
 import type { NamedHttpListener, Settings } from "../../../config/Settings.ts"
-import { readDataFile, replaceDataFile } from "../../../platform/dataFiles.ts"
-import { errorMessage } from "../../../std/errors.ts"
+import { readDataFile, replaceDataFile } from "../../../base/platform/dataFiles.ts"
+import { errorMessage } from "../../../base/std/errors.ts"
 
 const fileIn = (dataDir: string): string => path.join(dataDir, "settings-revision")
 const httpFileIn = (dataDir: string): string => path.join(dataDir, "settings-http")

@@ -3,10 +3,10 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Result } from "effect"
 import { existsSync } from "node:fs"
-import { checkSsoFiles } from "../../../access/accounts/readSsoFiles.ts"
+import { checkSsoFiles } from "../../../features/sso/readSsoFiles.ts"
 import { checkAuthenticators } from "../../../access/authentication/makeAuthenticators.ts"
 import { makeRulesReaderWith } from "../../../access/rules/makeRulesReader.ts"
-import { checkBridges } from "../../../bridge/remoteAccess.ts"
+import { checkBridges } from "../../../features/bridges/remoteAccess.ts"
 import { databaseFiles } from "../../../config/database/databasesIn.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { encryptedListeners } from "../../../config/httpListeners.ts"
@@ -14,10 +14,10 @@ import { readTextFile } from "../../../config/readTextFile.ts"
 import { readSecret } from "../../../config/Secret.ts"
 import { secretFileWarnings } from "../../../config/secretFileWarnings.ts"
 import type { Settings } from "../../../config/Settings.ts"
-import { readCertificates } from "../../../listener/certificateFiles.ts"
-import { decodePem } from "../../../platform/decodeText.ts"
-import { tlsContexts } from "../../../platform/TlsContext.ts"
-import { tlsFindings } from "../../certificates/tlsFindings.ts"
+import { readCertificates } from "../../../broker/listener/certificateFiles.ts"
+import { decodePem } from "../../../base/platform/decodeText.ts"
+import { tlsContexts } from "../../../base/platform/TlsContext.ts"
+import { tlsFindings } from "../../../features/certificates/tlsFindings.ts"
 
 /** `onWarning` gets the warnings about access rules. */
 export const accessErrors = Effect.fnUntraced(
@@ -71,7 +71,7 @@ export const certificateErrors = Effect.fnUntraced(function* (settings: Settings
 })
 
 /** Their code is loaded only if the settings have a message rule. */
-const ruleChecks = Effect.promise(() => import("../../../messageRules/checkRules.ts"))
+const ruleChecks = Effect.promise(() => import("../../../features/messageRules/checkRules.ts"))
 
 /** Each line begins with the key of its setting. */
 export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
@@ -82,14 +82,14 @@ export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArr
 /** Their code is loaded only if the settings have one. */
 export const kafkaSourceErrors = ({ kafka_sources }: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
   kafka_sources.length === 0 ? Effect.succeed([]) : Effect.map(
-    Effect.promise(() => import("../../../bridge/kafka/checkSource.ts")),
+    Effect.promise(() => import("../../../features/kafka/source/checkSource.ts")),
     ({ checkSource }) => kafka_sources.map(checkSource).flatMap((one) => Result.isFailure(one) ? one.failure : [])
   )
 
 /** Their code is loaded only if the settings have a channel or a heartbeat. */
 export const channelFileErrors = (settings: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
   settings.channels.length === 0 && settings.alerts.heartbeatUrl === "" ? Effect.succeed([]) : Effect.flatMap(
-    Effect.promise(() => import("../../channels/checkChannels.ts")),
+    Effect.promise(() => import("../../../features/alerts/channels/checkChannels.ts")),
     ({ checkChannels }) => checkChannels(settings)
   )
 

@@ -7,9 +7,9 @@ import { isClustered } from "../../../config/sections/cluster.ts"
 import { httpDefaults } from "../../../config/sections/http.ts"
 import { defaultWebSocketListener, type ListenerSettings, type Settings } from "../../../config/Settings.ts"
 import { settingAt } from "../../../config/stored/keys.ts"
-import { unixPath } from "../../../platform/hostPort.ts"
-import { tcp } from "../../../platform/runtimeTcp.ts"
-import { hostPort, type TcpHandlers } from "../../../platform/Tcp.ts"
+import { unixPath } from "../../../base/platform/hostPort.ts"
+import { tcp } from "../../../base/platform/runtimeTcp.ts"
+import { hostPort, type TcpHandlers } from "../../../base/platform/Tcp.ts"
 import {
   accessErrors,
   certificateErrors,

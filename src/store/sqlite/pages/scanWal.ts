@@ -2,7 +2,7 @@
 // the end, and drops all later commits in silence. This tells damage from the torn end that a crash leaves. A frame
 // counts as damaged only if a later commit is intact, and if a power cut does not explain it.
 import * as fs from "node:fs"
-import { errorCode } from "../../../std/errors.ts"
+import { errorCode } from "../../../base/std/errors.ts"
 
 export const pageBytes = 4096
 const headerBytes = 32

@@ -1,7 +1,7 @@
 // Delayed messages that fall due before, during and after the faults. No node may publish one early. From its
 // publication on, the promises of any other message hold.
-import { DelayedMessages } from "../../../../src/publish/delayed/DelayedMessages.ts"
-import { DelayedPublisher } from "../../../../src/publish/delayed/DelayedPublisher.ts"
+import { DelayedMessages } from "../../../../src/broker/publish/delayed/DelayedMessages.ts"
+import { DelayedPublisher } from "../../../../src/broker/publish/delayed/DelayedPublisher.ts"
 import { checkMessages, checkSession, type Finding, type Flow } from "../check.ts"
 import type { Sent } from "../Client.ts"
 import type { Run } from "../Run.ts"

@@ -1,8 +1,8 @@
 // Runs one expression as a rule, for the tests of the functions.
 import { assert, it } from "@effect/vitest"
-import { type ParsedRule, parseRule } from "../../../../src/messageRules/sql/parseRule.ts"
-import { columnsOf } from "../../../../src/messageRules/sql/Scope.ts"
-import type { Value } from "../../../../src/messageRules/sql/Value.ts"
+import { type ParsedRule, parseRule } from "../../../../src/features/messageRules/sql/parseRule.ts"
+import { columnsOf } from "../../../../src/features/messageRules/sql/Scope.ts"
+import type { Value } from "../../../../src/features/messageRules/sql/Value.ts"
 
 export const ruleFor = (expression: string): ParsedRule => {
   const rule = parseRule(`SELECT ${expression} AS x FROM "t"`)

@@ -1,8 +1,8 @@
 // docs/reference/sql-functions.md names every function, and its examples are right.
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
-import { functions } from "../../../../src/messageRules/sql/functions.ts"
-import { jsonOf } from "../../../../src/messageRules/sql/Value.ts"
+import { functions } from "../../../../src/features/messageRules/sql/functions.ts"
+import { jsonOf } from "../../../../src/features/messageRules/sql/Value.ts"
 import { ruleFor, valueOf } from "./evaluate.ts"
 
 const manual = readFileSync("docs/reference/sql-functions.md", "utf8")

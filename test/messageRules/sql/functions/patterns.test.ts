@@ -1,6 +1,6 @@
 // The regular expressions of rules: they match as PCRE does, and their work grows only with the length of the text.
 import { assert, describe, it } from "@effect/vitest"
-import { columnsOf } from "../../../../src/messageRules/sql/Scope.ts"
+import { columnsOf } from "../../../../src/features/messageRules/sql/Scope.ts"
 import { Random } from "../../../mqtt/generators.ts"
 import { gives, ruleFor, valueOf } from "./evaluate.ts"
 

@@ -1,9 +1,9 @@
 // The functions of rules name constants that can never work, and report their limits instead of giving null.
 import { assert, describe, it } from "@effect/vitest"
 import { gzipSync } from "node:zlib"
-import { RuleLimit } from "../../../../src/messageRules/sql/Budget.ts"
-import { parseRule } from "../../../../src/messageRules/sql/parseRule.ts"
-import type { Value } from "../../../../src/messageRules/sql/Value.ts"
+import { RuleLimit } from "../../../../src/features/messageRules/sql/Budget.ts"
+import { parseRule } from "../../../../src/features/messageRules/sql/parseRule.ts"
+import type { Value } from "../../../../src/features/messageRules/sql/Value.ts"
 import { ruleFor, valueOf } from "./evaluate.ts"
 
 describe("a rule starts, and its warning is shown", () => {

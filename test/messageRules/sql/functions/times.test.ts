@@ -1,8 +1,8 @@
 // The functions of rules for times.
 import { assert, describe, it } from "@effect/vitest"
 import { execFileSync } from "node:child_process"
-import { parseRule } from "../../../../src/messageRules/sql/parseRule.ts"
-import { columnsOf } from "../../../../src/messageRules/sql/Scope.ts"
+import { parseRule } from "../../../../src/features/messageRules/sql/parseRule.ts"
+import { columnsOf } from "../../../../src/features/messageRules/sql/Scope.ts"
 import { brokerProgram } from "../../../support/brokerCommand.ts"
 import { gives } from "./evaluate.ts"
 

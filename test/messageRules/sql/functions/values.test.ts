@@ -1,7 +1,7 @@
 // The results of the functions of rules, most of all where JavaScript's own functions would give another than EMQX.
 import { assert, describe, it } from "@effect/vitest"
 import { deflateRawSync, gunzipSync, gzipSync, inflateSync } from "node:zlib"
-import { bytesOf } from "../../../../src/messageRules/sql/Value.ts"
+import { bytesOf } from "../../../../src/features/messageRules/sql/Value.ts"
 import { gives, valueOf } from "./evaluate.ts"
 
 const hex = (digits: string): Buffer => Buffer.from(digits, "hex")

@@ -1,0 +1,148 @@
+// Holds back the PUBACK, PUBREC and PUBCOMP packets of one connection. They wait until the store has committed the
+// change and other nodes have the message. One group commit releases many of them, and a full gate applies
+// backpressure. Plain state of one Incoming.
+// Invariant: PUBACKs and PUBRECs leave in the order in which they came, and so do PUBCOMPs; none leaves before its
+// batch is committed, unless the subscribers have acknowledged its message.
+import type { Recorded } from "../../../mqtt/Message.ts"
+import { PacketType } from "../../../mqtt/Packet.ts"
+import type { Forward } from "../../router/RemoteRoutes.ts"
+import type { Deferral } from "../../../store/Deferrals.ts"
+import type { Journal, Waiter } from "../../../store/Journal.ts"
+
+/** PUBACK, PUBREC or PUBCOMP. */
+export type AckType = 4 | 5 | 7
+
+export interface WaitingAck {
+  readonly type: AckType
+  readonly packetIdentifier: number
+  reasonCode: number
+  /** The batch of the store that has to be committed first; 0: none. */
+  batch: number
+  /** The PUBACKs of subscribers that can take the place of this commit; null: none can. */
+  deferral: Deferral | null
+  /** The message as the store gets it; undefined: it is not stored. */
+  readonly recorded: Recorded | undefined
+  /** The acks of other nodes that have to come first; null: none. */
+  forward: Forward | null
+  /** When the PUBLISH arrived, if its time is measured (metrics/PublishTimes.ts); otherwise 0. */
+  readonly arrivedAt: number
+}
+
+type WriteAck = (type: AckType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void
+
+type GateJournal = Pick<Journal, "committed" | "failing" | "pausesPublishers" | "wait" | "withdraw">
+
+/** A connection that holds no acks has this array. It is never pushed to. */
+const none: Array<WaitingAck> = []
+
+export class AckGate {
+  /** The last refusal of a closed store, as long as it waits behind other acks. */
+  lastRefusal: WaitingAck | null = null
+  private readonly journal: GateJournal
+  private readonly owner: Waiter
+  private readonly capacity: number
+  private held = none
+
+  /** `capacity`: how many acks may wait before the broker stops reading from the client. */
+  constructor(journal: GateJournal, owner: Waiter, capacity: number) {
+    this.journal = journal
+    this.owner = owner
+    this.capacity = capacity
+  }
+
+  get isEmpty(): boolean {
+    return this.held.length === 0
+  }
+
+  /** While the store fails, no ack waits for long: the client is told that its messages are refused. */
+  get isFull(): boolean {
+    return this.held.length >= this.capacity || this.journal.pausesPublishers
+  }
+
+  hold(ack: WaitingAck): void {
+    if (this.held === none) this.held = []
+    this.held.push(ack)
+    ack.forward?.wait(this.owner)
+    if (ack.batch > this.journal.committed) this.journal.wait(this.owner)
+    // The journal has already reported the failure. So the owner turns this ack into a refusal in its next turn.
+    if (this.journal.failing !== null) this.owner.wake()
+  }
+
+  /** True if a PUBACK or PUBREC waits for a commit. */
+  get waitsForStore(): boolean {
+    const { committed } = this.journal
+    return this.held.some((one) => {
+      isReady(one, committed)
+      return one.batch > committed && one.type !== PacketType.Pubcomp
+    })
+  }
+
+  /** Calls `write` for each ack that may leave now. While `awaitsLease`, only refusals may. */
+  release(write: WriteAck, awaitsLease = false): void {
+    const { held } = this
+    const { committed } = this.journal
+    let kept = 0
+    let acknowledgementsWait = false
+    let completionsWait = false
+    let storeWaits = awaitsLease
+    for (const one of held) {
+      const completes = one.type === PacketType.Pubcomp
+      const mayLeave = isReady(one, committed) && (!awaitsLease || one.reasonCode >= 0x80)
+      if (mayLeave && !(completes ? completionsWait : acknowledgementsWait)) {
+        write(one.type, one.packetIdentifier, one.reasonCode, one.arrivedAt)
+        if (one === this.lastRefusal) this.lastRefusal = null
+        continue
+      }
+      if (completes) completionsWait = true
+      else acknowledgementsWait = true
+      if (one.batch > committed) storeWaits = true
+      held[kept++] = one
+    }
+    if (kept === 0) this.held = none
+    else {
+      held.length = kept
+      // An ack that waits for another node is woken by its Forward.
+      if (storeWaits) this.journal.wait(this.owner)
+    }
+  }
+
+  /**
+   * Called while the store accepts no changes. PUBACKs and PUBRECs that wait for the store become refusals, which need
+   * not wait. Their messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet
+   * identifiers of the refused PUBRECs.
+   *
+   * With `isDurable`, PUBRECs wait too. Their messages may arrive in spite of a refusal, and a client that misses the
+   * refusal repeats them on its next connection.
+   */
+  refuse(reasonCode: number, isDurable = false): ReadonlyArray<number> {
+    const { committed } = this.journal
+    const pubrecs: Array<number> = []
+    for (const one of this.held) {
+      isReady(one, committed)
+      if (one.batch <= committed || one.type === PacketType.Pubcomp) continue
+      if (isDurable && one.type === PacketType.Pubrec) continue
+      one.batch = 0
+      one.forward = null
+      one.reasonCode = reasonCode
+      this.lastRefusal ??= one
+      if (one.recorded !== undefined) this.journal.withdraw(one.recorded)
+      if (one.type === PacketType.Pubrec) pubrecs.push(one.packetIdentifier)
+    }
+    return pubrecs
+  }
+}
+
+/**
+ * If another node did not respond in time, the journal stores the message for that node. The ack then waits for this
+ * batch.
+ */
+const isReady = (one: WaitingAck, committed: number): boolean => {
+  if (one.deferral?.unacknowledged === 0) one.batch = 0
+  if (one.forward !== null) {
+    if (!one.forward.settled) return false
+    if (one.forward.batch > 0) one.deferral = null
+    if (one.forward.batch > one.batch) one.batch = one.forward.batch
+    one.forward = null
+  }
+  return one.batch <= committed
+}

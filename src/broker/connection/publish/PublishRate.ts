@@ -1,0 +1,156 @@
+// Rate limits for publishers, with token buckets: those of one client, and the quota of one owner.
+import type { LimitsSettings } from "../../../config/Settings.ts"
+import { limitAlertOf } from "../../../metrics/ledger/limitAlertOf.ts"
+import { type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
+import type { Timed, Timer, TimerWheel } from "../../../base/otp/TimerWheel.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
+import { TokenBucket } from "../../../base/std/TokenBucket.ts"
+
+/** Says what to do with a PUBLISH. "read" means that the client is within its rate, or will be slowed down. */
+export type Verdict = "read" | "refuse"
+
+export const sameRates = (a: LimitsSettings, b: LimitsSettings): boolean =>
+  a.messageRate === b.messageRate && a.messageBurst === b.messageBurst && a.byteRate === b.byteRate &&
+  a.byteBurst === b.byteBurst && a.whenExceeded === b.whenExceeded
+
+export interface RateOwner {
+  wake(): void
+  /** The client exceeds this setting. The next call comes only after the client has been within its rate again. */
+  onExceeded(setting: string): void
+}
+
+const messageRate = "limits.message_rate"
+const byteRate = "limits.byte_rate"
+
+/**
+ * The limits for messages and bytes that one client may publish in a second. One Incoming owns this object, which
+ * exists only if a limit is set. If the rate pauses a connection, the connection is woken when the pause ends.
+ */
+export class PublishRate implements Timed {
+  private readonly owner: RateOwner
+  private readonly wheel: TimerWheel<Timed>
+  private readonly messages: TokenBucket | undefined
+  private readonly bytes: TokenBucket | undefined
+  private readonly slows: boolean
+  private timer: Timer<Timed> | undefined = undefined
+  /** The setting that the client exceeds; "" if it exceeds none. */
+  private reached = ""
+
+  private constructor(owner: RateOwner, wheel: TimerWheel<Timed>, limits: LimitsSettings, now: number) {
+    const { byteBurst, byteRate, messageBurst, messageRate, whenExceeded } = limits
+    this.owner = owner
+    this.wheel = wheel
+    this.messages = messageRate === 0 ? undefined : new TokenBucket(messageRate, messageBurst, now)
+    this.bytes = byteRate === 0 ? undefined : new TokenBucket(byteRate, byteBurst, now)
+    this.slows = whenExceeded === "slow"
+  }
+
+  /** Returns null if no limit is set. */
+  static of(owner: RateOwner, wheel: TimerWheel<Timed>, limits: LimitsSettings, now: number): PublishRate | null {
+    return limits.messageRate === 0 && limits.byteRate === 0 ? null : new PublishRate(owner, wheel, limits, now)
+  }
+
+  /** Counts a PUBLISH of `size` bytes. */
+  charge(size: number, now: number): Verdict {
+    const { bytes, messages } = this
+    if (this.slows) {
+      messages?.owe(1, now)
+      bytes?.owe(size, now)
+      return "read"
+    }
+    // Both limits are checked first: a refused message counts for neither of them.
+    const fast = messages !== undefined && messages.waitMillis(now) > 0
+    if (fast || (bytes !== undefined && bytes.waitMillis(now) > 0)) {
+      this.exceeded(fast ? messageRate : byteRate)
+      return "refuse"
+    }
+    messages?.take(1, now)
+    bytes?.take(size, now)
+    this.reached = ""
+    return "read"
+  }
+
+  /** True if the client has to wait. The connection is woken when the broker may read again. */
+  slowed(now: number): boolean {
+    if (!this.slows) return false
+    const messages = this.messages?.waitMillis(now) ?? 0
+    const wait = Math.max(messages, this.bytes?.waitMillis(now) ?? 0)
+    if (wait === 0) {
+      this.reached = ""
+      return false
+    }
+    this.exceeded(wait === messages ? messageRate : byteRate)
+    if (this.timer?.active !== true) this.timer = this.wheel.schedule(now + wait, this)
+    return true
+  }
+
+  onTimer(): void {
+    this.owner.wake()
+  }
+
+  /** The connection has ended, or gets other limits. */
+  close(): void {
+    if (this.timer !== undefined) this.wheel.cancel(this.timer)
+    this.timer = undefined
+  }
+
+  private exceeded(setting: string): void {
+    if (this.reached === "") this.owner.onExceeded(setting)
+    this.reached = setting
+  }
+}
+
+export const rateQuota = "quotas.message_rate"
+
+const fewBuckets = 1_024
+
+type Parts = Pick<SessionServices, "counters" | "ledger" | "log">
+
+/**
+ * Applies `quotas.message_rate`. All connections and HTTP requests of an owner share one bucket.
+ * The number of buckets follows the number of owners that have published lately. A full bucket equals a new
+ * one, so deleting it changes nothing.
+ */
+export class OwnerRates {
+  private readonly parts: Parts
+  private readonly buckets = new Map<Owner, TokenBucket>()
+  private sweepAtSize = fewBuckets
+
+  constructor(parts: Parts) {
+    this.parts = parts
+  }
+
+  /** Returns 0 if the owner may publish these messages. Otherwise they are refused, and it has to wait this many ms. */
+  take(owner: Owner, clientId: string, messages: number, now: number): number {
+    const { counters, ledger, log } = this.parts
+    const rate = ledger.quotaOf("message_rate", owner)
+    if (rate === Infinity) return 0
+    const bucket = this.bucketOf(owner, rate, now)
+    if (bucket.take(messages, now)) return 0
+    counters.messages_rate_refused_total += messages
+    counters.messages_refused_total += messages
+    counters.quota_exceeded_total += messages
+    const limit = ledger.nameOf("message_rate", owner)
+    log.about(
+      owner,
+      "warning",
+      "message refused: quota exceeded",
+      { client_id: clientId, limit, owner: shownOwner(owner) },
+      limitAlertOf(owner, limit)
+    )
+    return bucket.waitMillis(now)
+  }
+
+  private bucketOf(owner: Owner, rate: number, now: number): TokenBucket {
+    const { buckets } = this
+    const known = buckets.get(owner)
+    if (known?.perSecond === rate) return known
+    if (buckets.size >= this.sweepAtSize) {
+      for (const [other, bucket] of buckets) if (bucket.isFull(now)) buckets.delete(other)
+      this.sweepAtSize = Math.max(fewBuckets, 2 * buckets.size)
+    }
+    const bucket = new TokenBucket(rate, 0, now)
+    buckets.set(owner, bucket)
+    return bucket
+  }
+}

@@ -1,0 +1,102 @@
+// `publish` calls these hooks before it delivers a message. The plugins of this node implement them
+// (features/plugins/MessagePipeline.ts).
+// Without plugins the step is one comparison with null.
+import type { Message } from "../../mqtt/Message.ts"
+import type { TopicName } from "../../mqtt/TopicTable.ts"
+import type { Birth, KeptBirth } from "./Births.ts"
+import type { Source } from "./Source.ts"
+
+/**
+ * The message to deliver, which a plugin may have changed. A number means that the message is dropped, and is the
+ * reason code for its publisher.
+ */
+export type HookResult = Message | number
+
+/** Undefined: the result comes later. */
+export type MaybeResult = HookResult | undefined
+
+export interface MessageHooks {
+  /**
+   * If this returns undefined, the publisher waits with `whenDecided` and publishes the same message again. Each
+   * publisher has a source of its own and waits for one message at a time.
+   */
+  run(message: Message, source: Source): MaybeResult
+  /**
+   * Calls `done` when the result is there, never within this call. Returns a function that stops this, or undefined if
+   * the source does not wait for a hook.
+   */
+  whenDecided(source: object, done: () => void): (() => void) | undefined
+  /** True if a plugin in a thread wants the topic. Then `runAll` is much cheaper than `run` for each message. */
+  takesBatches(topicName: TopicName): boolean
+  /** The greatest number of messages for `runAll`. */
+  readonly batchSize: number
+  /**
+   * Runs the hooks on messages of one publisher, which the access rules have allowed. Calls `done` once, at once or
+   * later. The publisher then gives each message to `publish` with its result.
+   */
+  runAll(messages: ReadonlyArray<Message>, done: (results: ReadonlyArray<HookResult>) => void): void
+  /** The hooks have refused this message. `isTold`: its publisher gets the reason code. */
+  refused(message: Message, isTold: boolean): void
+  /** True if a plugin wants messages under `$SYS`. The broker makes most of them only if somebody wants them. */
+  readonly wantsSystem: boolean
+  wants(topicName: TopicName): boolean
+}
+
+/** Sees each accepted message, for the topic tree or the watches. */
+export interface MessageCounter {
+  count(message: Message): void
+}
+
+/** Knows the names that the births of Sparkplug B have given (SparkplugBirths.ts). */
+export interface BirthKeeper {
+  published(birth: Message): void
+  /** Returns the last birth of the node or device that this topic is about. */
+  of(topic: string): Birth | undefined
+  all(): ReadonlyArray<KeptBirth>
+  forget(birth: KeptBirth): void
+  /** Also keeps the births with these filters that are published on other nodes. It replaces the former filters. */
+  follow(filters: ReadonlyArray<string>): void
+}
+
+/** The message rules do long work on a large message in slices, before the router brings it to them. */
+export interface MessagePreparer {
+  /**
+   * Returns false if the publisher has to wait with `whenPrepared`, and then publish `arrived` again. `message` is what
+   * the plugins have made of `arrived`.
+   */
+  prepare(message: Message, arrived: Message, source: object): boolean
+  /** Returns the `message` of `prepare` if this source has waited with `arrived`. So the plugins get it only once. */
+  resume(arrived: Message, source: object): Message | undefined
+  /** Like `MessageHooks.whenDecided`. */
+  whenPrepared(source: object, done: () => void): (() => void) | undefined
+}
+
+/** Holds messages for durable sessions back while older ones come from other nodes (cluster/forward/BacklogMerge.ts). */
+export interface PublishGate {
+  /** The source whose message has just been held back. */
+  held: object | undefined
+  whenOpen(done: () => void): () => void
+}
+
+/** Waits for the hook that has kept a message of this source back. Returns undefined if there is none. */
+export const whenHookDecides = (hooks: Hooks, source: object, done: () => void): (() => void) | undefined =>
+  hooks.gate?.held === source
+    ? hooks.gate.whenOpen(done)
+    : hooks.messages?.whenDecided(source, done) ?? hooks.preparer?.whenPrepared(source, done)
+
+export interface Hooks {
+  /** The last message whose topic had a control character, for `emqttd ctl attention`. */
+  lastWithControl?: Pick<Message, "publisher" | "receivedAt" | "topic">
+  /** Null, except after the start of a node in a cluster. */
+  gate: PublishGate | null
+  /** Null until the core has started. */
+  births: BirthKeeper | null
+  /** Null: the node has no message rules. */
+  preparer: MessagePreparer | null
+  /** Null: nobody looks at the topic tree. */
+  counter: MessageCounter | null
+  /** Null: no watch has topics. */
+  watched: MessageCounter | null
+  /** Null: no plugin wants messages. */
+  messages: MessageHooks | null
+}

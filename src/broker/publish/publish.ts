@@ -1,0 +1,304 @@
+// Every message enters the broker here: from clients, wills and the broker itself. The steps run from top to bottom in
+// the publisher's turn. A step may refuse the message, or ask the publisher to try again later. A message
+// that is refused, or that waits for a result, is neither retained nor delivered.
+import { awaited } from "../../access/rules/AskedRules.ts"
+import { brokersOwn } from "../../access/rules/Authorization.ts"
+import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
+import { isOfTenant } from "../../config/sessionIds.ts"
+import { quotaAlertOr } from "../../metrics/ledger/limitAlertOf.ts"
+import { messageOwner, noOwner, type Owner, shownOwner } from "../../metrics/ledger/Owner.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { Message, Recorded } from "../../mqtt/Message.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
+import { isSystemTopic } from "../../mqtt/Topic.ts"
+import type { Retainer } from "../retain/Retainer.ts"
+import { hasDurableSubscriber } from "../router/Matches.ts"
+import { type Forward, noRemoteRoutes } from "../router/RemoteRoutes.ts"
+import type { Router } from "../router/Router.ts"
+import type { Journal } from "../../store/Journal.ts"
+import { keepingLimit } from "./alerts.ts"
+import { type HookResult, type Hooks, whenHookDecides } from "./MessageHooks.ts"
+import { AckMode, type Source } from "./Source.ts"
+
+/** Says whether a message was accepted, and what its acknowledgement has to wait for. */
+export interface PublishResult {
+  /** The reason code of PUBACK and PUBREC. */
+  readonly reasonCode: number
+  /** How many sessions of this node and how many other nodes got the message. */
+  readonly receivers: number
+  /** The acknowledgement waits until the store has committed this batch; 0: nothing was recorded. */
+  readonly batch: number
+  /** The acknowledgement waits for these acks of other nodes; null: it waits for none. */
+  readonly forward: Forward | null
+  /** The access rule that refused the message. */
+  readonly denied: Decision | undefined
+  /**
+   * A bridge has brought a message that was in this broker before. It counts as published, but is not delivered again.
+   */
+  readonly isRepeated: boolean
+  /** The store's record of the delivered message. A plugin may have replaced the published message with this one. */
+  readonly recorded: Recorded | undefined
+  /** The quota or limit that refused the message. Messages of other owners may still pass. */
+  readonly quota?: string
+}
+
+export interface Publish {
+  /**
+   * The result is one object, used again for the next message: read it at once. `hookResult` is the result of the
+   * plugins, if they have seen the message already. A delayed message is only checked now, and then `keep` takes it.
+   */
+  (message: Message, source: Source, hookResult?: HookResult, keep?: () => PublishResult): PublishResult
+  /** The plugins and the topic tree put their hooks here. */
+  readonly hooks: Hooks
+}
+
+export const refusedWith = (reasonCode: number, denied?: Decision): PublishResult => ({
+  reasonCode,
+  receivers: 0,
+  batch: 0,
+  forward: null,
+  denied,
+  isRepeated: false,
+  recorded: undefined
+})
+
+/**
+ * A step needs time for its result, and nothing was done with the message yet. The publisher keeps the message, and
+ * publishes it again when the result is there. A client's connection has WaitingPublishes for this. Other publishers
+ * have a PublishQueue.
+ */
+export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
+
+/**
+ * Waits for the step that returned `later`, then calls `done`, never within this call. Returns a function that cancels
+ * the wait.
+ */
+export const whenDecided = ({ hooks }: Publish, source: Source, done: () => void): () => void =>
+  whenHookDecides(hooks, source, done) ?? source.permissions?.fetch(done) ?? soon(done)
+
+/** Used if a source without permissions has waited for a hook that no longer exists. */
+const soon = (done: () => void): () => void => {
+  let isStopped = false
+  queueMicrotask(() => {
+    if (!isStopped) done()
+  })
+  return () => {
+    isStopped = true
+  }
+}
+
+/** A store that the message needs takes no changes. */
+export const unstorable: PublishResult = refusedWith(ReasonCode.QuotaExceeded)
+
+const overQuota = refusedWith(ReasonCode.QuotaExceeded)
+const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
+
+/** These limits refuse the messages of all owners alike, and pass by themselves. */
+const commonLimits: ReadonlySet<string> = new Set([
+  "retain.mailbox_capacity",
+  "delayed.max_messages_per_publisher",
+  "delayed.max_bytes_per_publisher"
+])
+
+/** Undefined if the refusal does not depend on the owner. */
+export const refusedForOwner = (owner: Owner, limit: string): PublishResult | undefined =>
+  owner === noOwner || commonLimits.has(limit) ? undefined : { ...overQuota, quota: limit }
+
+export interface PublishParts {
+  readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
+  readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
+  readonly journal: Pick<
+    Journal,
+    "announce" | "changes" | "batch" | "hurryRetained" | "takesDeletions" | "takesMessages" | "withoutQuota"
+  >
+  readonly counters: Counters
+  readonly log: Pick<EventLog, "about">
+}
+
+export const makePublish = (parts: PublishParts): Publish => {
+  const { counters, journal, retainer, router } = parts
+  const otherNodes = router.remote === noRemoteRoutes ? null : router.remote
+  const result = {
+    reasonCode: 0,
+    receivers: 0,
+    batch: 0,
+    forward: null as Forward | null,
+    denied: undefined,
+    isRepeated: false,
+    recorded: undefined as Recorded | undefined
+  }
+  const hooks: Hooks = { gate: null, messages: null, counter: null, preparer: null, births: null, watched: null }
+
+  const publish = (
+    message: Message,
+    source: Source,
+    hookResult?: HookResult,
+    keep?: () => PublishResult
+  ): PublishResult => {
+    // 1. Access
+    if (source.permissions !== null) {
+      const decision = decisionOf(source.permissions, source.mountpoint, message)
+      if (!decision.allowed) return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
+      // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] The client's earlier messages may still wait on other nodes.
+      if (hooks.gate !== null && message.qos > 0 && source.ackMode !== AckMode.None) {
+        if (hasDurableSubscriber(router.match(message.topicName))) {
+          hooks.gate.held = source
+          return later
+        }
+      }
+    }
+
+    // 2. Hooks: plugins may change the message or drop it. Message rules may need time for a large one.
+    const arrived = message
+    const preparer = keep === undefined && source.replacesStored !== true ? hooks.preparer : null
+    if (preparer !== null) hookResult = preparer.resume(arrived, source) ?? hookResult
+    if (hooks.messages !== null || hookResult !== undefined) {
+      const outcome = hookResult ?? hooks.messages?.run(message, source)
+      if (outcome === undefined) return later
+      if (typeof outcome === "number") {
+        if (outcome >= 0x80) {
+          counters.messages_refused_total++
+          hooks.messages?.refused(message, message.qos > 0 && source.ackMode === AckMode.ReasonCode)
+        }
+        return refusedWith(outcome)
+      }
+      message = outcome
+    }
+    if (preparer !== null && !preparer.prepare(message, arrived, source)) return later
+
+    // 3. Limits: only if the publisher can be told that its message is refused
+    if (source.ackMode !== AckMode.None) {
+      if (message.qos > 0 && cannotStore(parts, message, source)) return refuse(counters, unstorable)
+      const refusal = source.ackMode === AckMode.ReasonCode ? refusalOf(parts, message) : undefined
+      if (refusal !== undefined) return refusal
+    }
+    if (keep !== undefined) return keep()
+    const { changes } = journal
+
+    // 4. Bridges: a message is delivered once, even if it arrives by several paths. No later step refuses it.
+    if (message.mark !== undefined && !router.marks.enter(message, journal.batch, message !== arrived)) {
+      // The original may have stored nothing. Then nobody else asks for this commit.
+      if (message.qos > 0 && router.marks.batch === journal.batch) journal.announce(true)
+      return { ...refusedWith(ReasonCode.Success), batch: router.marks.batch, isRepeated: true }
+    }
+
+    if (hooks.counter !== null) hooks.counter.count(message)
+    if (hooks.watched !== null) hooks.watched.count(message)
+    if (message.topicName.isBirth) hooks.births?.published(message)
+    if (message.topicName.hasControl) {
+      hooks.lastWithControl = { publisher: message.publisher, receivedAt: message.receivedAt, topic: message.topic }
+    }
+
+    // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] Without RETAIN nothing is stored, removed or replaced. `Sys` itself
+    // keeps the messages under `$SYS`.
+    if (message.retain && !message.topicName.isSystem) {
+      const isRetained = source.ackMode === AckMode.None
+        ? retainAccepted(parts, message, source)
+        : retainer.store(message)
+      if (!isRetained) counters.retained_rejected_total++
+    }
+
+    // 6. Router
+    let receivers = source.isLocal ? router.publishHere(message) : router.publish(message)
+
+    // 7. Other nodes
+    result.forward = null
+    if (otherNodes !== null && !source.isLocal) {
+      if (message.mark === undefined && router.marks.concernsOthers?.(message.topic) === true) {
+        router.marks.mark(message)
+      }
+      const slackMillis = message.qos === 1 ? source.slackMillis : 0
+      const storeFirst = (message.qos === 2 && source.isDurable) || source.replacesStored === true
+      const forwarded = otherNodes.publish(message, storeFirst, slackMillis)
+      receivers += forwarded.receivers
+      result.forward = forwarded.forward
+    }
+
+    if (receivers === 0 && !message.topicName.isSystem) {
+      counters.messages_no_subscribers_total++
+      if (counters.follower !== null) counters.follower.withoutReceiver(message)
+    }
+    result.reasonCode = receivers === 0 ? ReasonCode.NoMatchingSubscribers : ReasonCode.Success
+    result.receivers = receivers
+    // All changes that the steps have recorded are in the journal's current batch.
+    result.batch = journal.changes === changes ? 0 : journal.batch
+    result.recorded = message.recorded
+    return result
+  }
+  return Object.assign(publish, { hooks })
+}
+
+/** True if the access rules allow the message now, without a result that has to be fetched. */
+export const isAllowed = (message: Message, { mountpoint, permissions }: Source): boolean =>
+  permissions === null || decisionOf(permissions, mountpoint, message).allowed
+
+const decisionOf = (
+  permissions: NonNullable<Source["permissions"]>,
+  mountpoint: string,
+  message: Message
+): Decision => {
+  const { qos, retain, topic, topicName } = message
+  if (topicName.isSystem) return brokersOwn
+  if (mountpoint === "") return permissions.publish(topic, qos, retain)
+  const written = unmountedTopic(mountpoint, topic)
+  // A tenant has its own `$SYS`.
+  return isSystemTopic(written) && isOfTenant(message.publisher)
+    ? brokersOwn
+    : permissions.publish(written, qos, retain)
+}
+
+/** A will was accepted with its CONNECT, and a delayed message at its arrival. So a full store takes them too. */
+const retainAccepted = ({ journal, retainer }: PublishParts, message: Message, source: Source): boolean => {
+  const store = () => retainer.store(message)
+  const isRetained = source.isRetainPromised === true ? retainer.storeAccepted(message) : journal.withoutQuota(store)
+  // Its own record is deleted now. So nothing would publish it again after a crash.
+  if (source.isDurable) journal.hurryRetained(message.topic)
+  return isRetained
+}
+
+const refuse = (counters: Counters, result: PublishResult): PublishResult => {
+  counters.messages_refused_total++
+  counters.quota_exceeded_total++
+  return result
+}
+
+/**
+ * Refuses a payload that is declared as text but is not valid UTF-8, and a message for which the retainer has no room.
+ */
+const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message): PublishResult | undefined => {
+  if (message.properties?.payloadFormatIndicator === 1) {
+    const payload = message.payload
+    if (!isValidUtf8(payload, 0, payload.length)) {
+      counters.messages_refused_total++
+      return payloadInvalid
+    }
+  }
+  const limit = message.retain && message.qos > 0 ? retainer.limitFor(message) : undefined
+  if (limit === undefined) return undefined
+  const owner = messageOwner(message)
+  log.about(message.publisher, "warning", "retained message refused", {
+    client_id: message.publisher,
+    topic: message.topic,
+    limit,
+    owner: shownOwner(owner) || undefined
+  }, quotaAlertOr(keepingLimit, owner, limit))
+  return refuse(counters, refusedForOwner(owner, limit) ?? overQuota)
+}
+
+/**
+ * True if the store fails or is full. A full store still takes an empty retained message, because
+ * that deletes one.
+ */
+const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>
+  !journal.takesMessages && !(retain && payloadLength === 0 && journal.takesDeletions)
+
+/** True if a store that is closed, here or on another node, has to take the message before it can be acknowledged. */
+const cannotStore = ({ journal, router }: PublishParts, message: Message, source: Source): boolean => {
+  if (router.remote.cannotKeep(message)) return true
+  if (!isStoreClosed(journal, message) && source.awaitsRefusal !== true) return false
+  // A durable publisher's QoS 2 message is stored before it goes to other nodes.
+  const isStoredFirst = message.qos === 2 && source.isDurable && router.remote.concerns(message.topicName)
+  return message.retain || isStoredFirst || hasDurableSubscriber(router.match(message.topicName))
+}

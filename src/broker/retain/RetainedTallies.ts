@@ -1,0 +1,40 @@
+// Counts the retained messages of each owner: their number, their size, and the memory that they take. Plain state.
+import type { Ledger } from "../../metrics/ledger/Ledger.ts"
+import type { Owner } from "../../metrics/ledger/Owner.ts"
+import { Tally } from "../../metrics/ledger/Tally.ts"
+import type { Message } from "../../mqtt/Message.ts"
+
+/** The whole packet, with topic and properties. A topic alias does not make the topic free. */
+export const retainedSize = ({ end, payloadLength, start, topic }: Message): number =>
+  Math.max(end - start, topic.length + payloadLength)
+
+/** Measured as resident memory. */
+const bytesOfMessage = 768
+const bytesOfLevel = 96
+
+/** An estimate of the memory beside the packet. It assumes that no other topic shares the levels. */
+export const overheadOf = ({ levels, text }: { readonly levels: number; readonly text: string }): number =>
+  bytesOfMessage + text.length + levels * bytesOfLevel
+
+export const retainedMemory = (message: Message): number => retainedSize(message) + overheadOf(message.topicName)
+
+export class RetainedTallies {
+  readonly messages: Tally
+  readonly bytes: Tally
+  readonly memory = new Tally()
+
+  constructor(ledger?: Ledger) {
+    this.messages = ledger?.held.retained_messages ?? new Tally()
+    this.bytes = ledger?.held.retained_bytes ?? new Tally()
+  }
+
+  add(owner: Owner, sign: 1 | -1, size: number, overhead: number): void {
+    this.messages.add(owner, sign)
+    this.bytes.add(owner, sign * size)
+    this.memory.add(owner, sign * (size + overhead))
+  }
+
+  clear(): void {
+    for (const tally of [this.messages, this.bytes, this.memory]) tally.clear()
+  }
+}

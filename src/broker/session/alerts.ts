@@ -1,0 +1,162 @@
+// The alerts of sessions, their queues and shared groups. reportDrops.ts chooses among those about drops.
+import type { AlertKind, NoAlert } from "../../metrics/AlertKind.ts"
+import { describeDrops } from "../../metrics/dropReasons.ts"
+import { counted } from "../../base/std/text.ts"
+
+export const queueFull: AlertKind = {
+  name: "queue_full",
+  severity: "error",
+  title: "A full queue has lost messages",
+  advice: "Find out why the receiver does not take its messages, or raise the limit. Then acknowledge this alert.",
+  manual: "docs/reference/limits.md#queues",
+  ends: "acknowledgement",
+  concern: "dropped",
+  counters: ["deliveries_dropped_queue_full_total", "deliveries_dropped_mailbox_full_total"],
+  describe: describeDrops
+}
+
+export const queueEvicted: AlertKind = {
+  name: "queue_evicted",
+  severity: "error",
+  title: "A queue has lost messages for lack of disk space",
+  advice: "Delete abandoned sessions, or give the store more space. Then acknowledge this alert.",
+  manual: "docs/reference/limits.md#when-the-disk-is-short",
+  ends: "acknowledgement",
+  concern: "dropped",
+  counters: ["deliveries_dropped_store_full_total"],
+  describe: describeDrops
+}
+
+export const messageTooLarge: AlertKind = {
+  name: "message_too_large",
+  severity: "error",
+  title: "Messages were too large for their receiver",
+  advice: "Raise the receiver's Maximum Packet Size, or publish smaller messages. Then acknowledge this alert.",
+  manual: "docs/concepts/durability.md#when-a-message-is-lost",
+  ends: "acknowledgement",
+  concern: "dropped",
+  counters: ["deliveries_dropped_too_large_total"],
+  describe: describeDrops
+}
+
+export const sessionReplaced: AlertKind = {
+  name: "session_replaced",
+  severity: "warning",
+  title: "Clients have got new sessions, because a node was out of reach",
+  advice:
+    "If the node is still away, start it again, so that they get its queues. Messages can come late or twice. Then acknowledge this alert.",
+  manual: "docs/reference/cluster.md#after-the-wait",
+  ends: "acknowledgement",
+  concern: "member",
+  counters: ["sessions_overdue_total"],
+  subjectField: "node"
+}
+
+export const sessionLost: AlertKind = {
+  name: "session_lost",
+  severity: "error",
+  title: "A session or group has ended with messages",
+  advice:
+    "Find out why the receiver stayed away. If it needs more time, raise its expiry. Then acknowledge this alert.",
+  manual: "docs/concepts/sessions.md#session-and-message-expiry",
+  ends: "acknowledgement",
+  concern: "dropped",
+  counters: ["deliveries_dropped_session_ended_total"],
+  describe: describeDrops
+}
+
+export const abandonedSessions: AlertKind = {
+  name: "abandoned_sessions",
+  severity: "info",
+  title: "Abandoned sessions lose messages",
+  advice: "No action is needed. If their clients are gone for good, you can delete these sessions.",
+  manual: "docs/concepts/sessions.md#delete-abandoned-sessions",
+  ends: 7 * 86_400_000,
+  concern: "dropped",
+  describe: (count, reason) =>
+    `The broker has dropped ${counted(count, "message")} for sessions that have been away for over a week. ` +
+    `The last cause: ${reason}.`
+}
+
+export const longQueue: AlertKind = {
+  name: "long_queue",
+  severity: "warning",
+  title: "Many messages wait for a subscriber",
+  advice: "Check the subscriber. If it is gone for good, delete its session: emqttd ctl sessions delete ID",
+  manual: "docs/reference/limits.md#queues",
+  ends: "check",
+  delayMillis: 15 * 60_000,
+  concern: "queue"
+}
+
+export const abandonedQueue: AlertKind = {
+  name: "abandoned_queue",
+  severity: "info",
+  title: "The broker keeps messages that nobody seems to fetch",
+  advice: "If the subscriber is gone for good, delete its session: emqttd ctl sessions delete ID",
+  manual: "docs/reference/limits.md#queues",
+  ends: "check",
+  concern: "queue"
+}
+
+export const jobTimedOut: AlertKind = {
+  name: "job_timed_out",
+  severity: "warning",
+  title: "A member of a shared group has not acknowledged its job in time",
+  advice: "Find out why the worker hangs. If its jobs need more time, raise the ack_timeout of the group.",
+  manual: "docs/reference/shared-subscriptions.md#acknowledgement-timeout",
+  ends: 3_600_000,
+  concern: "queue",
+  counters: ["shared_ack_timeouts_total"],
+  describe: (count, last) => `The broker has disconnected a member ${counted(count, "time")}. The last one was ${last}.`
+}
+
+export const jobStuck: AlertKind = {
+  name: "job_stuck",
+  severity: "warning",
+  title: "A member of a shared group does not complete a job with QoS 2",
+  advice:
+    "Repair the worker, or stop it and delete the job: emqttd ctl queues delete CLIENT_ID --id ID. Subscribe with QoS 1, so that other members can take such jobs.",
+  manual: "docs/reference/shared-subscriptions.md#jobs-with-qos-2",
+  ends: "check",
+  concern: "queue"
+}
+
+export const jobsDeadLettered: AlertKind = {
+  name: "jobs_dead_lettered",
+  severity: "warning",
+  title: "Jobs of a shared group have become dead letters",
+  advice: "Read the dead letters, fix the worker or the jobs, and publish them again.",
+  manual: "docs/reference/shared-subscriptions.md#dead-letters",
+  ends: 3_600_000,
+  concern: "queue",
+  counters: ["shared_dead_letters_total"],
+  describe: (count, last) => `The group has given up ${counted(count, "job")}. The last one was ${last}.`
+}
+
+export const deadLetterKept: AlertKind = {
+  name: "dead_letter_kept",
+  severity: "warning",
+  title: "A shared group cannot publish its dead letters",
+  advice: "Set a dead_letter_topic outside of the group's filter, and subscribe to it with a persistent session.",
+  manual: "docs/reference/shared-subscriptions.md#dead-letters",
+  ends: 3_600_000,
+  concern: "queue",
+  counters: ["shared_dead_letters_kept_total"],
+  describe: (_count, obstacle) => `The group keeps a failed job in its queue, because ${obstacle}.`
+}
+
+export const expiryAskedFor: NoAlert = {
+  because: "The publisher or the operator has chosen this expiry.",
+  counters: ["deliveries_dropped_expired_total"]
+}
+
+export const qos0ForAbsent: NoAlert = {
+  because: "MQTT promises an absent client no message with QoS 0.",
+  counters: ["deliveries_dropped_offline_qos0_total"]
+}
+
+export const neverAcknowledged: NoAlert = {
+  because: "The publisher got an error instead of an acknowledgement. The failing store has its own alert.",
+  counters: ["deliveries_withdrawn_total"]
+}

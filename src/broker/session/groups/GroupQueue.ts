@@ -1,0 +1,620 @@
+// The queue of one shared group on this node. It takes the messages that no connected member can take, and those that
+// members give back. It gives each one to a member that can send it at once, here or on another node. Plain code: a
+// publisher's turn adds a message, and a task of the scheduler gives the messages out.
+// Invariants: one batch of the store removes a message here and records it for its member or node, so a crash neither
+// loses nor repeats it. The queue ends when it is empty, or when the group has no member on any node.
+import { leastCapacity } from "../../../config/sections/queue.ts"
+import { operatorForbids, raisedBeside } from "../../../metrics/generalAlerts.ts"
+import type { Message } from "../../../mqtt/Message.ts"
+import type { Task } from "../../../base/otp/Scheduler.ts"
+import type { Timed, Timer } from "../../../base/otp/TimerWheel.ts"
+import {
+  isLocalGroup,
+  type MemberCounts,
+  noOtherMembers,
+  type Offer,
+  type OtherMembers,
+  type Queue,
+  type Search,
+  tenantOfGroup
+} from "../../router/Queues.ts"
+import { Route, type Subscriber } from "../../router/Route.ts"
+import type { SharedGroup } from "../../router/SharedGroup.ts"
+import { backoffMillis } from "../../../base/std/backoff.ts"
+import { sumOf } from "../../../base/std/collections.ts"
+import type { StoredSession } from "../../../store/Engine.ts"
+import { sessionLost } from "../alerts.ts"
+import { sizeOf } from "../outgoing/MemoryHolder.ts"
+import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import type { EvictableQueue } from "../outgoing/planEviction.ts"
+import { capacityOf } from "../outgoing/queueCapacity.ts"
+import { type Audience, reportDrops, unwantedEnd } from "../reportDrops.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { hasFailed } from "./attempts.ts"
+import type { QueueStatus } from "./Groups.ts"
+import { type Line, routeTo } from "./Line.ts"
+import { Lines, type Return } from "./Lines.ts"
+import {
+  accepts,
+  type Connected,
+  hasRoom,
+  isSession,
+  type Keeper,
+  Keepers,
+  mayRead,
+  memberForNew,
+  memberForWaiting,
+  Members,
+  Payer,
+  qosFor
+} from "./Members.ts"
+
+/** The list of all queues, as one of them sees it. */
+export interface QueueList {
+  /** False until the node has read its store and knows which other nodes there are. */
+  readonly isStarted: boolean
+  ended(queue: GroupQueue): void
+}
+
+/** The members of the group at the start of a turn. */
+interface Present {
+  readonly group: SharedGroup | undefined
+  /** The number of connected members on this node. */
+  readonly connected: number
+  readonly others: MemberCounts
+  /** The group has no member on this node, so the queue moves to a node that has one. */
+  readonly isOrphan: boolean
+}
+
+/** The last member of a "$local/" group takes the queue with it to another node. */
+interface Successor {
+  readonly route: Route
+  /** False if its session takes no new messages. Otherwise each move could add another queue to it. */
+  readonly takesAll: boolean
+  readonly done: () => void
+}
+
+/** The queue looks at its state this often, unless it only waits for a member. */
+const lookMillis = 1_000
+/** While the members here take messages, a message waits this long for them. Moving it to another node costs more. */
+const lingerMillis = 100
+const messagesPerTurn = 256
+/** The cost of one message for `Scheduler.spend`. */
+const stepsPerMessage = 64
+
+export class GroupQueue implements Queue, QueueStatus, Task, Timed {
+  readonly key: string
+  readonly route: Route
+  readonly members: Members
+  readonly lines: Lines
+  readonly payer = new Payer()
+  isBacklog = false
+  isBusy = false
+  readonly services: SessionServices
+  readonly others: OtherMembers
+  readonly keepers = new Keepers(() => this.connectedNow())
+  private readonly list: QueueList
+  /** The members on other nodes, as one client. */
+  private readonly remote = { connected: false, leftAt: -Infinity }
+  private readonly refusals: Refusals = new Refusals(this)
+  /** Collects the messages that members pass on, until the next turn. */
+  private passedOn: Return | null = null
+  /** The nodes that have messages for the group, and wait for an idle member here. */
+  private readonly offers = new Map<string, Offer>()
+  /** True if the next message is for a member on another node. */
+  private awaitsNode = false
+  /** True if the next message waits for `lingerMillis`. */
+  private isLingering = false
+  /** When a member here has last taken a message. */
+  private givenAt = -Infinity
+  private lingerTimer: Timer<Timed> | undefined = undefined
+  private successor: Successor | null = null
+  private timer: Timer<Timed> | undefined = undefined
+  private isDue = false
+  private isOver = false
+  private lastAudience: (Audience & { readonly at: number }) | undefined = undefined
+
+  /** `services` are those of the node. `stored` has the lines from before a restart. */
+  constructor(key: string, services: SessionServices, list: QueueList, stored: ReadonlyArray<StoredSession>) {
+    this.key = key
+    this.services = services
+    this.list = list
+    this.others = isLocalGroup(key) ? noOtherMembers : services.router.remote.otherMembers
+    this.route = routeTo({ clientId: key, connected: false, deliver: (message) => this.add(message) }, key)
+    this.members = new Members(services)
+    const routes = services.router.share(key)?.routes ?? []
+    for (const route of routes) this.members.add(route)
+    this.payer.review(this.members, services.ledger, 0)
+    // The zone of a member decides which message is dropped, and whether messages with QoS 0 wait.
+    const zoned = routes.map(({ subscriber }) => subscriber).find(isSession)?.services ?? services
+    this.lines = new Lines(this, zoned, stored)
+    this.countOthers()
+    this.wake()
+  }
+
+  get hasMembers(): boolean {
+    return !this.members.isEmpty || this.others.count(this.key).all > 0
+  }
+
+  get counts(): MemberCounts {
+    const { connected, group, others } = this.present()
+    return {
+      all: (group?.size ?? 0) + others.all,
+      connected: connected + others.connected,
+      reachable: connected + others.reachable
+    }
+  }
+
+  get absentMillis(): number | undefined {
+    const { members: { leftAt }, remote, services: { scheduler } } = this
+    return leftAt === undefined || remote.connected ? undefined : scheduler.now - Math.max(leftAt, remote.leftAt)
+  }
+
+  /** A full queue asks for each dropped message. So this goes through the members only once in `lookMillis`. */
+  get audience(): Audience {
+    const { key, lastAudience, members, others, services: { scheduler: { now } } } = this
+    if (lastAudience !== undefined && now - lastAudience.at < lookMillis) return lastAudience
+    const { absentMillis } = this
+    const isBestEffort = members.list.length > 0 && members.list.every(({ route }) => route.qos === 0) &&
+      others.count(key).all === 0
+    const leftAt = absentMillis === undefined || absentMillis === Infinity ? undefined : now - absentMillis
+    this.lastAudience = { at: now, connected: absentMillis === undefined, leftAt, isBestEffort }
+    return this.lastAudience
+  }
+
+  get evictable(): ReadonlyArray<EvictableQueue> {
+    if (!this.members.areAutomatic) return []
+    return this.lines.all.flatMap(({ hasStored, outgoing }) => hasStored && outgoing.storedMessages > 0 ? outgoing : [])
+  }
+
+  /** A group of sessions that end with their connections needs no store. */
+  get isStored(): boolean {
+    return this.members.hadDurable || this.lines.main.hasStored || this.members.isEmpty
+  }
+
+  /** Busy members here keep half of the messages, so that these do not go back and forth. */
+  get spare(): number {
+    return this.isBusy ? Math.ceil(this.lines.size / 2) : Infinity
+  }
+
+  /** Members on other nodes bring their share of the limits. Without a member here the queue serves as an outbox. */
+  private countOthers(): void {
+    const { key, lines, members, members: { elsewhere }, others, remote, services } = this
+    const { cluster, queue } = services.settings
+    const shares = others.shares(key)
+    const connected = others.count(key).connected > 0
+    if (remote.connected && !connected) remote.leftAt = services.scheduler.now
+    remote.connected = connected
+    const outbox = members.isEmpty ? Math.min(1, shares) * cluster.outboxMessages : 0
+    const capacity = shares === 0
+      ? 0
+      : Math.round(Math.max(outbox, shares * capacityOf(services, remote, lines.main.load, false)))
+    if (capacity < elsewhere.capacity) lines.main.keepLimits()
+    elsewhere.capacity = capacity
+    elsewhere.maxBytes = shares === 0 ? 0 : Math.round(shares * queue.maxBytes)
+  }
+
+  // --- messages in -------------------------------------------------------------------------------------------------
+
+  /**
+   * If the queue is full, a new message had better overtake the others than push one of them out. That has a limit,
+   * because a member may give it back.
+   */
+  holdsBack(message: Message): boolean {
+    const { lines } = this
+    if (message.qos === 0 ? !lines.hasQos0 : lines.isEmpty) return false
+    return lines.main.reserve(message) || this.makeRoom() || !lines.mayBeOvertaken
+  }
+
+  /** A burst can fill the queue before its turn, although a member has room. Returns true if a message has left. */
+  private makeRoom(): boolean {
+    const { key, lines, lines: { main, main: { first } }, services: { journal, router } } = this
+    if (first === undefined || journal.lacksLease || lines.next() !== main) return false
+    if (main.dropObsolete(first)) return true
+    const group = router.share(key)
+    const member = group?.tiesMessages === false ? memberForNew(group, first.message) : undefined
+    return member !== undefined && this.giveTo(member, main, first)
+  }
+
+  private add(message: Message): void {
+    // Another member may have quota left.
+    if (this.services.ledger.exceededQuota("queued_bytes", this.payer.owner, sizeOf(message))) this.settle()
+    // A line may be set to keep no messages with QoS 0.
+    if (message.qos === 0 && this.isRefused(message)) return this.refusals.add(message, "new")
+    this.lines.main.reserve(message)
+    this.lines.main.add(message, this.isStored, true)
+  }
+
+  private isRefused(message: Message): boolean {
+    const { list } = this.members
+    return list.some(({ subscriber }) => subscriber.connected) && !list.some(({ route }) => accepts(route, message))
+  }
+
+  takeOver(message: Message): void {
+    if (message.qos === 0 && this.isRefused(message)) this.refusals.add(message, "new")
+    else this.lines.main.takeOver(message)
+  }
+
+  get isOverfull(): boolean {
+    const { key, lines, members, others, services: { settings: { cluster, queue } } } = this
+    const all = members.list.length + others.count(key).all
+    return lines.size >= Math.max(cluster.outboxMessages, all * leastCapacity(queue)) ||
+      lines.bytes >= all * queue.maxBytes
+  }
+
+  takeRefused(message: Message, search: Search, isBacklog: boolean): void {
+    const group = this.services.router.share(this.key)
+    if (group?.routes.some((route) => accepts(route, message)) !== true) return this.refusals.add(message, search)
+    // From the queue, a hash would send the message back to the node that has refused it.
+    const member = group.tiesMessages || message.qos === 0 ? memberForNew(group, message) : undefined
+    if (member !== undefined) return member.subscriber.deliver(message, member)
+    if (isBacklog && !this.isOverfull) this.takeOver(message)
+    else this.add(message)
+  }
+
+  /** A member has got the message, and does not send it. */
+  passOn(message: Message): boolean {
+    return (this.passedOn ??= this.beginReturn()).add(message, null)
+  }
+
+  beginReturn(): Return {
+    return this.lines.beginReturn(this.isStored)
+  }
+
+  whenIdle(node: string, offer: Offer): void {
+    this.offers.set(node, offer)
+    this.wake()
+  }
+
+  // --- one turn ----------------------------------------------------------------------------------------------------
+
+  membersChanged(): void {
+    this.keepers.look()
+    this.wake()
+  }
+
+  wake(): void {
+    if (this.isDue || this.isOver) return
+    this.isDue = true
+    this.services.scheduler.enqueue(this)
+  }
+
+  run(): void {
+    this.passedOn?.close()
+    this.passedOn = null
+    this.isDue = false
+    if (this.isOver || this.endIfDeserted()) return
+    const present = this.present()
+    const { connected, isOrphan, others } = present
+    const served = connected + others.reachable
+    this.countOthers()
+    this.keepers.recall()
+    if (served === 0 || isOrphan || this.successor !== null) this.refusals.giveBack()
+    const hadMessages = !this.lines.isEmpty
+    // A queue without a known member has no limits, so it must not attract new messages.
+    if (served === 0 && this.lines.size > 0) this.announce(this.hasMembers)
+    const isWanted = served > 0 || isOrphan || this.successor !== null
+    this.lines.read(isWanted)
+    if (isWanted) this.giveOut(present)
+    this.settle()
+    this.noteLoad(present, hadMessages)
+    this.respondToOffers(present)
+    if (this.lines.isEmpty) this.releaseSuccessor()
+    const isAsleep = !isWanted && others.connected === 0 && !this.lines.isUntidy &&
+      (!this.lines.isEmpty || (this.keepers.size > 0 && !this.isBacklog))
+    if (!isAsleep) this.timer ??= this.services.wheel.schedule(this.services.scheduler.now + lookMillis, this)
+  }
+
+  private settle(): void {
+    const { lines, lines: { all }, members, payer, payer: { owner }, services } = this
+    for (const line of all) line.settle()
+    payer.review(members, services.ledger, lines.bytes)
+    if (payer.owner !== owner) { for (const line of all) line.settle() }
+  }
+
+  private present(): Present {
+    const group = this.services.router.share(this.key)
+    const others = this.others.count(this.key)
+    return { group, connected: group?.connectedCount() ?? 0, others, isOrphan: this.members.isEmpty }
+  }
+
+  private connectedNow(): Connected {
+    const members = this.services.router.share(this.key)?.routes.map(({ subscriber }) => subscriber) ?? []
+    const here = new Set(members.filter(({ connected }) => connected))
+    return { here, elsewhere: this.others.count(this.key).reachable }
+  }
+
+  private announce(isBacklog: boolean): void {
+    if (this.isBacklog === isBacklog) return
+    this.isBacklog = isBacklog
+    this.others.queueChanged(this.key)
+  }
+
+  private noteLoad({ connected, group, others }: Present, hadMessages: boolean): void {
+    this.isBusy = others.reachable > 0 && connected > 0 && group?.tiesMessages === false &&
+      (this.refusals.areRecent || ((hadMessages || this.isBusy) && !group.routes.some(isIdle)))
+    this.others.announceBusy(this.key, this.isBusy && !this.isLingering)
+  }
+
+  // --- messages out ------------------------------------------------------------------------------------------------
+
+  private giveOut(present: Present): void {
+    const { journal, scheduler } = this.services
+    // Another node may have this queue by now, and give out the same messages.
+    if (this.lines.main.isSaved && journal.lacksLease) return journal.wait(this)
+    this.awaitsNode = this.isLingering = false
+    let { deferred } = this.lines
+    for (let given = 0; given < messagesPerTurn && !scheduler.spend(stepsPerMessage); given++) {
+      const line = deferred !== null && deferred.size > 0 ? deferred : this.lines.next()
+      const first = line?.first
+      if (line === undefined || first === undefined) return this.lines.read(true)
+      if (line.dropObsolete(first) || this.give(line, first, present)) continue
+      // An idle member that does not accept this message may accept the next one.
+      const { group } = present
+      if (group?.tiesMessages !== false) return
+      if (!group.routes.some((member) => isIdle(member) && !accepts(member, first.message))) return
+      if (line !== deferred) this.lines.putAside("deferred", takeFirst(line, first), first.record !== null)
+      deferred = null
+    }
+    this.wake()
+  }
+
+  /** Returns false if the message has to wait. */
+  private give(
+    line: Line,
+    delivery: Delivery,
+    { connected, group, isOrphan, others: { reachable } }: Present
+  ): boolean {
+    const { key, successor, others, services: { groups: { jobs }, journal } } = this
+    const { message } = delivery
+    if (successor !== null) return this.giveTo(successor.route, line, delivery)
+    const deadLetter = connected > 0 && !isOrphan ? jobs?.retryDeadLetter(key, message) : undefined
+    if (deadLetter !== undefined) {
+      takeFirst(line, delivery)
+      if (deadLetter === "kept") this.refusals.add(message, "over")
+      return true
+    }
+    const isForHere = group !== undefined && connected > 0 && !others.claims(key, message, connected)
+    if (isForHere) {
+      const member = memberForWaiting(group, message)
+      if (member !== undefined) return this.giveTo(member, line, delivery)
+      if (this.isRefused(message)) {
+        if (others.isCongested(key)) return false
+        this.refusals.add(takeFirst(line, delivery), "new")
+        return true
+      }
+      // A failed job waits until a member has no others. Nodes would pass it back and forth meanwhile.
+      if (jobs !== null && hasFailed(message) && group.routes.some(isIdle)) return false
+      // The way to another node leads through the store.
+      if (reachable === 0 || group.tiesMessages || journal.failing !== null || this.waitsHere(message)) return false
+    }
+    this.awaitsNode = !others.give(key, message, isOrphan ? "any" : isForHere ? "accepting" : "connected")
+    if (!this.awaitsNode) line.removeFirst(false)
+    return !this.awaitsNode
+  }
+
+  private waitsHere({ receivedAt }: Message): boolean {
+    const { scheduler, wheel } = this.services
+    const until = Math.min(this.givenAt, receivedAt) + lingerMillis
+    this.isLingering = scheduler.now < until && !this.members.areHalfFilledBy(this.lines.main.load)
+    if (this.isLingering && this.lingerTimer?.active !== true) {
+      this.lingerTimer = wheel.schedule(until, { onTimer: () => this.wake() })
+    }
+    return this.isLingering
+  }
+
+  /** A session without a store uses the record of the queue, so that a crash does not lose the message. */
+  private giveTo(member: Route, line: Line, { message, record }: Delivery): true {
+    const { subscriber } = member
+    const isLent = isSession(subscriber) && subscriber.durable === null && record !== null &&
+      qosFor(member, message) > 0
+    line.removeFirst(isLent)
+    this.givenAt = this.services.scheduler.now
+    if (this.successor?.route === member && this.successor.takesAll && isSession(subscriber)) {
+      const kept = subscriber.durable?.deliver(message, member, member.retainAsPublished && message.retain)
+      subscriber.outgoing.takeOver(message, member, isLent ? record : kept ?? null)
+      subscriber.wake()
+    } else if (isLent) {
+      subscriber.inbox.addMessage(message, member, record)
+      subscriber.wake()
+    } else subscriber.deliver(message, member)
+    return true
+  }
+
+  private respondToOffers({ connected, group }: Present): void {
+    const { lines, offers } = this
+    if (connected === 0) offers.clear()
+    // Two queues whose next messages are for each other must not wait for ever.
+    if (offers.size === 0 || !(lines.isEmpty || this.awaitsNode)) return
+    const messages = Math.ceil(messagesPerTurn / offers.size)
+    for (const [node, { first, grant }] of offers) {
+      const takes = (member: Route) => isIdle(member) && (first === null || accepts(member, first.head, first.bytes))
+      if (group?.routes.some(takes) === true && offers.delete(node)) grant(messages)
+    }
+  }
+
+  // --- the end -----------------------------------------------------------------------------------------------------
+
+  /** The session moves to another node. Returns true if it gets all messages first, and `done` is called then. */
+  handOver(session: Subscriber, done: () => void): boolean {
+    if (!isSession(session)) return false
+    const { key, members } = this
+    const subscription = session.subscriptions?.get(members.filterOf(session) ?? "")
+    if (!isLocalGroup(key) || this.successor !== null || subscription?.group === undefined) return false
+    for (const member of members.all) if (!isSession(member) || !(member.isLeaving || member.isFinished)) return false
+    const takesAll = session.outgoing.updateLimits() === undefined
+    this.successor = { route: Route.of(session, subscription, { name: subscription.group }), takesAll, done }
+    this.wake()
+    return true
+  }
+
+  private releaseSuccessor(): void {
+    const { successor } = this
+    this.successor = null
+    successor?.done()
+  }
+
+  leave(member: Subscriber): void {
+    this.members.delete(member)
+    this.lines.main.keepLimits()
+    for (const line of this.lines.all) line.forget(member)
+    if (isSession(member)) this.keepers.delete(member)
+    if (this.successor?.route.subscriber === member) this.releaseSuccessor()
+    if (!this.endIfDeserted(member)) this.membersChanged()
+  }
+
+  onTimer(): void {
+    this.timer = undefined
+    if (this.lines.isEmpty) this.announce(false)
+    this.refusals.tick()
+    if (this.lines.tidy() && this.keepers.size === 0 && this.offers.size === 0 && !this.isBusy) this.end()
+    else this.wake()
+  }
+
+  /** `last` is the member that has just left. */
+  private endIfDeserted(last?: Subscriber): boolean {
+    if (!this.list.isStarted || this.hasMembers || !this.others.areKnown) return false
+    const { log } = this.services
+    const messages = this.lines.size
+    if (messages > 0 && !this.seemsRemoved) {
+      const fields = { topic_filter: this.key, messages }
+      log.warning("shared group has lost its last member: its messages are dropped", fields, raisedBeside)
+      this.reportEnd(last)
+    }
+    this.discard()
+    return true
+  }
+
+  /** The messages in memory that have gone with a tenant, and the others in memory. */
+  countRemoved(): { readonly removed: number; readonly others: number } {
+    const held = this.lines.all.flatMap(({ outgoing }) => outgoing.queue.toArray())
+    const removed = held.filter(({ message }) => this.services.removals.covers(message)).length
+    return { removed, others: held.length - removed }
+  }
+
+  /** The operator may use the topics of a removed tenant. The messages in memory stand for those on disk. */
+  private get seemsRemoved(): boolean {
+    const [{ removals }, name] = [this.services, tenantOfGroup(this.key)]
+    if (!removals.wasRemoved(name)) return false
+    const { others, removed } = this.countRemoved()
+    return others === 0 && (removed > 0 || removals.isRunning(name))
+  }
+
+  discard(): void {
+    if (this.isOver) return
+    this.services.counters.deliveries_dropped_session_ended_total += this.lines.size
+    this.end()
+  }
+
+  /** The messages share the fate of the last member's session: an end that somebody wanted raises no alert. */
+  private reportEnd(last: Subscriber | undefined): void {
+    const { key, lines, services } = this
+    const ended = last !== undefined && isSession(last) && last.isFinished ? last : undefined
+    const end = ended && unwantedEnd(ended)
+    if (ended !== undefined && end === undefined) return this.reportKeptJobs()
+    const audience = { connected: false, leftAt: ended?.leftAt }
+    reportDrops(services, { clientId: key, connected: false, audience }, {
+      ...end,
+      kind: sessionLost,
+      count: sumOf(lines.all, ({ outgoing }) => outgoing.countPromised()),
+      reason: `the group lost its last member${end === undefined ? "" : `: ${end.reason}`}`
+    })
+  }
+
+  /** Nobody has wanted to lose the jobs that wait for their dead letter. */
+  private reportKeptJobs(): void {
+    const { key, lines, services: { groups: { jobs }, log } } = this
+    const held = jobs === null ? [] : lines.all.flatMap(({ outgoing }) => outgoing.queue.toArray())
+    const count = held.filter(({ message }) => jobs?.isKept(key, message)).length
+    if (count > 0) {
+      log.alerts.report(sessionLost, key, "the group lost its last member while it kept failed jobs", count)
+    }
+  }
+
+  private end(): void {
+    this.isOver = true
+    for (const timer of [this.timer, this.lingerTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
+    this.lines.end()
+    this.releaseSuccessor()
+    this.list.ended(this)
+    this.others.announceBusy(this.key, false)
+    this.others.queueChanged(this.key)
+  }
+}
+
+const isIdle = (member: Route): boolean => hasRoom(member, 1)
+
+/** The members stop covering the message in this line, so that they can cover it in another one. */
+const takeFirst = (line: Line, { message }: Delivery): Message => {
+  line.removeFirst(false)
+  line.settle()
+  return message
+}
+
+// Access rules change, and the counts of other nodes do not show each new member. So parked messages are offered
+// again, with a back-off. Each time they are stored anew.
+const firstBackoffMillis = 2_000
+const longestBackoffMillis = 60_000
+const backoffMillisPerMessage = 10
+
+/**
+ * Handles the messages of a shared group that no connected member on this node accepts. Such a message visits each
+ * other node with a connected member. If nobody accepts it, it is parked until another member connects. A part of one
+ * GroupQueue.
+ * A message is dropped here only if all members are connected and none accepts it.
+ */
+class Refusals implements Keeper {
+  readonly connected = false
+  readonly isFinished = false
+  /** True if a message was refused since the last `tick`. */
+  areRecent = false
+  private readonly queue: GroupQueue
+  private parkedAt = Infinity
+  private retries = 0
+
+  constructor(queue: GroupQueue) {
+    this.queue = queue
+  }
+
+  add(message: Message, search: Search): void {
+    const { key, members, others, services: { counters, log } } = this.queue
+    if (search === "over") return this.park(message)
+    this.areRecent = true
+    const connected = members.list.filter(({ subscriber }) => subscriber.connected)
+    // If a member may read the message, it is too large for this member.
+    const reader = connected.find(({ route }) => mayRead(route, message))
+    if (reader === undefined && connected.length > 0) counters.deliveries_filtered_total++
+    const { hasAbsent } = members
+    const isAwaited = hasAbsent || search === "awaited"
+    if (others.search(key, message, search === "new", isAwaited)) return
+    if (!hasAbsent && others.passOn(key, message)) return
+    if (isAwaited || others.mayHaveAbsent(key)) return this.park(message)
+    // The session drops it and reports why [MQTT5-3.1.2-25].
+    if (reader !== undefined) return reader.subscriber.deliver(message, reader.route)
+    const fields = { topic_filter: key, topic: message.topic }
+    log.about(key, "info", "message dropped: no member of the shared group may read it", fields, operatorForbids)
+  }
+
+  private park(message: Message): void {
+    const { isStored, keepers, key, lines, others, services } = this.queue
+    lines.putAside("parked", message, isStored || others.count(key).all > 0)
+    keepers.add(this)
+    this.parkedAt = Math.min(this.parkedAt, services.scheduler.now)
+  }
+
+  /** The parked messages go to the front of the queue. */
+  giveBack(): void {
+    this.parkedAt = Infinity
+    this.queue.keepers.delete(this)
+    this.queue.lines.unpark()
+  }
+
+  tick(): void {
+    const { lines, services: { scheduler } } = this.queue
+    this.areRecent = false
+    const backoff = backoffMillis(firstBackoffMillis, longestBackoffMillis, this.retries)
+    if (scheduler.now < this.parkedAt + Math.max(backoff, lines.size * backoffMillisPerMessage)) return
+    this.retries++
+    this.giveBack()
+  }
+}

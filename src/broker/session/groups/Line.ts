@@ -1,0 +1,370 @@
+// One line of messages in the queue of a shared group. It is the sending half of a session without a client, so it has
+// the limits of a session, and leaves a long backlog on disk. Plain state of one GroupQueue.
+// In the store a line is a session without subscriptions. Its id is that of a message rule, so that no client can open
+// it, and an earlier release keeps its messages.
+// Invariant: a line has a row in the store from its first stored message to its end.
+import { baseCapacity } from "../../../config/sections/queue.ts"
+import { ruleZone } from "../../../config/sessionIds.ts"
+import type { Owner } from "../../../metrics/ledger/Owner.ts"
+import { Tally } from "../../../metrics/ledger/Tally.ts"
+import type { Message } from "../../../mqtt/Message.ts"
+import { tenantOfGroup } from "../../router/Queues.ts"
+import { Route, type Subscriber } from "../../router/Route.ts"
+import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
+import { DeliveryState, type SessionRow, type StoredSession } from "../../../store/Engine.ts"
+import type { Waiter } from "../../../store/Journal.ts"
+import { DurableState } from "../DurableState.ts"
+import { spillAbsent } from "../outgoing/eviction.ts"
+import { sizeOf } from "../outgoing/MemoryHolder.ts"
+import { Outgoing } from "../outgoing/Outgoing.ts"
+import { type Delivery, surplusFactor } from "../outgoing/OutgoingQueue.ts"
+import { type QueueLoad, storedSizeOf } from "../outgoing/queueCapacity.ts"
+import type { Audience } from "../reportDrops.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { limitOf, type Limits, type Member, type Members } from "./Members.ts"
+
+const zone = ruleZone("$group")
+
+export const groupOfRow = (row: SessionRow): string | undefined =>
+  row.zone === zone ? /^[^ ]+ \d+ (.*)$/s.exec(row.clientId)?.[1] : undefined
+
+/** A route that changes nothing in a message. The member's own route decides on QoS and RETAIN later. */
+export const routeTo = (subscriber: Subscriber, key: string): Route =>
+  Route.stored(subscriber, { qos: 2, retain: true, topicFilter: key, subscriptionIdentifiers: [] })
+
+/** The queue, as its lines see it. */
+export interface LineQueue extends Waiter {
+  readonly key: string
+  readonly members: Members
+  readonly payer: { readonly owner: Owner }
+  readonly audience: Audience
+}
+
+export class Line implements Subscriber, Waiter {
+  /** The key of the group. The log shows it with each dropped message. */
+  readonly clientId: string
+  readonly connected = false
+  readonly isLine = true
+  /** True once the store has a row for the line. */
+  isSaved: boolean
+  private endsStored: boolean
+  private isOver = false
+  /** The limits under which the line was last seen without a surplus. Null: it may have one. */
+  private fittedUnder: Limits | null
+  private readonly services: SessionServices
+  private readonly queue: LineQueue
+  private readonly allowedMessages: Allowance
+  private readonly allowedBytes: Allowance
+  private readonly state: DurableState | null
+  readonly outgoing: Outgoing
+  private readonly route: Route
+  /** Deliveries that sessions without a store have taken. They stay on disk until their clients acknowledge them. */
+  private loans: Array<DurableDelivery> = []
+
+  constructor(queue: LineQueue, services: SessionServices, stored?: StoredSession) {
+    const { key, members } = queue
+    const { journal } = services
+    this.clientId = key
+    this.services = services
+    this.queue = queue
+    this.isSaved = this.endsStored = stored !== undefined
+    this.fittedUnder = stored === undefined ? services.settings.queue : null
+    this.state = stored !== undefined
+      ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.owedBytes)
+      : journal.enabled
+      ? new DurableState(journal, journal.nextSession(), 0)
+      : null
+    this.outgoing = new Outgoing(services, this, this.state, stored?.owed)
+    this.allowedMessages = new Allowance("capacity", members, this.outgoing)
+    this.allowedBytes = new Allowance("maxBytes", members, this.outgoing)
+    this.route = routeTo(this, key)
+    this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
+    this.keepLimits()
+  }
+
+  get owner(): Owner {
+    return this.queue.payer.owner
+  }
+
+  get audience(): Audience {
+    return this.queue.audience
+  }
+
+  /** The number of its row in the store. */
+  get number(): number | undefined {
+    return this.state?.number
+  }
+
+  get size(): number {
+    return this.outgoing.owed
+  }
+
+  get bytes(): number {
+    return this.outgoing.queuedBytes
+  }
+
+  get load(): QueueLoad {
+    return this.outgoing
+  }
+
+  /** True if stored messages wait. Later ones are stored too, so that they keep their order. */
+  get hasStored(): boolean {
+    return this.endsStored && this.size > 0
+  }
+
+  get hasQos0(): boolean {
+    return this.outgoing.queue.qos0Size > 0
+  }
+
+  wake(): void {
+    this.queue.wake()
+  }
+
+  // --- limits ------------------------------------------------------------------------------------------------------
+
+  /**
+   * Sets the limits for one more message, and returns true if it fits. They never fall below what the line holds,
+   * because that would drop messages that were acknowledged. Without this call a line has no limits.
+   */
+  reserve(message: Message, isSponsor?: (member: Member) => boolean): boolean {
+    const { bytes, outgoing: { queue }, size } = this
+    const wanted = bytes + sizeOf(message)
+    queue.maxBytes = Math.max(this.allowedBytes.request(wanted, isSponsor), Math.min(queue.maxBytes, bytes))
+    const capacity = this.allowedMessages.request(size + 1, isSponsor)
+    // An empty queue would take one message of any size.
+    queue.capacity = Math.max(queue.maxBytes === 0 ? 0 : capacity, Math.min(queue.capacity, size))
+    if (this.fittedUnder !== this.services.settings.queue) this.keepSurplus()
+    return size < queue.capacity && wanted <= queue.maxBytes
+  }
+
+  /** See `surplusFactor`. */
+  private keepSurplus(): void {
+    const { bytes, outgoing: { queue }, queue: { members }, services: { settings }, size } = this
+    const [capacity, maxBytes] = [members.sum("capacity", this.load), members.sum("maxBytes", this.load)]
+    if (size > capacity) queue.capacity = Math.max(queue.capacity, surplusFactor * capacity)
+    if (bytes > maxBytes) queue.maxBytes = Math.max(queue.maxBytes, surplusFactor * maxBytes)
+    const isBeyond = size > surplusFactor * capacity + (this.outgoing.backlog?.excess ?? 0) ||
+      bytes > surplusFactor * maxBytes
+    queue.whenFull = isBeyond ? "drop_newest" : settings.queue.whenFull
+    if (size <= capacity && bytes <= maxBytes) this.fittedUnder = settings.queue
+  }
+
+  /** The members cover what the line holds, as far as they can. */
+  cover(): void {
+    this.allowedMessages.request(this.size)
+    this.allowedBytes.request(this.bytes)
+  }
+
+  /** Brings the ledger and the accounts of the members up to date. */
+  settle(): void {
+    this.outgoing.settle()
+    this.allowedMessages.release(this.size)
+    this.allowedBytes.release(this.bytes)
+  }
+
+  /** From now on the queue may hold as much as this line has now. */
+  keepLimits(): void {
+    const { capacity, maxBytes } = this.outgoing.queue
+    this.queue.members.raiseFloor(Math.min(this.size, capacity), Math.min(this.bytes, maxBytes))
+  }
+
+  forget(member: Subscriber): void {
+    this.allowedMessages.forget(member)
+    this.allowedBytes.forget(member)
+  }
+
+  // --- messages in -------------------------------------------------------------------------------------------------
+
+  deliver(message: Message): void {
+    this.add(message, this.isSaved, true)
+  }
+
+  /** Takes a message from the queue of another node, also above the limits. */
+  takeOver(message: Message): void {
+    this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
+    this.fittedUnder = null
+    this.add(message, true)
+    this.cover()
+    this.keepLimits()
+  }
+
+  /** Returns false if the line has ended. A quota refuses only a new message. */
+  add(message: Message, isStored: boolean, isNew = false): boolean {
+    if (this.isOver) return false
+    const { outgoing, route, state } = this
+    this.endsStored = state !== null && (this.hasStored || (isStored && message.qos > 0))
+    if (this.endsStored) this.save()
+    const record = this.endsStored ? state?.deliver(message, route, message.retain) ?? null : null
+    const qos0Before = outgoing.queue.qos0Size
+    if (isNew) outgoing.deliver(message, route, record)
+    else outgoing.takeOver(message, route, record)
+    if (isNew && qos0Before >= baseCapacity && outgoing.queue.qos0Size > qos0Before) this.limitQos0(qos0Before)
+    outgoing.settle()
+    this.wake()
+    return true
+  }
+
+  private limitQos0(messages: number): void {
+    const { outgoing, queue: { members } } = this
+    if (members.areAutomatic && members.isFullOfQos0(messages, outgoing.queue.qos0Bytes)) outgoing.dropQos0()
+  }
+
+  save(): void {
+    const { clientId: key, state } = this
+    if (this.isSaved || state === null) return
+    this.isSaved = true
+    const clientId = `${zone} ${state.number} ${key}`
+    state.save({ clientId, zone, expiryMillis: Infinity, expiresAt: Infinity, connected: false, will: null })
+  }
+
+  // --- messages out ------------------------------------------------------------------------------------------------
+
+  /** Takes the page that has come from the store. With `isWanted` it asks for the next one in time. */
+  read(isWanted: boolean): void {
+    const { outgoing, outgoing: { queue } } = this
+    outgoing.readBack()
+    if (isWanted) outgoing.backlog?.readOn(queue.size, true, queue.bytes)
+    else if (this.hasStored) spillAbsent(outgoing)
+  }
+
+  /** Undefined: the line is empty, or its next message is on disk. */
+  get first(): Delivery | undefined {
+    return this.outgoing.queue.peek()
+  }
+
+  /** Drops the first message if no member may get it any more. Returns true if it did. */
+  dropObsolete({ message, record }: Delivery): boolean {
+    const { counters, scheduler } = this.services
+    const state = record?.state
+    // [MQTT5-4.8.2-5] Before a crash, the message was sent with QoS 2 to a session that has ended with the broker.
+    const wasSent = state === DeliveryState.AwaitingPubrec || state === DeliveryState.AwaitingPubcomp
+    if (wasSent) counters.deliveries_dropped_session_ended_total++
+    else if (record?.recorded.withdrawn === true) counters.deliveries_withdrawn_total++
+    else if (message.isExpired(scheduler.now)) counters.deliveries_dropped_expired_total++ // [MQTT5-3.3.2-5]
+    else if (this.services.removals.covers(message) && tenantOfGroup(this.clientId) !== undefined) {
+      counters.deliveries_dropped_session_ended_total++
+    } else return false
+    this.removeFirst(false)
+    return true
+  }
+
+  /** With `isLent`, the session that has taken the message finishes its record. */
+  removeFirst(isLent: boolean): void {
+    const record = this.outgoing.queue.shift()?.record ?? null
+    if (record === null) return
+    if (isLent) this.loans.push(record)
+    else this.services.journal.done(record)
+  }
+
+  // --- the end -----------------------------------------------------------------------------------------------------
+
+  /** Forgets the loans that are acknowledged. Returns true if nothing is left of the line. */
+  tidy(): boolean {
+    this.loans = this.loans.filter(({ done }) => !done)
+    return this.size === 0 && this.loans.length === 0
+  }
+
+  get hasLoans(): boolean {
+    return this.loans.length > 0
+  }
+
+  end(): void {
+    this.isOver = true
+    // The store must get no later change of these deliveries.
+    for (const loan of this.loans) loan.done = true
+    const bytes = storedSizeOf(this.outgoing)
+    this.outgoing.release()
+    this.settle()
+    if (!this.isSaved || this.state === null) return
+    this.state.end()
+    this.services.budget.willFree(bytes)
+  }
+}
+
+type Limit = "capacity" | "maxBytes"
+
+/** The amount that each member covers, by line. */
+const accounts: Record<Limit, WeakMap<Subscriber, Tally<Allowance | null>>> = {
+  capacity: new WeakMap(),
+  maxBytes: new WeakMap()
+}
+
+/** An amount of this size is not split among the members. */
+const smallestPart: Record<Limit, number> = { capacity: 1, maxBytes: 64 * 1024 }
+
+/** True if the member could cover one message in a new line. */
+export const hasCapacityLeft = (member: Subscriber, capacity: number): boolean =>
+  accounts.capacity.get(member)?.admits(null, 1, capacity) !== false
+
+/**
+ * Decides how many messages, or how many bytes, one line of a group's queue may hold. The members on this node cover
+ * the line in turns, each from its own `queue.capacity` or `queue.max_bytes`. Plain state of one Line.
+ * Invariant: a member's limit counts once over all lines of all its groups.
+ */
+export class Allowance {
+  private readonly limit: Limit
+  private readonly members: Members
+  private readonly load: QueueLoad
+  private readonly sponsors = new Set<Tally<Allowance | null>>()
+  private covered = 0
+  private turn = 0
+  /** True until the next `release`, so that a full line does not ask all members for each message. */
+  private isExhausted = false
+
+  constructor(limit: Limit, members: Members, load: QueueLoad) {
+    this.limit = limit
+    this.load = load
+    this.members = members
+  }
+
+  /** Asks the members to cover `wanted`. Returns how much the line may hold. */
+  request(wanted: number, isSponsor?: (member: Member) => boolean): number {
+    const { limit, members: { elsewhere, floor, list } } = this
+    const part = Math.max(smallestPart[limit], Math.ceil((wanted - this.covered) / list.length))
+    for (let refusals = 0; this.covered < wanted && !this.isExhausted;) {
+      const member = list[this.turn = (this.turn + 1) % Math.max(1, list.length)]
+      const amount = Math.min(part, wanted - this.covered)
+      if (member !== undefined && isSponsor?.(member) !== false && this.take(member, amount)) refusals = 0
+      else this.isExhausted = ++refusals >= list.length
+    }
+    return Math.max(this.covered + elsewhere[limit], floor[limit])
+  }
+
+  private take(member: Member, wanted: number): boolean {
+    const { limit } = this
+    const { subscriber } = member
+    const most = limitOf(member, limit, this.load)
+    let account = accounts[limit].get(subscriber)
+    if (account === undefined) accounts[limit].set(subscriber, account = new Tally())
+    const amount = account.admits(this, wanted, most) ? wanted : most - account.total
+    if (amount <= 0) return false
+    account.add(this, amount)
+    this.sponsors.add(account)
+    this.covered += amount
+    return true
+  }
+
+  /** Returns to the members what the line does not hold any more. */
+  release(held: number): void {
+    this.isExhausted = false
+    for (const account of this.sponsors) {
+      if (this.covered <= held) return
+      this.repay(account, this.covered - held)
+    }
+  }
+
+  /** The member has left the group. */
+  forget(member: Subscriber): void {
+    const account = accounts[this.limit].get(member)
+    if (account !== undefined) this.repay(account, Infinity)
+  }
+
+  /** A sponsor that still covers something goes to the end of the list. */
+  private repay(account: Tally<Allowance | null>, most: number): void {
+    const amount = Math.min(most, account.of(this))
+    account.add(this, -amount)
+    this.covered -= amount
+    this.sponsors.delete(account)
+    if (account.of(this) > 0) this.sponsors.add(account)
+  }
+}

@@ -1,0 +1,54 @@
+// Publishes a job that its group has given up, under MOUNTPOINT + TOPIC/GROUP/REASON/ATTEMPTS/ORIGINAL_TOPIC.
+// Invariant: the dead letter joins the present batch of the store, in which the caller removes the job.
+import type { GroupPolicy } from "../../../config/sections/router.ts"
+import { raisedBeside } from "../../../metrics/generalAlerts.ts"
+import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
+import { Message } from "../../../mqtt/Message.ts"
+import { ProtocolError } from "../../../mqtt/ProtocolError.ts"
+import { matches, parseSharedFilter } from "../../../mqtt/Topic.ts"
+import { brokerSource, type Source } from "../../publish/Source.ts"
+import { counted } from "../../../base/std/text.ts"
+import { jobsDeadLettered } from "../alerts.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { attemptsOf } from "./attempts.ts"
+
+/** It has the form of a message rule, so no client can have it. */
+const publisher = "rule:$dead_letter"
+const source: Source = { ...brokerSource, replacesStored: true }
+
+/** `key` names the group. Returns why the dead letter was not published. Then the caller keeps the job. */
+export const publishDeadLetter = (
+  { counters, log, publish, router, scheduler: { now }, topics }: SessionServices,
+  key: string,
+  { deadLetterTopic }: GroupPolicy,
+  job: Message
+): string | undefined => {
+  const [attempts, shared] = [attemptsOf(job), parseSharedFilter(key)]
+  if (deadLetterTopic === "") return "the group has no dead_letter_topic"
+  // Two groups could pass it back and forth.
+  if (firstPublisher(job.publisher) === publisher) return "it is a dead letter already"
+  if (attempts === undefined || shared === undefined || attempts.mountLength < 0) {
+    return "its topic is outside of the member's mount point"
+  }
+  const { count, mountLength, reason } = attempts
+  const prefix = `${job.topic.slice(0, mountLength)}${deadLetterTopic}/${shared.group}`
+  const topic = `${prefix}/${reason}/${count}/${job.topic.slice(mountLength)}`
+  if (matches(shared.filter, topic)) return `the group's own filter matches ${prefix}/…`
+  let letter: Message
+  try {
+    const { payload, properties, qos } = job
+    letter = Message.make({ topic: topics.of(topic), payload, properties, qos, retain: false, publisher, now })
+  } catch (error) {
+    if (error instanceof ProtocolError) return "its dead letter would be too large for MQTT"
+    throw error
+  }
+  const { groups, routes } = router.match(letter.topicName)
+  const isWanted = routes.length + groups.length > 0 || router.remote.concerns(letter.topicName)
+  // Plugins and rewrite rules have seen the job, so they are skipped.
+  if (!isWanted || publish(letter, source, letter).receivers === 0) return `nobody subscribes to ${prefix}/#`
+  counters.shared_dead_letters_total++
+  const fields = { topic_filter: key, topic: job.topic, attempts: count, reason }
+  log.about(key, "warning", "job published as a dead letter", fields, raisedBeside)
+  log.alerts.report(jobsDeadLettered, key, `on ${job.topic}, after ${counted(count, "attempt")} (${reason})`)
+  return undefined
+}

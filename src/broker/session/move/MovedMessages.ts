@@ -1,0 +1,504 @@
+// Takes deliveries from other nodes into a session, and skips the messages that the session gets on another node. A
+// session gets this part when it begins to move, or when another node sends something for it (SessionMove.ts). The
+// methods run in the session's turn, but the registry sets up an arriving session in its own turn, and the cluster
+// renews and ends deduplication windows in its turn.
+// The session gets no message twice, although a message can arrive in two ways. While deliveries of the
+// other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
+import { headerLength } from "../../../mqtt/FrameReader.ts"
+import type { Message } from "../../../mqtt/Message.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
+import { Route } from "../../router/Route.ts"
+import { isShared } from "../../router/Subscription.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
+import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../../store/messageId.ts"
+import { messageOf } from "../../../store/storedMessage.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import type { SessionView } from "../SessionView.ts"
+import { type DedupState, DedupWindow } from "./DedupWindow.ts"
+import type { SessionState } from "./RemoteSessions.ts"
+import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
+
+/** The session, as its moved messages see it. */
+export interface ReceivingSession extends SessionView {
+  /** The attached client has not got its CONNACK yet. */
+  readonly awaitsConnack: boolean
+  readonly move: { readonly isLeaving: boolean; readonly isOutdated: boolean; readonly startedClean: boolean }
+  readonly keepsExchanges: boolean
+}
+
+export class MovedMessages {
+  /** True while the session is on the other node, and this copy only relays messages. */
+  isLingering = false
+  /** True if the session was made for the early parts of a long queue. Its subscriptions come with the last part. */
+  awaitsSubscriptions = false
+  /** Null: the session does not record which messages it gets. */
+  dedup: DedupWindow | null = null
+  /** The ids of the messages that wait in the inbox while the session holds messages back. */
+  private held: Set<string> | null = null
+  /** True while deliveries of another node are on their way: messages of the router wait in the inbox. */
+  isHolding = false
+  /** True if the session holds messages back for another node, and not only for a merge on this one. */
+  awaitsNode = false
+  /**
+   * While the session is leaving, it takes only messages of nodes for which this returns true. All other nodes send to
+   * its new node. The origin "" is this node. `hasId` is true if that node would recognize a second copy. Null: the
+   * session takes messages of all nodes. This field may be set in any turn.
+   */
+  accepts: ((origin: string, hasId: boolean) => boolean) | null = null
+  private readonly session: ReceivingSession
+  private readonly services: SessionServices
+  /**
+   * On its former node, the session got the messages of each node up to these positions. The same messages may reach
+   * this node later.
+   */
+  private seen: ReadonlyArray<MessageId> | null = null
+  /** The deliveries that came from the other node while the session was holding its messages. */
+  private came: SameMessages | null = null
+  /** True if another user had the session on the other node: nothing of it is taken. */
+  private refusesAll = false
+  private taken: TakenDeliveries | null = null
+  /** Steps that wait for CONNACK. */
+  private deferred: Array<() => void> | null = null
+
+  constructor(session: ReceivingSession, services: SessionServices) {
+    this.session = session
+    this.services = services
+  }
+
+  // --- messages that other nodes have for the session --------------------------------------------------------------
+
+  /**
+   * Returns true if the session must skip this message of the router, because it gets or got the message on another
+   * node.
+   */
+  isElsewhere(message: Message): boolean {
+    const { dedup } = this
+    const id = dedup === null ? undefined : this.services.cluster.reconciler?.idOf(message)
+    if (this.comesAnotherWay(id !== undefined)) return true
+    if (dedup === null || id === undefined) return false
+    if (dedup.isEarlier(id) || !dedup.add(id)) return true
+    if (this.isHolding) (this.held ??= new Set()).add(keyOf(id))
+    return false
+  }
+
+  private comesAnotherWay(hasId: boolean): boolean {
+    if (this.accepts === null && this.seen === null) return false
+    const { remote } = this.services.router
+    const { origin } = remote
+    if (origin === undefined) return false
+    if (this.accepts?.(origin ?? "", hasId) === false) return true
+    if (this.seen === null) return false
+    if (remote.wasSeen(this.seen)) return true
+    this.see(this.seen)
+    return false
+  }
+
+  /** The last position of each node counts. */
+  private see(ids: ReadonlyArray<MessageId>): void {
+    const behind = new Map(this.services.router.remote.behind(ids).map((id) => [id.node, id]))
+    this.seen = behind.size === 0 ? null : [...behind.values()]
+  }
+
+  /** The last position of each node whose messages the session has got. */
+  get lastIds(): ReadonlyArray<MessageId> {
+    const { remote } = this.services.router
+    const ids = remote.lastIds()
+    if (this.seen === null) return ids
+    // The session has got messages on its former node that have not reached this node yet.
+    const ahead = remote.behind(this.seen)
+    return [...ids.filter(({ node }) => ahead.every((one) => one.node !== node)), ...ahead]
+  }
+
+  get takenRanges(): ReadonlyArray<TakenRange> {
+    return this.taken?.all ?? []
+  }
+
+  /**
+   * The session records its messages from now on, if it does not do so already. `state` has the messages that it has
+   * received before.
+   */
+  keepDedup(state?: DedupState): void {
+    const { durable, isOfClient, keepsExchanges } = this.session
+    if (durable === null || !(isOfClient || keepsExchanges)) return
+    const { cluster: { reconciler }, journal } = this.services
+    if (reconciler === null) return
+    reconciler.windows.add(this)
+    if (this.dedup !== null) return
+    this.dedup = new DedupWindow(
+      state ?? { before: this.lastIds, blocks: [] },
+      durable.number,
+      journal,
+      reconciler.windows
+    )
+    this.dedup.save()
+  }
+
+  /**
+   * Keeps the deduplication window for another full period, as if the session had just moved. Returns false if there is
+   * none. It may be called in any turn.
+   */
+  renewDedup(): boolean {
+    if (this.dedup !== null) this.keepDedup()
+    return this.dedup !== null
+  }
+
+  endDedup(): void {
+    if (this.dedup === null) return
+    this.services.cluster.reconciler?.windows.remove(this)
+    this.dedup.end()
+    this.dedup = null
+  }
+
+  /**
+   * True if this session has taken the deliveries of the given session. Always true if that session is in no store,
+   * because nothing is remembered about it.
+   */
+  hasTaken({ node, session }: TakenFrom): boolean {
+    return session === 0 || this.takenRanges.some((range) => range.node === node && range.session === session)
+  }
+
+  /** True if this session continues the given session of another node. */
+  descendsFrom({ node, session }: TakenFrom): boolean {
+    return this.takenRanges.some((range) => range.descends && range.node === node && range.session === session)
+  }
+
+  /**
+   * Names the open QoS 2 exchanges of shared subscriptions and streams before they leave, because they have no id. A
+   * broken move can leave a copy of them on the other node, and the deduplication window has to recognize it. The copy
+   * may come by way of a third node, or with a database be the later one. So the unsent QoS 2 messages of groups need
+   * names too.
+   */
+  named(rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<StoredDelivery> {
+    return rows.map((row) => {
+      if (!mayHaveName(row) || idOfRow(row) !== undefined) return row
+      if (row.state === DeliveryState.Queued && this.dedup?.isHalfFull !== false) return row
+      const [own] = this.services.router.remote.lastIds()
+      if (own === undefined || this.dedup === null || !this.session.isOfClient) return row
+      const name = nameOfExchange(row) ?? newName(own.node, row)
+      this.dedup.add(name)
+      return renamed(row, name)
+    })
+  }
+
+  // --- what comes from another node --------------------------------------------------------------------------------
+
+  /** Begins this session as it was on another node. It holds the router's messages back until `release`. */
+  install({ deliveries, from, received, seen, taken }: SessionState): void {
+    this.keepDedup(received ?? { before: seen, blocks: [] })
+    for (const delivery of deliveries) {
+      const id = idOfRow(delivery) ?? nameOfExchange(delivery)
+      if (id !== undefined) this.dedup?.add(id)
+      this.take(delivery)
+    }
+    this.note(taken, from, deliveries, true)
+    if (this.dedup === null) this.see(seen)
+    this.isHolding = this.awaitsNode = true
+  }
+
+  /**
+   * Takes the messages that reached the other node after the client had left it. `done` gets the batch of the store
+   * that has these messages.
+   */
+  arrive(from: TakenFrom, rows: ReadonlyArray<StoredDelivery>, done: (batch: number) => void): void {
+    if (this.defers(() => this.arrive(from, rows, done))) return
+    const { isFinished, move: { startedClean } } = this.session
+    if (!isFinished && !startedClean && !this.refusesAll && rows.length > 0) {
+      const came = this.came ??= new SameMessages()
+      this.takeUnknown({ from, deliveries: rows }, (row, isSure) => {
+        if (!isSure) came.add(messageOf(row.stored, this.services.topics))
+        this.take(row)
+      })
+      this.note([], from, rows, false)
+      // Without a window, the positions of the rows tell which of them the router has still to bring.
+      if (this.dedup === null) this.see([...this.seen ?? [], ...rows.flatMap((row) => idOfRow(row) ?? [])])
+    }
+    done(this.came === null ? 0 : this.services.journal.barrier())
+  }
+
+  /**
+   * Takes the messages of another session of this client id, which this node did not know. The client was told that
+   * there is no such session, so its open exchanges start again with new identifiers. `done` gets the batch of the
+   * store that has all messages.
+   */
+  merge(state: SessionState, done: (batch: number) => void): void {
+    const { deliveries, from, isPartial, received, restored, subscriptions, taken } = state
+    const { session } = this
+    if (!session.isFinished && !session.move.isLeaving) {
+      if (!this.isHolding) this.beginHolding()
+      if (from.node !== this.services.settings.node.name) this.awaitsNode = true
+    }
+    if (this.defers(() => this.merge(state, done))) return
+    if (!session.isFinished && !session.move.startedClean) {
+      this.taken?.offered(from, restored)
+      let owed: SameMessages | undefined
+      this.takeUnknown(state, (row, isSure) => {
+        if (!isSure) owed ??= this.owedMessages()
+        if (session.keepsExchanges && row.state !== DeliveryState.Queued) return this.take(row)
+        if (nameOfExchange(row) !== undefined) return this.take(row)
+        if (row.state === DeliveryState.AwaitingPubcomp) return
+        if (!isSure && owed?.take(messageOf(row.stored, this.services.topics)) === true) return
+        this.take({ ...row, state: DeliveryState.Queued, packetIdentifier: 0 })
+      })
+      this.note(taken, from, deliveries, false)
+      if (received !== undefined && isPartial !== true) {
+        const theirs = new Set(subscriptions.map(({ topicFilter }) => topicFilter))
+        this.dedup?.include(received, session.subscriptions?.topicFilters().every((one) => theirs.has(one)) ?? false)
+      }
+    }
+    done(this.services.journal.barrier())
+    session.wake()
+  }
+
+  /** Messages may wait in the inbox already, for example for CONNACK. Later ones must not overtake them. */
+  private beginHolding(): void {
+    this.isHolding = true
+    for (const { recorded } of this.session.inbox.unsharedMessages) {
+      const id = recordedId(recorded)
+      if (id !== undefined) (this.held ??= new Set()).add(keyOf(id))
+    }
+  }
+
+  /**
+   * Takes an early part of a bridge's long queue. The last part comes through `merge`. The session remembers these rows
+   * only by their sequence, because so many rows would displace all else from the deduplication window.
+   */
+  takeEarly(state: SessionState): void {
+    if (this.defers(() => this.takeEarly(state)) || this.session.isFinished) return
+    const { deliveries, from, received } = state
+    const { dedup } = this
+    if (dedup !== null) this.keepDedup()
+    const known = this.takenRanges.find(({ node, session }) => node === from.node && session === from.session)
+    for (const row of deliveries) {
+      const id = idOfRow(row)
+      const isCopy = id !== undefined && dedup !== null &&
+        (dedup.has(id) || dedup.isEarlier(id, received))
+      if (!isCopy && row.sequence > (known?.sequence ?? 0)) this.take(row)
+    }
+    this.note([], from, deliveries, false)
+  }
+
+  /**
+   * Calls `take` for each row that is new to the session. `isSure` is false if the window cannot tell whether it is
+   * new. A message that also waits in the inbox is taken from the rows and removed from the inbox, because the rows
+   * have the right order.
+   */
+  private takeUnknown(
+    { deliveries: rows, from, received }: Pick<SessionState, "deliveries" | "from" | "received">,
+    take: (row: StoredDelivery, isSure: boolean) => void
+  ): void {
+    const hadDedup = this.dedup !== null
+    this.keepDedup({ before: [], blocks: [] })
+    const { held, dedup, session } = this
+    const untaken = new Set(this.taken?.unknown(from, rows) ?? rows)
+    const overtaken = new Set<string>()
+    for (const row of rows) {
+      const id = idOfRow(row)
+      const isNew = id !== undefined && dedup?.isEarlier(id, received) === false && dedup.add(id)
+      if (id === undefined || !hadDedup) {
+        const name = nameOfExchange(row)
+        if (name !== undefined && dedup?.add(name) === false) continue
+        // An outdated session passes the exchange on with its name, because the client may have completed it elsewhere.
+        if (untaken.has(row)) take(name === undefined || session.move.isOutdated ? row : renamed(row, undefined), false)
+      } else if (isNew) take(row, true)
+      else if (held?.delete(keyOf(id)) === true) {
+        overtaken.add(keyOf(id))
+        take(row, true)
+      }
+    }
+    if (held === null || rows.length === 0) return
+    session.inbox.placeBehind(session.durable, ({ recorded }) => {
+      const id = recordedId(recorded)
+      return id !== undefined && overtaken.delete(keyOf(id))
+    })
+  }
+
+  /** The messages that were held back move with the session, even if other messages are still missing. */
+  stopHolding(): void {
+    this.isHolding = this.awaitsNode = false
+    this.held = null
+  }
+
+  /** Until `release`, nothing that comes from the other node is taken. */
+  keepOut(): void {
+    this.refusesAll = true
+  }
+
+  /**
+   * The other node has sent everything. The session continues with the waiting messages, except those that it has also
+   * got from there.
+   */
+  release(): void {
+    const { came, session } = this
+    if (session.isFinished || this.defers(() => this.release())) return
+    if (came !== null && !session.move.isLeaving) {
+      session.inbox.placeBehind(session.durable, (message) => came.take(message))
+    }
+    this.came = null
+    this.stopHolding()
+    this.refusesAll = false
+    this.giveBack()
+    session.wake()
+  }
+
+  /** Shared groups take back the messages of an absent client, once its session is complete. */
+  giveBack(): void {
+    const { session } = this
+    if (!this.isHolding && !session.connected && !session.move.isOutdated) session.giveBack()
+  }
+
+  private owedMessages(): SameMessages {
+    const { inflight, queue } = this.session.outgoing
+    const owed = new SameMessages()
+    for (const { message } of inflight.inOrder()) if (message !== null) owed.add(message)
+    for (const { message } of queue.toArray()) owed.add(message)
+    return owed
+  }
+
+  /** An open exchange keeps its packet identifier, because the client knows it. */
+  private take(row: StoredDelivery): void {
+    const { durable, outgoing } = this.session
+    const { journal, topics } = this.services
+    const message = messageOf(row.stored, topics)
+    const route = Route.stored(this.session, row)
+    const record = durable?.deliver(message, route, row.retain) ?? null
+    setMessageId(message, messageIdIn(row.stored.publisher))
+    if (row.state === DeliveryState.Queued) return outgoing.takeOver(message, route, record)
+    if (record !== null) journal.exchange(record, row.state, row.packetIdentifier)
+    if (!outgoing.resume(message, route, record, row)) outgoing.takeOver(message, route, record)
+  }
+
+  // --- steps that wait for CONNACK ---------------------------------------------------------------------------------
+
+  /** [MQTT-3.2.0-1] [MQTT5-3.2.0-1] Nothing may go out before CONNACK. Returns true if the step will run after it. */
+  private defers(step: () => void): boolean {
+    // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] Just after CONNACK, earlier steps may still wait.
+    if (!this.session.awaitsConnack && this.deferred === null) return false
+    this.deferred ??= []
+    this.deferred.push(step)
+    return true
+  }
+
+  /** CONNACK was sent, or the client has gone. */
+  runDeferred(): void {
+    const steps = this.deferred
+    this.deferred = null
+    for (const step of steps ?? []) step()
+  }
+
+  // --- which deliveries were taken, for the store ------------------------------------------------------------------
+
+  /** Restores the ranges that the session had taken. Called before the broker listens. */
+  restoreTaken(ranges: ReadonlyArray<TakenRange>): void {
+    this.taken = new TakenDeliveries(ranges)
+  }
+
+  /** The session on the other node has ended, so nothing of it is offered again. */
+  forgetTaken(from: TakenFrom): void {
+    if (this.taken?.forget(from) === true) this.saveTaken()
+    if (this.taken?.all.length === 0) this.taken = null
+  }
+
+  end(): void {
+    this.endDedup()
+    const { durable } = this.session
+    if (durable !== null && this.taken !== null) {
+      this.services.journal.deleteRecordLazily(takenKind, String(durable.number))
+    }
+    this.taken = null
+  }
+
+  /** `descends` means that this session continues the one on the other node. */
+  private note(
+    known: ReadonlyArray<TakenRange>,
+    from: TakenFrom,
+    rows: ReadonlyArray<StoredDelivery>,
+    descends: boolean
+  ): void {
+    const sequence = rows[rows.length - 1]?.sequence ?? 0
+    const isFrom = from.session > 0
+    if (known.length === 0 && !isFrom) return
+    this.taken ??= new TakenDeliveries([])
+    for (const one of known) this.taken.add(one, one.sequence, descends && one.descends)
+    if (isFrom) this.taken.add(from, sequence, descends)
+    this.saveTaken()
+  }
+
+  private saveTaken(): void {
+    const { clientId, durable } = this.session
+    if (durable !== null) this.taken?.save(this.services.journal, clientId, durable.number)
+  }
+}
+
+const keyOf = (id: MessageId): string => withId("", id)
+
+/**
+ * Deliveries of shared subscriptions have no id, because the session may also get the message for another
+ * subscription.
+ */
+const idOfRow = ({ stored, topicFilter }: StoredDelivery): MessageId | undefined =>
+  isShared(topicFilter) || hasName(stored) ? undefined : messageIdIn(stored.publisher)
+
+/** The name of an exchange has the form of a message id. No node's name begins with a slash. */
+const hasName = ({ publisher }: StoredDelivery["stored"]): boolean => publisher.includes("\0/")
+
+/** A row has the same name after a restart. The store can use its numbers again then, so the name also has a time. */
+const newName = (node: string, { message, sequence, session, stored }: StoredDelivery): MessageId => ({
+  node: `/${node}/${session}/${message}`,
+  epoch: stored.receivedAt,
+  sequence
+})
+
+const mayHaveName = ({ qos, state, topicFilter }: StoredDelivery): boolean =>
+  state === DeliveryState.AwaitingPubrec || (state === DeliveryState.Queued && qos === 2 && isShared(topicFilter))
+
+const nameOfExchange = (row: StoredDelivery): MessageId | undefined =>
+  mayHaveName(row) && hasName(row.stored) ? messageIdIn(row.stored.publisher) : undefined
+
+const renamed = (row: StoredDelivery, name: MessageId | undefined): StoredDelivery => {
+  const publisher = withoutId(row.stored.publisher)
+  return { ...row, stored: { ...row.stored, publisher: name === undefined ? publisher : withId(publisher, name) } }
+}
+
+// --- messages without an id ------------------------------------------------------------------------------------------
+// These messages may reach a session twice: once from the router, and once with the session from another node.
+// Each message that was added is found once.
+
+/** A message that arrives in two ways may have two times of receipt. They differ by at most this time, in ms. */
+const apartMillis = 2_000
+
+/**
+ * Messages that may arrive a second time. Two messages are the same only if their client sent the same bytes (with the
+ * packet identifier, without DUP) at about the same time. Equal payloads are not enough, because a sensor says "on"
+ * again and again.
+ */
+export class SameMessages {
+  private readonly times = new Map<string, Array<number>>()
+
+  add(message: Message): void {
+    getOrInsert(this.times, bytesOf(message), () => []).push(message.receivedAt)
+  }
+
+  /** Returns true if the message was found, and removes one entry for it. */
+  take(message: Message): boolean {
+    const times = this.times.get(bytesOf(message)) ?? []
+    const apart = times.map((time) => Math.abs(time - message.receivedAt))
+    const nearest = apart.indexOf(Math.min(...apart))
+    if (nearest < 0 || (apart[nearest] ?? 0) > apartMillis) return false
+    times.splice(nearest, 1)
+    return true
+  }
+}
+
+const bytesOf = (message: Message): string => {
+  const { payload, properties, publisher, qos, topic } = message
+  const sent = [publisher, qos, identifierOf(message), topic, properties]
+  return `${JSON.stringify(sent)}${payload.toString("latin1")}`
+}
+
+/** The packet identifier that the publisher chose; 0 for QoS 0. */
+const identifierOf = ({ buffer, end, qos, start }: Message): number => {
+  if (qos === 0) return 0
+  const topic = start + headerLength(end - start)
+  return buffer.readUInt16BE(topic + 2 + buffer.readUInt16BE(topic))
+}

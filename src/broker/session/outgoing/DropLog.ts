@@ -1,0 +1,176 @@
+// Counts the messages that one session sends and drops, and reports the dropped ones and the end of the session.
+// Each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
+// full, the log gets one line. Each `qos` is the one at which the message was owed.
+import { notificationPublisher } from "../../../config/sessionIds.ts"
+import { reportTenantQuota } from "../../../metrics/ledger/limitAlertOf.ts"
+import { noOwner, type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
+import type { RecordedEvent } from "../../../metrics/ClientEvents.ts"
+import { dropReasons } from "../../../metrics/dropReasons.ts"
+import { nothingIsLost, raisedBeside } from "../../../metrics/generalAlerts.ts"
+import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
+import type { Message } from "../../../mqtt/Message.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { messageTooLarge, queueEvicted, queueFull, sessionLost } from "../alerts.ts"
+import {
+  type Drops,
+  type DropServices,
+  type EndedSession,
+  type Receiver,
+  reportDrops,
+  unwantedEnd
+} from "../reportDrops.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import type { Outlet } from "./Outlet.ts"
+import { countDrop } from "./ZoneDrops.ts"
+
+export const countSent = (outlet: Outlet, { topicName }: Message, qos: number): void => {
+  outlet.messagesSent++
+  if (topicName.isSystem) return
+  const { counters } = outlet
+  if (qos === 0) counters.messages_sent_qos0_total++
+  else if (qos === 1) counters.messages_sent_qos1_total++
+  else counters.messages_sent_qos2_total++
+}
+
+type Services = DropServices & Pick<SessionServices, "counters" | "drops">
+
+export class DropLog {
+  private readonly services: Services
+  private readonly receiver: Receiver
+  private congestionLogged = false
+  /** The event that sums up the last dropped messages. */
+  private lastDropped: RecordedEvent | undefined = undefined
+
+  constructor(services: Services, receiver: Receiver) {
+    this.services = services
+    this.receiver = receiver
+  }
+
+  private get clientId(): string {
+    return this.receiver.clientId
+  }
+
+  private raise({ publisher, topicName }: Message, drops: Drops): void {
+    if (topicName.isSystem || firstPublisher(publisher) === notificationPublisher) return
+    reportDrops(this.services, this.receiver, drops)
+  }
+
+  private record(message: Message, reason: string, limit?: string): void {
+    const { topic, topicName } = message
+    if (topicName.isSystem) return
+    this.services.counters.follower?.deliveryDropped(this.clientId, message, reason)
+    this.lastDropped = this.services.log.history.dropped(this.lastDropped, this.clientId, topic, reason, limit)
+  }
+
+  /** `limit` is the setting whose limit was reached. */
+  queueFull(message: Message, qos: number, limit: string, owner: Owner = noOwner): void {
+    this.raise(message, { kind: queueFull, qos, reason: `${dropReasons.queue_full} (${limit})` })
+    this.record(message, "the queue is full", limit)
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_queue_full_total++
+    countDrop(this.services.drops, "queue_full")
+    const fields = { client_id: this.clientId, topic: message.topic, limit, owner: shownOwner(owner) || undefined }
+    reportTenantQuota(this.services.log.alerts, owner, limit, "message dropped")
+    this.services.log.about(this.clientId, "warning", "queue full: message dropped", fields, raisedBeside)
+  }
+
+  /** QueueEviction.ts writes one line of the log for all queues. */
+  evicted(messages: number): void {
+    const { counters, log } = this.services
+    counters.deliveries_dropped_store_full_total += messages
+    const reason = "the store was short of space"
+    reportDrops(this.services, this.receiver, { kind: queueEvicted, count: messages, reason })
+    log.history.record(this.clientId, { event: "messages_dropped", reason: "the store is short of space" }, messages)
+  }
+
+  /** The session gives its memory back. No message is dropped. */
+  leftOnDisk(messages: number): void {
+    this.services.counters.queues_left_on_disk_total++
+    const fields = { client_id: this.clientId, messages, limit: "queue.max_memory" }
+    this.services.log.about(
+      this.clientId,
+      "info",
+      "memory for queued messages full: a session leaves its messages on disk",
+      fields,
+      nothingIsLost
+    )
+  }
+
+  /** A message with QoS 0 is not kept for a client that is away. */
+  offline(message: Message): void {
+    this.record(message, "QoS 0, and the client is away", "queue.store_qos0")
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_offline_qos0_total++
+    countDrop(this.services.drops, "offline_qos0")
+  }
+
+  congested(message: Message): void {
+    this.raise(message, { kind: queueFull, qos: 0, reason: dropReasons.congested })
+    this.record(message, "QoS 0, and the client reads too slowly", "connection.write_high_watermark")
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_congested_total++
+    countDrop(this.services.drops, "slow_qos0")
+    if (this.congestionLogged) return
+    this.congestionLogged = true
+    const fields = { client_id: this.clientId, topic: message.topic, limit: "connection.write_high_watermark" }
+    this.services.log.warning("slow consumer: its socket is full, QoS 0 messages are dropped", fields, raisedBeside)
+  }
+
+  /** The socket has room again. */
+  drained(): void {
+    this.congestionLogged = false
+  }
+
+  /** [MQTT5-3.3.2-5] */
+  expired(): void {
+    this.services.counters.deliveries_dropped_expired_total++
+    countDrop(this.services.drops, "expired")
+  }
+
+  tooLarge(message: Message, qos: number, bytes: number): void {
+    this.raise(message, { kind: messageTooLarge, qos, reason: dropReasons.too_large })
+    this.record(message, "larger than the Maximum Packet Size of the client")
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_too_large_total++
+    countDrop(this.services.drops, "too_large")
+    const fields = { client_id: this.clientId, topic: message.topic, bytes }
+    this.services.log.about(
+      this.clientId,
+      "info",
+      "message dropped: it is larger than the client's Maximum Packet Size",
+      fields,
+      raisedBeside
+    )
+  }
+}
+
+// --- the end of a session --------------------------------------------------------------------------------------------
+// Tells the log, the events of the client and the counters how a session ended and what was lost with it. The session
+// calls this when it ends.
+
+/** Sessions that end with their connection have no event of their own. */
+export const recordEnd = (
+  { clientId, expiresAt, expiryMillis, services }: EndedSession,
+  reasonCode: number,
+  detail: string
+): void => {
+  if (expiryMillis === 0) return
+  const reason = expiresAt <= services.scheduler.now
+    ? `it expired ${expiryMillis / 1000} seconds after the client had left`
+    : reasonCode === ReasonCode.SessionTakenOver
+    ? `${detail} and began a new session`
+    : detail
+  services.log.history.record(clientId, { event: "session_ended", reason })
+}
+
+/** Counts the messages that are dropped with the session. If the session has expired, the log says so. */
+export const countDropped = (session: EndedSession, messages: number, countPromised: () => number): void => {
+  const { clientId, expiresAt, expiryMillis, services, services: { counters, log, scheduler, settings } } = session
+  const end = messages > 0 ? unwantedEnd(session) : undefined
+  if (end !== undefined) reportDrops(services, session, { ...end, kind: sessionLost, count: countPromised() })
+  counters.deliveries_dropped_session_ended_total += messages
+  if (messages === 0 || expiresAt > scheduler.now) return
+  log.history.record(clientId, { event: "messages_dropped", reason: "the session expired" }, messages)
+  log.about(clientId, "warning", "session expired with messages", {
+    client_id: clientId,
+    messages,
+    expiry_seconds: expiryMillis / 1000,
+    limit: expiryMillis === settings.session.persistentExpiryMillis ? "session.persistent_expiry" : undefined
+  }, raisedBeside)
+}

@@ -1,0 +1,737 @@
+// The sending half of a session. It decides for each message whether it goes now, waits in the queue, or is dropped.
+// Plain code, owned by one Session and called in its turn. `deliver` takes messages and `pump` sends them. Exchanges.ts
+// handles the acknowledgements of QoS 1 and 2, and eviction.ts frees memory and disk.
+// Messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
+// [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
+import { baseCapacity, storedCapacity } from "../../../config/sections/queue.ts"
+import { isOfClient } from "../../../config/sessionIds.ts"
+import { noOwner, type Owner } from "../../../metrics/ledger/Owner.ts"
+import type { Message } from "../../../mqtt/Message.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import type { RetainedReading } from "../../retain/RetainedTree.ts"
+import { Route, type Subscriber } from "../../router/Route.ts"
+import type { Subscription } from "../../router/Subscription.ts"
+import { DurableDelivery } from "../../../store/DurableDelivery.ts"
+import { DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
+import type { Waiter } from "../../../store/Journal.ts"
+import type { ReadingSession } from "../../stream/ReaderCounts.ts"
+import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
+import type { ClientConnection } from "../ClientConnection.ts"
+import type { DurableState } from "../DurableState.ts"
+import type { Audience } from "../reportDrops.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { StreamReaders } from "../streams/StreamReaders.ts"
+import { Backlog, storedMessage } from "./Backlog.ts"
+import type { Sender } from "./Backpressure.ts"
+import { DropLog } from "./DropLog.ts"
+import { dropAbove, evictStored, mayRest, spillAbsent, spillBurst, usageOf } from "./eviction.ts"
+import { Exchanges } from "./Exchanges.ts"
+import type { InflightWindow } from "./InflightWindow.ts"
+import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
+import { type Delivery, OutgoingQueue, surplusFactor } from "./OutgoingQueue.ts"
+import { PacketWriter } from "./PacketWriter.ts"
+import {
+  exceedsBurst,
+  isPresent,
+  mayGrow,
+  type QueueClient,
+  type QueueLoad,
+  storedCapacityOf
+} from "./queueCapacity.ts"
+import type { QueuedMemory } from "./QueuedMemory.ts"
+import { RetainedDeliveries } from "./RetainedDeliveries.ts"
+
+/** Size in bytes of the objects of a line in the queue of a shared group. */
+const lineOverhead = 3 * 1024
+/** Fewer sent bytes belong to the cost of a connection. So most clients need no entry in the memory. */
+const listedFrom = 4 * 1024
+/** The store also counts messages in flight, and adds bytes to each. So a full queue looks up to this much larger. */
+const restoredFactor = 1.1
+
+/** Returns the limit for the next message. A surplus never raises it above the `former` one. */
+const limitFor = (held: number, setting: number, former: number): number =>
+  held > setting ? Math.max(setting, Math.min(former, surplusFactor * setting)) : setting
+
+interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
+  readonly owner: Owner
+  /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
+  readonly isLine?: true
+  readonly audience?: Audience
+}
+
+/** It has 18 fields. With a 19th, Bun needs more memory for each client. */
+export class Outgoing implements MemoryHolder, QueueLoad, Sender {
+  readonly queue: OutgoingQueue
+  readonly exchanges: Exchanges
+  /** Null while no new subscription waits for retained messages. */
+  private retained: RetainedDeliveries | null = null
+  /** Null while no client is connected that reads a stream. */
+  private streams: StreamReaders | null = null
+  /** Messages that are on disk and not in memory. Null: there are none. */
+  backlog: Backlog | null = null
+  connection: ClientConnection | null = null
+  /** Checks each message. It is set while there may be messages that the client may not read. */
+  acl: ReadAuthorizer | null = null
+  readonly services: SessionServices
+  readonly session: Recipient
+  /** Null: the session does not outlive the process. */
+  readonly durable: DurableState | null
+  readonly drops: DropLog
+  private readonly writer: PacketWriter
+  private readonly memory: QueuedMemory
+  /** True once `memory` knows this session, and may ask it to give memory back. */
+  private isListed = false
+  /** The open request of `memory`, with the bytes that may stay. The session handles it at the start of its next turn. */
+  private request: number | "rest" | null = null
+  /** The present charge of this session under `queued_bytes`. */
+  private chargedTo: Owner = noOwner
+  private chargedBytes = 0
+  /** The bytes in the socket after `pump` has last sent a message. */
+  private replayed = 0
+
+  /** `stored` is the number of deliveries that are in the store and not in memory. */
+  constructor(
+    services: SessionServices,
+    session: Recipient,
+    durable: DurableState | null = null,
+    stored = 0
+  ) {
+    this.services = services
+    this.memory = services.memory
+    this.session = session
+    this.durable = durable
+    if (durable !== null && stored > 0) {
+      this.backlog = new Backlog(services, durable, stored, session)
+    }
+    this.drops = new DropLog(services, session)
+    this.writer = new PacketWriter(services, this.drops)
+    this.exchanges = new Exchanges(services, this, this.writer)
+    const { capacity, maxBytes, whenFull } = services.settings.queue
+    this.queue = new OutgoingQueue(capacity, whenFull, maxBytes, services.memory)
+    if (session.isLine === true) this.list()
+    if (stored === 0) return
+    const { queue, queuedBytes } = this
+    if (stored > capacity * restoredFactor) queue.capacity = Infinity
+    if (queuedBytes > maxBytes) queue.maxBytes = queuedBytes > maxBytes * restoredFactor ? Infinity : queuedBytes
+    this.settle()
+  }
+
+  get owner(): Owner {
+    return this.session.owner
+  }
+
+  wake(): void {
+    this.session.wake()
+  }
+
+  get inflight(): InflightWindow {
+    return this.exchanges.inflight
+  }
+
+  /** The number of messages for the client: in the queue, in flight and on disk. */
+  get owed(): number {
+    return this.queue.size + this.inflight.size + (this.backlog?.size ?? 0)
+  }
+
+  /** The messages with QoS 1 or 2 that the client still has to get. It reads the whole queue, so it is for its end. */
+  countPromised(): number {
+    const { backlog, inflight, queue, services: { scheduler: { now } } } = this
+    const isOwed = ({ message, record }: Pick<Delivery, "record"> & { readonly message: Message | null }) =>
+      message !== null && !message.topicName.isSystem && !message.isExpired(now) && record?.recorded.withdrawn !== true
+    const queued = queue.toArray().filter(({ message, route }) => message.qos > 0 && route.qos > 0)
+    return [...queued, ...inflight.unordered()].filter(isOwed).length + (backlog?.size ?? 0) - (backlog?.excess ?? 0)
+  }
+
+  /** The messages that are on disk and not in memory. */
+  get onDisk(): { readonly messages: number; readonly bytes: number } {
+    return { messages: this.backlog?.size ?? 0, bytes: this.backlog?.bytes ?? 0 }
+  }
+
+  /** How many new messages would go at once. */
+  get room(): number {
+    const { backlog, exchanges, queue } = this
+    if (queue.size > 0 || backlog !== null || this.memory.backpressure.isPaused(this)) return 0
+    return exchanges.room
+  }
+
+  // --- the connection comes and goes -------------------------------------------------------------------------------
+
+  attach(connection: ClientConnection): void {
+    this.connection = connection
+    this.replayed = 0
+    this.queue.dropsQos0First = !connection.outlet.dropsQos0
+    this.exchanges.attach(connection)
+  }
+
+  /** Retained messages for a new subscription wait for the next connection. */
+  detach(): void {
+    this.streams?.close()
+    this.streams = null
+    this.connection = null
+    this.queue.dropsQos0First = false
+    this.memory.backpressure.remove(this)
+    if (this.inflight.bytes > 0) this.watchMemory()
+    this.exchanges.detach()
+  }
+
+  // --- messages in -------------------------------------------------------------------------------------------------
+
+  /**
+   * The router has a message for this session. The subscription decides on RETAIN [MQTT-3.3.1-9] [MQTT5-3.3.1-12]
+   * [MQTT5-3.3.1-13].
+   */
+  deliver(message: Message, route: Route, record: DurableDelivery | null, isNew = true): void {
+    const { connection } = this
+    const qos = message.qos < route.qos ? message.qos : route.qos
+    if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
+    if (connection === null) {
+      if (qos === 0 && !this.services.settings.queue.storeQoS0) return this.drops.offline(message)
+    } else if (this.awaitsLease) {
+      // The message waits in the queue.
+    } else if (qos > 0) {
+      if (this.queue.size === 0 && this.backlog === null && this.exchanges.canBegin && !this.postpones(message)) {
+        return this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
+      }
+    } else if (this.queue.qos0Size === 0) {
+      const { outlet } = connection
+      if (outlet.congested && !(outlet.dropsQos0 && outlet.hasRoomBehind(this.replayed))) {
+        if (outlet.dropsQos0) return this.drops.congested(message)
+      } else if (!this.postpones(message)) {
+        return this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
+      }
+    }
+    if (isNew && this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, route, record)) return
+    if (isNew && record !== null && this.isDropping && this.services.budget.isOverdrawn) {
+      // Messages come faster than the eviction drops them.
+      this.drops.evicted(1)
+      return this.backlog?.refuse(record)
+    }
+    if (this.session.isLine === true) return this.keep(message, route, record)
+    if (isNew) {
+      if (connection === null && this.queue.qos0Size > baseCapacity) this.shedQos0()
+      const exceeded = this.updateLimits() ?? this.makeRoom(message, record)
+      return exceeded === undefined
+        ? this.keep(message, route, record)
+        : this.refuse({ message, route, record }, exceeded)
+    }
+    this.queue.capacity = this.queue.maxBytes = Infinity
+    this.keep(message, route, record)
+    this.updateLimits()
+  }
+
+  /** Takes a message that has waited elsewhere. No quota or limit drops it, except the limits that a line sets itself. */
+  takeOver(message: Message, route: Route, record: DurableDelivery | null): void {
+    this.deliver(message, route, record, false)
+  }
+
+  /**
+   * Sets the limits for the next message. Returns the key of a limit if the surplus is too large for any new message.
+   */
+  updateLimits(): string | undefined {
+    const { queue } = this
+    const { capacity, maxBytes, whenFull } = this.services.settings.queue
+    queue.whenFull = whenFull
+    if (capacity > 0 && queue.capacity === capacity && queue.maxBytes === maxBytes) return undefined
+    const { backlog, queuedBytes, queuedMessages } = this
+    queue.maxBytes = limitFor(queuedBytes, maxBytes, queue.maxBytes)
+    if (capacity > 0) {
+      queue.capacity = limitFor(queuedMessages, capacity, queue.capacity)
+      if (queue.capacity > capacity && queuedMessages > queue.capacity) return "queue.capacity"
+    } else if (this.durable !== null) {
+      queue.capacity = Infinity // See `makeRoom`.
+      if (this.storedMessages > surplusFactor * storedCapacity) return "queue.capacity"
+    } else if (mayGrow(this.services, this.session, queuedMessages, queuedBytes)) queue.capacity = Infinity
+    else {
+      queue.capacity = Math.max(baseCapacity, queue.size)
+      if (exceedsBurst(queuedMessages, queuedBytes, surplusFactor)) return "queue.capacity"
+    }
+    const isLarge = queue.maxBytes > maxBytes && queuedBytes > queue.maxBytes
+    return isLarge && backlog?.isTooLarge !== true ? "queue.max_bytes" : undefined
+  }
+
+  /**
+   * With the automatic capacity, the stored messages of a durable session and those with QoS 0 have separate limits.
+   * Neither kind pushes the other out. Returns the key of the limit if the new message has to be dropped.
+   */
+  private makeRoom(message: Message, record: DurableDelivery | null): string | undefined {
+    const { queue, services, session } = this
+    if (this.durable === null || services.settings.queue.capacity > 0) return undefined
+    const held = record === null ? queue.qos0Size : this.storedMessages
+    if (held < baseCapacity) return undefined
+    const hasRoom = record === null
+      ? mayGrow(services, session, held, queue.qos0Bytes)
+      : held < storedCapacityOf(services, session, this)
+    if (hasRoom) return undefined
+    if (queue.whenFull === "drop_newest") return "queue.capacity"
+    const oldest = record === null ? queue.takeOldestQos0() : queue.takeOldestAboveQos0()
+    if (oldest !== undefined) this.drop(oldest, "queue.capacity")
+    else if (this.backlog !== null) {
+      this.drops.queueFull(message, message.qos, "queue.capacity", this.owner)
+      this.backlog.excess++
+    }
+    return undefined
+  }
+
+  /** Drops the oldest stored messages, because the store is short of space. */
+  evict(count: number): void {
+    evictStored(this, count)
+    this.wake()
+  }
+
+  /** True while dropped messages are still on disk. */
+  get isDropping(): boolean {
+    return this.backlog !== null && this.backlog.excess > 0
+  }
+
+  /** After the grace period, each new message frees the memory of one QoS 0 message of a burst. */
+  private shedQos0(): void {
+    const { queue, services: { scheduler, settings }, session } = this
+    if (settings.queue.capacity > 0 || isPresent(session, scheduler.now)) return
+    const dropped = queue.takeOldestQos0()
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
+  }
+
+  /** For a line that has just taken one message with QoS 0 too many. */
+  dropQos0(): void {
+    const { queue } = this
+    const dropped = queue.whenFull === "drop_newest" ? queue.takeNewest() : queue.takeOldestQos0()
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
+  }
+
+  /** A connected client with a short queue does not lose messages because other sessions have used up the quota. */
+  private refusesByQuota(message: Message, route: Route, record: DurableDelivery | null): boolean {
+    const { counters, ledger } = this.services
+    if (this.connection !== null && this.queuedBytes <= littleBytes) return false
+    this.settle()
+    const quota = ledger.exceededQuota("queued_bytes", this.owner, sizeOf(message))
+    if (quota === undefined) return false
+    counters.quota_exceeded_total++
+    this.refuse({ message, route, record }, quota)
+    return true
+  }
+
+  private refuse({ message, record, route }: Delivery, setting: string): void {
+    this.drops.queueFull(message, Math.min(message.qos, route.qos), setting, this.owner)
+    if (this.backlog !== null && record !== null) this.backlog.refuse(record)
+    else this.forget(record)
+  }
+
+  /** [MQTT-3.1.2-5] [MQTT31-8] The session keeps the message until it can go. */
+  private keep(message: Message, route: Route, record: DurableDelivery | null): void {
+    if (this.memory.isMuchUsed) message.compact()
+    else message.detach()
+    if (this.backlog === null || record === null) this.enqueue(message, route, record)
+    else this.addToBacklog(this.backlog, message, route, record)
+  }
+
+  private enqueue(message: Message, route: Route, record: DurableDelivery | null): void {
+    const dropped = this.queue.push(message, route, record)
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
+    if (this.queue.bytes > this.queue.maxBytes) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
+    this.watchMemory()
+  }
+
+  /** The message comes after those that are on disk. The bounds of the queue hold for all of them together. */
+  private addToBacklog(backlog: Backlog, message: Message, route: Route, record: DurableDelivery): void {
+    const { queue } = this
+    let isLong = queue.size + backlog.size >= queue.capacity
+    // Messages with QoS 0 pass the backlog, also beyond the capacity. Dropping one of those would free no place.
+    const isFullOfStored = this.queuedMessages - queue.qos0Size >= queue.capacity
+    const qos0 = isLong && !isFullOfStored && queue.dropsQos0First ? queue.takeOldestQos0() : undefined
+    if (qos0 !== undefined) {
+      this.drop(qos0, "queue.capacity")
+      isLong = false
+    }
+    const isLarge = queue.bytes + backlog.bytes + sizeOf(message) > queue.maxBytes
+    if ((isLong || isLarge) && queue.whenFull === "drop_newest") {
+      return this.refuse({ message, route, record }, isLong ? "queue.capacity" : "queue.max_bytes")
+    }
+    if (isLong) {
+      const oldest = isFullOfStored ? queue.takeOldestAboveQos0() : queue.takeOldest()
+      if (oldest === undefined) backlog.excess++
+      this.drop(oldest ?? { message, route, record: null }, "queue.capacity")
+    }
+    backlog.add({ message, route, record })
+    if (isLarge) this.dropOldestBytes(backlog)
+    this.watchMemory()
+    if (backlog.excess > 0 || backlog.isTooLarge) this.readBack()
+  }
+
+  /** If dropping the messages in memory is not enough, more are dropped after the next page is read. */
+  private dropOldestBytes(backlog: Backlog): void {
+    const room = this.queue.maxBytes - backlog.bytes
+    this.shorten(room, 0, "queue.max_bytes")
+    backlog.isTooLarge = room < 0
+  }
+
+  /** Drops messages by the policy of the queue until it has at most `bytes`, or only `fewest` messages. */
+  private shorten(bytes: number, fewest: number, setting: string): void {
+    for (;;) {
+      const dropped = this.queue.takeExcess(bytes, fewest)
+      if (dropped === undefined) return
+      this.drop(dropped, setting)
+    }
+  }
+
+  drop({ message, record, route }: Delivery, setting: string): void {
+    this.forget(record)
+    this.drops.queueFull(message, Math.min(message.qos, route.qos), setting, this.owner)
+  }
+
+  forget(record: DurableDelivery | null): void {
+    if (record !== null) this.services.journal.done(record)
+  }
+
+  /**
+   * Retained messages for a new subscription are sent when the window and the socket have room. The limits of the queue
+   * never drop them.
+   */
+  replay(cursor: RetainedReading, route: Route): void {
+    this.retained ??= new RetainedDeliveries(this.session.clientId, this.services.retainer)
+    this.retained.add(cursor, route)
+  }
+
+  /** The messages of a stream are sent like retained ones. Without a client, they wait in the stream. */
+  readStream(subscription: Subscription): void {
+    const { connection, durable, services, session } = this
+    if (connection === null || subscription.stream === undefined) return
+    this.streams ??= new StreamReaders(services, session, connection, durable)
+    this.streams.start(subscription, subscription.stream, () => this.acl)
+  }
+
+  /** The subscription has ended or was replaced, so the client gets no more of its retained or kept messages. */
+  stopReplay(topicFilter: string): void {
+    this.retained?.stop(topicFilter)
+    this.stopStream(topicFilter)
+  }
+
+  stopStream(topicFilter: string): void {
+    this.streams?.stop(topicFilter)
+    this.memory.backpressure.resume(this)
+  }
+
+  /** Continues an exchange from another node. Returns false if its packet identifier is in use. */
+  resume(message: Message, route: Route, record: DurableDelivery | null, row: StoredDelivery): boolean {
+    if (!this.exchanges.restore(message, route, record ?? DurableDelivery.stored(row))) return false
+    const entry = this.inflight.get(row.packetIdentifier)
+    if (entry !== undefined) entry.record = record
+    return true
+  }
+
+  acknowledge(type: number, packetIdentifier: number, reasonCode: number): void {
+    this.exchanges.acknowledge(type, packetIdentifier, reasonCode)
+  }
+
+  // --- messages out ------------------------------------------------------------------------------------------------
+
+  /**
+   * Sends what the client can take now: first repeated packets, then the queue, then retained messages and streams.
+   * Returns true if there is more for the next turn.
+   */
+  pump(): boolean {
+    const { connection } = this
+    let hasMore = false
+    if (connection !== null) {
+      const { outlet, outlet: { messagesSent } } = connection
+      hasMore = this.sendWaiting(connection)
+      if (outlet.messagesSent !== messagesSent) this.replayed = outlet.waitingBytes
+      else if (this.replayed > 0 && outlet.waitingBytes === 0) this.replayed = 0
+      if (!this.isListed && this.sentBytes + outlet.waitingBytes > listedFrom) this.list()
+    }
+    this.settle()
+    if (this.memory.backpressure.hasPaused) this.memory.review()
+    return hasMore
+  }
+
+  private sendWaiting(connection: ClientConnection): boolean {
+    const { exchanges, queue } = this
+    if (this.awaitsLease) {
+      this.services.journal.wait(this.session)
+      return false
+    }
+    if (!connection.outlet.congested) this.drops.drained()
+    if (!exchanges.sendWaiting(this.acl)) return false
+    while (queue.size > 0) {
+      const next = queue.peek()
+      if (next === undefined) break
+      const { message, record, route } = next
+      const isQos0 = message.qos === 0 || route.qos === 0
+      if (connection.outlet.congested || (!isQos0 && !exchanges.canBegin)) return false
+      if (this.postpones(message)) return false
+      queue.shift()
+      this.send(message, route, route.retainAsPublished && message.retain, record)
+    }
+    this.readOn()
+    if (this.backlog === null && this.acl?.settled === true) this.acl = null
+    if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
+    return connection.owesSuback === true || this.sendReplays(connection)
+  }
+
+  /** These messages are read only when they can be sent at once. So the client gets the current retained one. */
+  private sendReplays(connection: ClientConnection): boolean {
+    const { exchanges, memory } = this
+    const mayDraw = (route: Route) =>
+      !connection.outlet.congested && !memory.backpressure.isPaused(this) &&
+      (route.qos === 0 || exchanges.canBegin)
+    const postpones = (message: Message) => this.postpones(message)
+    // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription
+    if (this.retained?.pump(mayDraw, postpones, (message, route) => this.sendDrawn(message, route, true)) === true) {
+      return true
+    }
+    // The backlog may have earlier messages of a stream.
+    return this.backlog === null && this.streams !== null && this.streams.pump(
+      mayDraw,
+      (kept) => !memory.isShort || !memory.pauses(this, kept.bytes, kept.topic),
+      (message, route) => this.sendDrawn(message, route, route.retainAsPublished && message.retain)
+    )
+  }
+
+  private sendDrawn(message: Message, route: Route, retain: boolean): void {
+    // A check reads the clock, which small messages need not pay for. `pump` lists a session that sends many of them.
+    if (sizeOf(message) > listedFrom || (this.connection?.outlet.messagesSent ?? 0) % 16 === 15) {
+      if (this.sentBytes + sizeOf(message) > listedFrom) this.list()
+      this.memory.collector?.check()
+    }
+    if (message.mark === undefined && route.isForBridge) this.services.router.marks.mark(message)
+    this.send(message, route, retain, this.durable?.deliver(message, route, retain) ?? null)
+  }
+
+  private send(message: Message, route: Route, retain: boolean, record: DurableDelivery | null): void {
+    if (message.isExpired(this.services.scheduler.now)) {
+      this.forget(record)
+      this.drops.expired() // [MQTT5-3.3.2-5]
+      return
+    }
+    const qos = message.qos < route.qos ? message.qos : route.qos
+    if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
+    if (qos > 0) this.exchanges.begin(message, route, retain, record)
+    else if (this.connection !== null) this.writer.writeQos0(this.connection, message, route, retain)
+  }
+
+  /** Resends packets that were sent before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
+  retry(sentBefore: number): void {
+    if (!this.awaitsLease) this.exchanges.retry(sentBefore, this.acl)
+  }
+
+  /** Another node may have this session by now, and deliver the same messages. */
+  private get awaitsLease(): boolean {
+    return this.durable !== null && this.services.journal.lacksLease
+  }
+
+  // --- the store ---------------------------------------------------------------------------------------------------
+
+  /** At the start of a turn: takes what was read from the store, and asks for more. */
+  readBack(): void {
+    if (this.request !== null) this.reclaimMemory(this.request)
+    if (this.queue.size > baseCapacity) spillBurst(this)
+    if (this.connection === null && this.session.isLine !== true) spillAbsent(this)
+    const { backlog } = this
+    if (backlog === null) return
+    const page = backlog.take()
+    // An eviction reads many pages, which are garbage at once.
+    if (page !== null) this.memory.collector?.check()
+    for (const row of page ?? []) {
+      const record = DurableDelivery.stored(row)
+      const isQueued = row.state === DeliveryState.Queued || this.session.isLine === true
+      // An exchange that was under way is never dropped, because its client may hold the identifier.
+      if (backlog.excess > 0 && isQueued) {
+        backlog.excess--
+        this.services.journal.done(record)
+        continue
+      }
+      if (isQueued) backlog.exchangesUnread = false
+      const message = storedMessage(row, this.session.clientId, this.services)
+      if (message === undefined) continue
+      const route = Route.stored(this.session, row)
+      if (isQueued || !this.exchanges.restore(message, route, record)) this.requeue({ message, route, record })
+    }
+    const { rest } = backlog
+    if (rest === null && backlog.isTooLarge) this.dropOldestBytes(backlog)
+    if (rest === null) return this.readOn()
+    this.backlog = null
+    for (const delivery of rest) {
+      if (backlog.excess-- > 0) this.forget(delivery.record)
+      else this.requeue(delivery)
+    }
+    if (backlog.isTooLarge) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
+    backlog.release()
+  }
+
+  /** Messages with QoS 0 do not count, because a flood of them would keep the backlog on disk for ever. */
+  private readOn(): void {
+    const { backlog, queue } = this
+    backlog?.readOn(queue.size - queue.qos0Size, this.wantsPage, queue.bytes - queue.qos0Bytes)
+  }
+
+  /** The limits have applied when the message came. They may be lower by now. */
+  private requeue(delivery: Delivery): void {
+    const { queue } = this
+    queue.append(delivery)
+    // Messages with QoS 0 have passed the backlog, and give its places back.
+    const isOverfull = queue.size > queue.capacity && this.services.settings.queue.capacity > 0
+    const dropped = isOverfull ? queue.takeOldestQos0() : undefined
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
+    while (queue.bytes > queue.maxBytes) {
+      const qos0 = queue.takeOldestQos0()
+      if (qos0 === undefined) break
+      this.drop(qos0, "queue.max_bytes")
+    }
+    this.watchMemory()
+  }
+
+  /** A session that has left its queue on disk reads it again only when its client can take a message. */
+  private get wantsPage(): boolean {
+    if (this.connection === null) return false
+    if (this.exchangesUnread || this.queue.size > this.queue.qos0Size) return true
+    // The page takes its place behind the waiting QoS 0 messages.
+    return (this.exchanges.canBegin || this.queue.size > 0) && !this.memory.backpressure.isPaused(this)
+  }
+
+  /** True until the session knows which packet identifiers were in use before a restart. */
+  get exchangesUnread(): boolean {
+    return this.backlog !== null && this.backlog.exchangesUnread
+  }
+
+  // --- memory ------------------------------------------------------------------------------------------------------
+
+  get queuedMessages(): number {
+    const { backlog, queue } = this
+    return backlog === null ? queue.size : queue.size + backlog.size - backlog.excess
+  }
+
+  get queuedBytes(): number {
+    return this.queue.bytes + (this.backlog?.bytes ?? 0)
+  }
+
+  get storedMessages(): number {
+    return this.durable === null ? 0 : this.queuedMessages - this.queue.qos0Size
+  }
+
+  get storedBytes(): number {
+    return this.durable === null ? 0 : this.queuedBytes - this.queue.qos0Bytes
+  }
+
+  /** Brings the ledger up to date. `pump` does this at the end of each turn. */
+  settle(): void {
+    const { chargedBytes, chargedTo, queuedBytes } = this
+    if (queuedBytes === chargedBytes && (queuedBytes === 0 || chargedTo === this.owner)) return
+    const { owner, services: { ledger: { held } } } = this
+    if (owner !== chargedTo) held.queued_bytes.add(chargedTo, -chargedBytes)
+    held.queued_bytes.add(owner, owner === chargedTo ? queuedBytes - chargedBytes : queuedBytes)
+    this.chargedTo = owner
+    this.chargedBytes = queuedBytes
+  }
+
+  /** Returns true if the message has to wait for memory. The session is woken when it may go. */
+  postpones(message: Message): boolean {
+    return this.memory.isShort && this.pauses(message)
+  }
+
+  private pauses(message: Message): boolean {
+    this.list()
+    return this.memory.pauses(this, sizeOf(message), message.topic)
+  }
+
+  get unreadBytes(): number {
+    return this.connection?.outlet.unsentBytes ?? 0
+  }
+
+  /** The client cannot acknowledge exchanges that wait to be repeated. So these alone must not pause the session. */
+  get sentBytes(): number {
+    const { inflight, outstanding } = this.exchanges
+    return this.unreadBytes + (outstanding === 0 ? 0 : costOf(inflight.bytes, inflight.size))
+  }
+
+  measureSent(): number {
+    let bytes = this.unreadBytes
+    for (const { message } of this.inflight.unordered()) if (message !== null) bytes += partOf(message)
+    return bytes
+  }
+
+  get progress(): number {
+    const outlet = this.connection?.outlet
+    return outlet === undefined ? 0 : outlet.messagesSent - this.exchanges.outstanding - outlet.waitingBytes
+  }
+
+  /** Bridges and message rules have time-outs of their own. */
+  disconnectStalled(): void {
+    if (!isOfClient(this.session.clientId)) return
+    const reason = "the client neither reads nor acknowledges, and queue.max_memory is reached"
+    this.services.counters.quota_exceeded_total++
+    this.connection?.post({ _tag: "Close", reasonCode: ReasonCode.QuotaExceeded, reason })
+  }
+
+  private get overhead(): number {
+    return this.session.isLine === true ? lineOverhead : 0
+  }
+
+  private list(): void {
+    if (this.isListed) return
+    this.isListed = true
+    this.memory.add(this)
+    this.memory.charge(this.overhead)
+  }
+
+  private watchMemory(): void {
+    this.list()
+    this.memory.watch()
+  }
+
+  measure(): MemoryUsage | null {
+    return usageOf(this, this.overhead)
+  }
+
+  giveBack(keptBytes: number): void {
+    this.request = keptBytes
+    this.session.wake()
+  }
+
+  rest(): void {
+    if (this.request !== null || !mayRest(this)) return
+    this.request = "rest"
+    this.session.wake()
+  }
+
+  private reclaimMemory(request: number | "rest"): void {
+    this.request = null
+    if (request === "rest") {
+      if (this.durable !== null && mayRest(this)) this.leaveOnDisk(this.durable, 0)
+      return
+    }
+    try {
+      if (this.durable !== null && this.memory.wantsReclaim) {
+        this.leaveOnDisk(this.durable, 0)
+        if (this.backlog !== null) this.drops.leftOnDisk(this.backlog.size)
+      }
+      dropAbove(this, request)
+    } finally {
+      this.memory.responded(this)
+    }
+  }
+
+  /** Frees the memory of the stored messages, except for the oldest `kept` ones. */
+  leaveOnDisk(durable: DurableState, kept: number): void {
+    const { backlog, connection, inflight, queue, services, session } = this
+    const keepsExchanges = connection !== null || kept > 0
+    this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, keepsExchanges, kept })
+  }
+
+  /** Removes the messages in memory from the store. */
+  finishRecords(): void {
+    for (const { record } of [...this.inflight.unordered(), ...this.queue.toArray()]) this.forget(record)
+  }
+
+  /** The session does not need its messages any more. */
+  release(): void {
+    this.streams?.close()
+    this.memory.remove(this)
+    this.memory.backpressure.remove(this)
+    if (this.isListed) this.memory.charge(-this.overhead)
+    this.isListed = false
+    this.queue.removeWhere(() => true)
+    for (const entry of this.inflight.inOrder()) this.inflight.close(entry)
+    this.backlog?.release()
+    this.backlog = null
+    this.settle()
+  }
+}

@@ -1,0 +1,219 @@
+// The messages that a session cannot send yet, in a bounded queue. A policy says which message is dropped when the
+// queue is full. Owned by one session. Invariant: `push` never makes it grow beyond `capacity` messages. It returns
+// every message that it drops, and the caller counts it.
+import type { Message } from "../../../mqtt/Message.ts"
+import type { Route } from "../../router/Route.ts"
+import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
+import { sizeOf } from "./MemoryHolder.ts"
+import { QueuedMemory } from "./QueuedMemory.ts"
+
+/**
+ * Says which message the queue drops if a new one comes while it is full:
+ * - `drop_oldest_qos0_first`: the oldest QoS 0 message, or the oldest if there is none
+ * - `drop_oldest`: the oldest message
+ * - `drop_newest`: the message that came
+ */
+export type WhenFull = "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest"
+
+/** A message on its way to one client. The route has the QoS and the identifiers. */
+export interface Delivery {
+  readonly message: Message
+  readonly route: Route
+  /** The record of the message in the store. Null: the store has none. */
+  readonly record: DurableDelivery | null
+}
+
+/** Shared by queues that were never used. Nothing is ever written to it. */
+const noItems: Array<Delivery | undefined> = []
+
+/**
+ * A hand-over or a lowered limit can leave a queue with a surplus: it holds more than its limit. The limit then counts
+ * this many times, so that new messages do not push the surplus out. Beyond that the queue takes no new message. So
+ * repeated moves cannot make it grow without end.
+ */
+export const surplusFactor = 2
+
+export class OutgoingQueue {
+  // The owner sets the limits before each new message.
+  capacity: number
+  whenFull: WhenFull
+  maxBytes: number
+  /** True: QoS 0 messages are dropped before all others, whatever `whenFull` says. */
+  dropsQos0First = false
+  /** Size in bytes of the packets that wait, and of those among them that go out with QoS 0. */
+  bytes = 0
+  qos0Bytes = 0
+  private readonly memory: QueuedMemory
+  private items: Array<Delivery | undefined> = noItems
+  private head = 0
+  private qos0 = 0
+  /** No QoS 0 message stands before this position. So a long queue is searched once, not for each drop. */
+  private qos0From = 0
+  /** The same for the other messages. */
+  private othersFrom = 0
+  private live = 0
+
+  constructor(capacity: number, whenFull: WhenFull, maxBytes = Infinity, memory = new QueuedMemory(Infinity)) {
+    this.capacity = capacity
+    this.whenFull = whenFull
+    this.maxBytes = maxBytes
+    this.memory = memory
+  }
+
+  get size(): number {
+    return this.live
+  }
+
+  /** How many of the messages go out with QoS 0. */
+  get qos0Size(): number {
+    return this.qos0
+  }
+
+  /** Appends a message. Returns the message that was dropped for it (which may be the same one), or undefined. */
+  push(message: Message, route: Route, record: DurableDelivery | null = null): Delivery | undefined {
+    const delivery = { message, route, record }
+    let dropped: Delivery | undefined
+    if (this.live >= this.capacity) {
+      const isSpared = this.dropsQos0First && effectiveQos(delivery) > 0 && this.qos0 > 0
+      const yields = this.dropsQos0First && effectiveQos(delivery) === 0 && this.qos0 === 0
+      if ((this.whenFull === "drop_newest" && !isSpared) || yields || this.capacity === 0) return delivery
+      dropped = this.takeOldest()
+    }
+    this.append(delivery)
+    return dropped
+  }
+
+  /** Appends a message that has passed the limits before. */
+  append(delivery: Delivery): void {
+    const { message } = delivery
+    if (this.items === noItems) this.items = [delivery]
+    else this.items.push(delivery)
+    this.live++
+    this.bytes += sizeOf(message)
+    this.memory.hold(message)
+    if (effectiveQos(delivery) > 0) return
+    this.qos0++
+    this.qos0Bytes += sizeOf(message)
+  }
+
+  /**
+   * Removes and returns the next message to drop, while the queue has more than `atMost` bytes and more than `fewest`
+   * messages.
+   */
+  takeExcess(atMost: number, fewest: number): Delivery | undefined {
+    if (this.bytes <= atMost || this.live <= fewest) return undefined
+    const isMixed = this.dropsQos0First && this.qos0 > 0 && this.qos0 < this.live
+    return this.whenFull === "drop_newest" && !isMixed ? this.takeNewest() : this.takeOldest()
+  }
+
+  shift(): Delivery | undefined {
+    while (this.head < this.items.length) {
+      const delivery = this.items[this.head]
+      this.items[this.head++] = undefined
+      if (delivery === undefined) continue
+      this.left(delivery)
+      this.compact()
+      return delivery
+    }
+    return undefined
+  }
+
+  peek(): Delivery | undefined {
+    while (this.head < this.items.length) {
+      const delivery = this.items[this.head]
+      if (delivery !== undefined) return delivery
+      this.head++
+    }
+    return undefined
+  }
+
+  /** The oldest message comes first. */
+  toArray(): Array<Delivery> {
+    return this.items.slice(this.head).filter((delivery) => delivery !== undefined)
+  }
+
+  /** Returns the next messages to be sent, at most `count`. */
+  first(count: number): Array<Delivery> {
+    const found: Array<Delivery> = []
+    for (let at = this.head; at < this.items.length && found.length < count; at++) {
+      const delivery = this.items[at]
+      if (delivery !== undefined) found.push(delivery)
+    }
+    return found
+  }
+
+  /** Removes and returns every message for which `gone` returns true, oldest first. */
+  removeWhere(gone: (delivery: Delivery) => boolean): Array<Delivery> {
+    const removed: Array<Delivery> = []
+    const kept: Array<Delivery> = []
+    for (let i = this.head; i < this.items.length; i++) {
+      const delivery = this.items[i]
+      if (delivery !== undefined) (gone(delivery) ? removed : kept).push(delivery)
+    }
+    this.items = kept
+    this.head = this.qos0From = this.othersFrom = 0
+    for (const delivery of removed) this.left(delivery)
+    return removed
+  }
+
+  private left(delivery: Delivery): void {
+    this.live--
+    this.bytes -= sizeOf(delivery.message)
+    this.memory.release(delivery.message)
+    if (effectiveQos(delivery) > 0) return
+    this.qos0--
+    this.qos0Bytes -= sizeOf(delivery.message)
+  }
+
+  takeOldest(): Delivery | undefined {
+    const prefersQos0 = this.dropsQos0First || this.whenFull === "drop_oldest_qos0_first"
+    return prefersQos0 && this.qos0 > 0 ? this.takeOldestQos0() : this.shift()
+  }
+
+  takeNewest(): Delivery | undefined {
+    while (this.items.length > this.head) {
+      const delivery = this.items.pop()
+      this.qos0From = Math.min(this.qos0From, this.items.length)
+      this.othersFrom = Math.min(this.othersFrom, this.items.length)
+      if (delivery === undefined) continue
+      this.left(delivery)
+      return delivery
+    }
+    return undefined
+  }
+
+  takeOldestQos0(): Delivery | undefined {
+    return this.qos0 === 0 ? undefined : this.takeFirst(true)
+  }
+
+  takeOldestAboveQos0(): Delivery | undefined {
+    return this.qos0 === this.live ? undefined : this.takeFirst(false)
+  }
+
+  private takeFirst(isQos0: boolean): Delivery | undefined {
+    for (let i = Math.max(this.head, isQos0 ? this.qos0From : this.othersFrom); i < this.items.length; i++) {
+      const delivery = this.items[i]
+      if (delivery === undefined || (effectiveQos(delivery) === 0) !== isQos0) continue
+      this.items[i] = undefined
+      if (isQos0) this.qos0From = i + 1
+      else this.othersFrom = i + 1
+      this.left(delivery)
+      this.compact()
+      return delivery
+    }
+    return undefined
+  }
+
+  /**
+   * Closes gaps and removes the used slots at the start in one pass. So a queue that is always half full does not grow.
+   */
+  private compact(): void {
+    if (this.items.length < 64 || this.live * 2 > this.items.length) return
+    const kept: Array<Delivery | undefined> = []
+    for (let i = this.head; i < this.items.length; i++) if (this.items[i] !== undefined) kept.push(this.items[i])
+    this.items = kept
+    this.head = this.qos0From = this.othersFrom = 0
+  }
+}
+
+const effectiveQos = (delivery: Delivery): number => Math.min(delivery.message.qos, delivery.route.qos)

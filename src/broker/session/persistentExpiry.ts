@@ -1,0 +1,71 @@
+// Applies a changed `session.persistent_expiry` to the sessions that exist, after a reload and at each start.
+// A session stores the value that it has seen last. So a lower value counts from the change, and a restart does not
+// begin that count again. A higher value counts from the disconnect, so it also undoes a mistaken change.
+// Invariant: a session ends earlier only if the setting is lower than a value that this session has seen.
+import { formatDuration } from "../../base/std/Quantity.ts"
+import { defaultSettings } from "../../config/Settings.ts"
+import type { Work } from "../../base/otp/inSlices.ts"
+import type { Session } from "./Session.ts"
+import type { Sessions } from "./Sessions.ts"
+
+/** The cost of one step (otp/inSlices.ts). */
+const cost = { look: 1, change: 20 }
+
+export function* applyPersistentExpiry(sessions: Sessions): Work<void> {
+  const { log, scheduler } = sessions.services
+  const ending = { sessions: 0, messages: 0, expiryMillis: 0 }
+  for (const session of sessions.ofClients()) {
+    if (!isOutOfDate(session)) {
+      yield cost.look
+      continue
+    }
+    const { expiryMillis, expiresAt } = termsOf(session, scheduler.now)
+    if (expiresAt < session.expiresAt) {
+      ending.sessions++
+      ending.messages += session.owed
+      ending.expiryMillis = Math.max(ending.expiryMillis, expiryMillis)
+    }
+    session.command({ _tag: "Step", run: () => update(session) })
+    yield cost.change
+  }
+  if (ending.sessions === 0) return
+  log.always("warning", "session expiry lowered: offline sessions end unless their clients return", {
+    sessions: ending.sessions,
+    messages: ending.messages,
+    ends_in: formatDuration(ending.expiryMillis),
+    limit: "session.persistent_expiry"
+  })
+}
+
+const isOutOfDate = ({ expiryMillis, expirySetting, isFinished, isLeaving, services }: Session): boolean =>
+  expirySetting !== null && expirySetting !== services.settings.session.persistentExpiryMillis && expiryMillis > 0 &&
+  !isFinished && !isLeaving
+
+const update = (session: Session): void => {
+  if (!isOutOfDate(session)) return
+  Object.assign(session, termsOf(session, session.services.scheduler.now))
+  session.save()
+  session.setTimer()
+}
+
+type Terms = Pick<Session, "expiresAt" | "expiryMillis" | "expirySetting">
+
+const termsOf = (session: Session, now: number): Terms => {
+  const { connected, expiresAt, expiryMillis, expirySetting, leftAt, services } = session
+  const { maxExpiryMillis, persistentExpiryMillis: setting } = services.settings.session
+  if (typeof expirySetting !== "number") {
+    // Version 0.3 did not store the protocol of a session. Only its interval hints at it, unless that is "never".
+    const isOfSetting = expiryMillis < Infinity &&
+      (expiryMillis === setting || expiryMillis === defaultSettings.session.persistentExpiryMillis)
+    return { expiresAt, expiryMillis, expirySetting: isOfSetting ? setting : null }
+  }
+  if (setting < expirySetting) {
+    return {
+      expiresAt: connected ? expiresAt : Math.min(expiresAt, now + setting),
+      expiryMillis: Math.min(expiryMillis, setting),
+      expirySetting: setting
+    }
+  }
+  const longer = Math.max(expiryMillis, Math.min(setting, maxExpiryMillis))
+  return { expiresAt: Math.max(expiresAt, leftAt + longer), expiryMillis: longer, expirySetting: setting }
+}

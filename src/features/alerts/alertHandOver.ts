@@ -1,0 +1,68 @@
+// Moves the alerts of a node that leaves to another member. Those about lost messages stay active there, and the others
+// join its history. They never keep a node from leaving, because a member of 0.3.0 takes none.
+import { Effect } from "effect"
+import { randomUUID } from "node:crypto"
+import { requestKind } from "../../cluster/requests/RequestKind.ts"
+import { alertOfRecord, type AlertRecord, recordOfAlert } from "./alertRecord.ts"
+import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
+import { type Alert, isLoss, thisNode } from "../../metrics/Alerts.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
+import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
+
+/** The response comes when the alerts are on disk. A repeated request has the same `move`. */
+const alertRecords = requestKind<{ readonly move: string; readonly records: ReadonlyArray<AlertRecord> }, boolean>(
+  "alerts"
+)
+
+const recordsAtOnce = 200
+const maxRemembered = 10_000
+
+type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
+
+/** Call this before the first link is up. */
+export const alertHandOver = ({ requests }: RestoredNode, services: Services) => {
+  const { journal, log, log: { alerts }, scheduler: { clock }, settings: { node: { name } } } = services
+  /** The counts of the alerts that have arrived, so that a repeated request adds only the difference. */
+  const arrived = new BoundedMap<string, number>(maxRemembered)
+  requests.serve(alertRecords, ({ move, records }) => {
+    for (const record of records) {
+      const key = `${move} ${record.id}`
+      const count = record.count - (arrived.get(key) ?? 0)
+      if (count <= 0 && arrived.has(key)) continue
+      arrived.set(key, record.count)
+      alerts.take(alertOfRecord({ ...record, count }, clock))
+    }
+    return Effect.runPromise(Effect.as(awaitBatch(journal, journal.barrier()), true))
+  })
+
+  const asMoved = (alert: Alert): AlertRecord => {
+    const subject = alert.subject === thisNode ? name : alert.subject
+    const endedAt = alert.endedAt ?? (isLoss(alert) ? undefined : clock.now())
+    const node = endedAt === undefined ? undefined : alert.node ?? name
+    return recordOfAlert({ ...alert, subject, endedAt, node }, clock)
+  }
+
+  let move = randomUUID()
+
+  const warn = (reason: string) => {
+    for (const { count, detail, kind, subject } of alerts.active.filter(isLoss)) {
+      const fields = { kind: kind.name, subject, count, detail, reason }
+      log.always("warning", "cluster: an alert about lost messages is not handed over", fields)
+    }
+    log.warning("cluster: alerts not handed over", { reason }, raisedBeside)
+  }
+
+  return Effect.fnUntraced(function* (receivers: () => ReadonlyArray<string>) {
+    const all = [...alerts.active.filter(isLoss), ...alerts.ended, ...alerts.active.filter((one) => !isLoss(one))]
+    for (let at = 0; at < all.length; at += recordsAtOnce) {
+      const some = all.slice(at, at + recordsAtOnce)
+      const records = some.map(asMoved)
+      yield* giveToFirst(receivers(), (peer) => requests.ask(alertRecords, peer, { move, records }))
+      move = randomUUID()
+      for (const [index, alert] of some.entries()) alerts.remove(alert, records[index]?.count)
+    }
+  }, Effect.catch(({ message }) => Effect.sync(() => warn(message))))
+}

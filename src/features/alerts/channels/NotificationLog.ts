@@ -1,0 +1,278 @@
+// What one channel has been told, and how the alerts of the cluster differ from that. Each node that has the channel
+// keeps such a log, and merges those of the others: the higher revision of an entry wins. Plain code without a timer.
+// Invariant: an alert that the channel wants stays here until its begin and its end have been sent.
+import { type AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
+import { getOrInsert, increment, sumOf } from "../../../base/std/collections.ts"
+import type { Notification } from "./Channel.ts"
+import { holdMillis, type Sighting } from "./OwnAlerts.ts"
+import { afterSending, allowedAt, burst, refillMillis, type Urgency } from "./throttle.ts"
+
+/** A notification waits until nothing has changed for this long, so that one failure makes one notification. */
+export const groupMillis = 5_000
+/** The longest of these waits, unless an alert is critical. */
+const longestGroupMillis = 30_000
+/** Further losses are told after this time. It doubles with each reminder, up to a day. */
+export const reminderMillis = 60 * 60_000
+const dayMillis = 24 * 60 * 60_000
+/** Further alerts of a kind count as one. */
+export const maxOfKind = 200
+const maxTombstones = 1_000
+/** Another node may still list an alert whose end has just been sent. A new episode outlasts this time. */
+const echoMillis = holdMillis * 2 / 3
+/** A time from another node is late by its way here. Without this tolerance, each exchange would move it on. */
+const transitMillis = 3_000
+
+/** One alert of the cluster: a kind and a subject. */
+interface Tracked {
+  row: AlertRow
+  /** The nodes that have reported it last. */
+  nodes: ReadonlyArray<string>
+  /** For losses: the ids of the active alerts when the begin was sent. Once all are gone, a further loss is news. */
+  ids?: ReadonlyArray<string> | undefined
+}
+
+interface Entry {
+  readonly revision: number
+  /** When it was sent. */
+  readonly at: number
+  /** Missing in a tombstone. `lastAt` is the last event that the channel knows. */
+  readonly open?: Tracked & { readonly lastAt: number; readonly reminders: number }
+}
+
+/** For the store and other nodes. A later release may only add fields. */
+export interface LogState {
+  readonly entries: ReadonlyArray<readonly [key: string, entry: Entry]>
+  readonly untold: ReadonlyArray<readonly [key: string, alert: Tracked]>
+  readonly fullAt: number
+  readonly sentAt: number
+}
+
+/** The alerts of all nodes. */
+export interface ClusterAlerts {
+  readonly sightings: ReadonlyArray<Sighting>
+  /** True for a member that cannot be asked or has just started. Its alerts have not ended. */
+  readonly isUnknown: (node: string) => boolean
+}
+
+interface Change extends Tracked {
+  readonly key: string
+  /** A "brief" alert has begun and ended. */
+  readonly type: "began" | "brief" | "reminder" | "ended" | "silenced"
+  readonly since: number
+}
+
+/** The changes of one notification. */
+export type Changes = ReadonlyArray<Change>
+
+const keyOf = ({ kind, subject }: AlertRow): string => `${kind} ${subject}`
+
+const urgencyOf = ({ row, type }: Change): Urgency =>
+  type === "reminder" ? "routine" : row.severity === "critical" && type !== "ended" ? "critical" : "alert"
+
+/** Makes one row from those of several nodes or subjects. */
+const joined = (sightings: ReadonlyArray<Sighting>, subject: string): AlertRow | undefined => {
+  const all = sightings.map(({ row }) => row).sort((one, other) => one.node < other.node ? -1 : 1)
+  const active = all.filter(({ ended_at }) => ended_at === null)
+  const rows = active.length > 0 ? active : all
+  const [first] = rows
+  if (first === undefined) return undefined
+  const isAlike = !first.needs_acknowledgement && rows.every(({ message }) => message === first.message)
+  const messages = rows.slice(0, 3).map((row) => `${row.subject === subject ? row.node : row.subject}: ${row.message}`)
+  if (rows.length > messages.length) messages.push(`And ${rows.length - messages.length} more.`)
+  return {
+    ...first,
+    subject,
+    message: isAlike || rows.length === 1 ? first.message : messages.join(" "),
+    count: isAlike ? first.count : sumOf(rows, ({ count }) => count),
+    last_at: rows.reduce((last, row) => Math.max(last, row.last_at), 0),
+    silenced: rows.every(({ silenced }) => silenced)
+  }
+}
+
+/** Services match an end with its begin by these fields. */
+const continued = ({ id, node, started_at }: AlertRow, row: AlertRow): AlertRow => ({ ...row, id, node, started_at })
+
+export class NotificationLog {
+  /** Counts the changes that the store and other nodes need. */
+  version = 0
+  /** The state of the throttle. */
+  fullAt = 0
+  sentAt = 0
+  private readonly entries = new Map<string, Entry>()
+  private readonly untold = new Map<string, Tracked>()
+  private changes = new Map<string, Change>()
+
+  get state(): LogState {
+    return { entries: [...this.entries], untold: [...this.untold], fullAt: this.fullAt, sentAt: this.sentAt }
+  }
+
+  /** The result of the last `compare`. */
+  get waiting(): Changes {
+    return [...this.changes.values()]
+  }
+
+  get openCount(): number {
+    return this.open.length
+  }
+
+  /** Takes the stored state of this node. */
+  restore(state: LogState, now: number): void {
+    this.merge(state, 0, now)
+    for (const [key, alert] of state.untold) this.untold.set(key, alert)
+  }
+
+  /** Takes the state of another node, whose clock is `behind` this one. */
+  merge({ entries, fullAt, sentAt }: LogState, behind: number, now: number): void {
+    for (const [key, entry] of entries) {
+      const own = this.entries.get(key)
+      if (entry.revision <= (own?.revision ?? 0)) continue
+      const at = Math.min(now, entry.at + behind)
+      if (own !== undefined || entry.open !== undefined || this.untold.has(key) || now - at < echoMillis) {
+        this.put(key, { ...entry, at, ...entry.open && { open: { ...entry.open } } })
+      }
+    }
+    const later = (own: number, given: number, latest: number) => {
+      const time = Math.min(given + behind, latest)
+      return given > 0 && time > own + transitMillis ? time : own
+    }
+    this.fullAt = later(this.fullAt, fullAt, now + burst * refillMillis)
+    this.sentAt = later(this.sentAt, sentAt, now)
+  }
+
+  /** Finds the changes that wait. `isWanted` is the filter of the channel. */
+  compare({ isUnknown, sightings }: ClusterAlerts, isWanted: (row: AlertRow) => boolean, now: number): void {
+    const { present, replaced } = this.follow(sightings, isWanted, now)
+    const before = this.changes
+    this.changes = new Map()
+    const add = (key: string, type: Change["type"], { ids, nodes, row }: Tracked) =>
+      this.changes.set(key, { key, type, ids, nodes, row, since: before.get(key)?.since ?? now })
+    const isOver = (key: string, { nodes, row }: Tracked) =>
+      !present.has(key) && (row.ended_at !== null || !nodes.every(isUnknown))
+    for (const [key, alert] of this.untold) {
+      if (alert.row.silenced || !isWanted(alert.row)) {
+        this.untold.delete(key)
+        this.version++
+      } else add(key, isOver(key, alert) ? "brief" : "began", alert)
+    }
+    for (const [key, { at, open }] of this.entries) {
+      if (open === undefined) continue
+      const hasNewLosses = open.row.needs_acknowledgement && open.row.ended_at === null &&
+        open.row.last_at > open.lastAt
+      if (isOver(key, open) || replaced.has(key)) add(key, "ended", open)
+      else if (open.row.silenced) add(key, "silenced", open)
+      else if (hasNewLosses && now - at >= Math.min(dayMillis, reminderMillis * 2 ** open.reminders)) {
+        add(key, "reminder", open)
+      }
+    }
+    this.dropTombstones(now)
+  }
+
+  /** When the waiting changes may leave, or Infinity. Without `isGrouping`, only the throttle counts. */
+  dueAt(isGrouping = true): number {
+    const { waiting } = this
+    const lastAt = waiting.reduce((last, { since }) => Math.max(last, since), 0)
+    return waiting.reduce((dueAt, change) => {
+      const urgency = urgencyOf(change)
+      const groupedAt = Math.min(
+        lastAt + groupMillis,
+        change.since + (urgency === "critical" ? groupMillis : longestGroupMillis)
+      )
+      return Math.min(dueAt, Math.max(isGrouping ? groupedAt : 0, allowedAt(this.fullAt, urgency)))
+    }, Infinity)
+  }
+
+  /** The lists of a notification. `systemTime` is the end of the alerts whose node has not named one. */
+  listsOf(changes: Changes, systemTime: number): Pick<Notification, "active" | "began" | "ended" | "silenced"> {
+    const rowsOf = (...types: ReadonlyArray<Change["type"]>) =>
+      changes.filter(({ type }) => types.includes(type)).map(({ row }) => row)
+    const asActive = (row: AlertRow) => ({ ...row, ended_at: null, acknowledged_by: null })
+    const changed = new Set(changes.map(({ key }) => key))
+    const unchanged = this.open.filter(({ row }) => !changed.has(keyOf(row))).map(({ row }) => row)
+    return {
+      began: rowsOf("began", "brief", "reminder").map(asActive),
+      ended: rowsOf("brief", "ended").map((row) => ({ ...row, ended_at: row.ended_at ?? systemTime })),
+      silenced: rowsOf("silenced"),
+      active: [...unchanged, ...rowsOf("began", "reminder")].map(asActive)
+    }
+  }
+
+  /** Identifies the changes. Each retry and each node get the same text. */
+  identify(changes: Changes): string {
+    return changes.map(({ key, row, type }) => `${type} ${row.id} ${this.entries.get(key)?.revision}`).sort().join()
+  }
+
+  /** Records a notification that the service has taken. A refresh takes no token. */
+  sent(changes: Changes, isRefresh: boolean, now: number): void {
+    for (const { ids, key, nodes, row, type } of changes) {
+      const before = this.entries.get(key)
+      const entry = { revision: Math.max(now, (before?.revision ?? 0) + 1), at: now }
+      const reminders = type === "reminder" ? (before?.open?.reminders ?? 0) + 1 : 0
+      // The alert may have changed while the notification was on its way.
+      const latest = this.untold.get(key) ?? before?.open ?? { nodes, row }
+      const open = { row: latest.row, nodes: latest.nodes, ids, lastAt: row.last_at, reminders }
+      this.put(key, type === "began" || type === "reminder" ? { ...entry, open } : entry)
+    }
+    this.sentAt = now
+    if (isRefresh) return
+    this.fullAt = afterSending(this.fullAt, now)
+    this.version++
+  }
+
+  private get open(): ReadonlyArray<Tracked> {
+    return [...this.entries.values()].flatMap(({ open }) => open ?? [])
+  }
+
+  private put(key: string, entry: Entry): void {
+    this.entries.delete(key)
+    this.entries.set(key, entry)
+    this.untold.delete(key)
+    this.changes.delete(key)
+    this.version++
+  }
+
+  /**
+   * Updates the rows, and begins to track the new alerts. Returns the keys of those that a node reports, and of the
+   * acknowledged losses that have a successor. It begins after their end, so that a pager opens a new incident.
+   */
+  private follow(sightings: ReadonlyArray<Sighting>, isWanted: (row: AlertRow) => boolean, now: number) {
+    const tracked = (key: string) => this.entries.get(key)?.open ?? this.untold.get(key)
+    const isNews = ({ isRipe, row }: Sighting) => isRipe && !row.silenced && isWanted(row)
+    const sizes = new Map<string, number>()
+    for (const { row } of [...this.open, ...this.untold.values()]) increment(sizes, row.kind)
+    const groups = new Map<string, { subject: string; sightings: Array<Sighting> }>()
+    for (const sighting of sightings) {
+      let { row } = sighting
+      if (tracked(keyOf(row)) === undefined && !groups.has(keyOf(row))) {
+        if (!isNews(sighting)) continue
+        if ((sizes.get(row.kind) ?? 0) >= maxOfKind) row = { ...row, subject: othersInRow }
+        increment(sizes, row.kind)
+      }
+      getOrInsert(groups, keyOf(row), () => ({ subject: row.subject, sightings: [] })).sightings.push(sighting)
+    }
+    const replaced = new Set<string>()
+    for (const [key, group] of groups) {
+      const row = joined(group.sightings, group.subject)
+      if (row === undefined) continue
+      const nodes = [...new Set(group.sightings.map(({ row }) => row.node))]
+      const ids = row.needs_acknowledgement
+        ? group.sightings.flatMap(({ row }) => row.ended_at === null ? row.id : [])
+        : undefined
+      const known = tracked(key)
+      const toldIds = this.entries.get(key)?.open?.ids
+      if (row.ended_at === null && toldIds?.some((id) => ids?.includes(id)) === false) replaced.add(key)
+      else if (known !== undefined) Object.assign(known, { ids: toldIds ?? ids, nodes, row: continued(known.row, row) })
+      else if (now - (this.entries.get(key)?.at ?? -Infinity) >= echoMillis) {
+        this.untold.set(key, { ids, nodes, row })
+        this.version++
+      }
+    }
+    return { present: new Set(groups.keys()), replaced }
+  }
+
+  private dropTombstones(now: number): void {
+    const tombstones = [...this.entries].filter(([, { open }]) => open === undefined)
+    for (const [index, [key, { at }]] of tombstones.entries()) {
+      if (index < tombstones.length - maxTombstones || now - at > 7 * dayMillis) this.entries.delete(key)
+    }
+  }
+}

@@ -1,0 +1,85 @@
+// The endpoints for a backup of all members of a cluster. A backup has all payloads and the hashes of all passwords, so
+// only administrators may read it. No request names a file.
+import { Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { alone } from "../../manage/combining.ts"
+import { declared, group } from "../../manage/endpoint.ts"
+import { NotFound, Refused } from "../../manage/errors.ts"
+
+export const BackupStore = Schema.Struct({
+  member: Schema.String,
+  /** The node to which the member belongs, and its number there. A node without workers has the worker 1. */
+  node: Schema.String,
+  worker: Schema.Int
+})
+
+export const BackupBegun = Schema.Struct({
+  id: Schema.String,
+  stores: Schema.Array(BackupStore),
+  /** The stored settings with a secret and the uploads with a private key that this backup lacks. Missing if none. */
+  left_out: Schema.optionalKey(Schema.Array(Schema.String))
+})
+
+export const BackupPiece = Schema.Struct({
+  /** The size of the whole store. Null while the member still copies it. */
+  size: Schema.NullOr(Schema.Int),
+  /** Up to 1 MiB, in base64. */
+  bytes: Schema.String
+})
+
+const BackupStep = Schema.Literals(["prepare", "hold", "release", "end"])
+
+export const StepTaken = Schema.Struct({
+  ...BackupStore.fields,
+  /** All other members that this one knows, also absent ones. */
+  others: Schema.Array(Schema.String)
+})
+
+export type BackupStore = typeof BackupStore.Type
+export type BackupPiece = typeof BackupPiece.Type
+export type BackupStep = typeof BackupStep.Type
+export type StepTaken = typeof StepTaken.Type
+
+const id = Schema.String
+
+export const BackupsApi = group("backups", {
+  prefix: "/api/v1/backups",
+  summary: "Backups",
+  description: "A copy of the SQLite stores of all members of the cluster, as of one moment."
+}, [
+  HttpApiEndpoint.post("begin", "/", { success: BackupBegun, error: Refused }).pipe(declared({
+    summary: "Begin a backup of the cluster",
+    description:
+      "Each member copies its store. The request fails if a member is missing. A member drops its copy after 30 s without a request for it. Over the network, the copies lack stored secrets and private keys, and left_out names them.",
+    combining: alone
+  })),
+  HttpApiEndpoint.get("read", "/:id/stores/:member", {
+    params: { id, member: Schema.String },
+    query: { position: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0))) },
+    success: BackupPiece,
+    error: [NotFound, Refused]
+  }).pipe(declared({
+    summary: "Read a piece of a member's store",
+    description: "The pieces together are a database of SQLite. While size is null, ask again.",
+    roles: ["administrator"],
+    combining: alone
+  })),
+  HttpApiEndpoint.delete("end", "/:id", { params: { id }, error: Refused }).pipe(declared({
+    summary: "End a backup",
+    description: "All members drop their copies.",
+    unaudited: "it is a step of a backup, which has its entry",
+    combining: alone
+  })),
+  HttpApiEndpoint.post("step", "/:id/steps", {
+    params: { id },
+    payload: Schema.Struct({ step: BackupStep }),
+    success: StepTaken,
+    error: [NotFound, Refused]
+  }).pipe(declared({
+    summary: "Take one step of a backup on this member",
+    description:
+      "The member that begins a backup sends these requests. From hold to release the store takes no commit, for 3 s at most.",
+    unaudited: "it is a step of a backup, which has its entry",
+    combining: alone
+  }))
+])

@@ -1,0 +1,113 @@
+// Puts the stores of a backup in place of those of a node. The next start takes over the stores for which the node has
+// no worker.
+// Invariants: no store is replaced before all new ones are complete. Each replaced store is kept. No broker opens the
+// stores of an interrupted restore.
+import { Effect } from "effect"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import type { Settings } from "../../../config/Settings.ts"
+import type { LogSink } from "../../../metrics/EventLog.ts"
+import { createDataFolder, createFreshDataFile, syncFile, syncFolder } from "../../../base/platform/dataFiles.ts"
+import { newDatabase } from "../../../base/platform/sqlite.ts"
+import { eachRecord, eachSession } from "../../../store/eachRecord.ts"
+import { growingChanges } from "../../../store/Engine.ts"
+import { attempt } from "../../../store/sqlite/openReader.ts"
+import { isRescueOf } from "../../../store/sqlite/Rescue.ts"
+import { requireStore } from "../../../store/sqlite/schema.ts"
+import { openSqlite } from "../../../store/sqlite/SqliteEngine.ts"
+import { markRestore, takeLock, unmarkRestore } from "../../../store/sqlite/takeLock.ts"
+import { peerStoreKind, readStoredMember, storedMemberRecord } from "../../../store/workers/storedMember.ts"
+import { possibleStores, workerStore } from "../../../store/workers/WorkerStore.ts"
+import { findStores } from "../../../store/workers/workerStores.ts"
+import { type Backup, openBackup, removeDatabase } from "./backupFile.ts"
+
+export interface RestoredStore {
+  readonly file: string
+  /** False if the backup has no store for this worker, so the former one was only set aside. */
+  readonly isInBackup: boolean
+  /** The path of the replaced store. Undefined if there was none. */
+  readonly kept: string | undefined
+}
+
+/** `suffix` becomes a part of the names of the replaced stores. */
+export const restoreBackup = Effect.fnUntraced(
+  function* (settings: Settings, from: string, suffix: string, log: LogSink) {
+    const rescued = possibleStores(settings).find(({ file }) => isRescueOf(file, from))
+    const backup = { ...yield* openBackup(from), ...rescued && { workers: [rescued.worker] } }
+    const present = backup.isWholeNode ? (yield* findStores(settings)).map(({ worker }) => worker) : []
+    const stores = [...new Set([...backup.workers, ...present])].map((worker) => ({
+      worker,
+      file: workerStore(settings, worker).file,
+      isInBackup: backup.workers.includes(worker)
+    }))
+    for (const { file } of stores) yield* lock(file)
+    for (const { file, isInBackup, worker } of stores) if (isInBackup) yield* prepare(backup, worker, file, log)
+    for (const { file } of stores) yield* attempt(file, () => markRestore(file))
+    const restored = yield* Effect.forEach(stores, (store) => attempt(store.file, () => replace(store, suffix)))
+    // An interrupted restore of another backup may have marked more stores.
+    for (const { file } of backup.isWholeNode ? possibleStores(settings) : stores) {
+      yield* attempt(file, () => unmarkRestore(file))
+    }
+    return restored
+  },
+  Effect.scoped
+)
+
+/** A write-ahead log may be left without its database. SQLite would apply it to the new one. */
+const replace = ({ file, isInBackup }: Omit<RestoredStore, "kept">, suffix: string): RestoredStore => {
+  const kept = `${file}.replaced-${suffix}`
+  const endings = ["", "-wal", "-shm"].filter((ending) => fs.existsSync(file + ending))
+  for (const ending of endings) fs.renameSync(file + ending, kept + ending)
+  if (isInBackup) fs.renameSync(preparedFor(file), file)
+  syncFolder(path.dirname(file))
+  return { file, isInBackup, kept: endings.includes("") ? kept : undefined }
+}
+
+const lock = (file: string) =>
+  Effect.acquireRelease(
+    attempt(file, () => {
+      createDataFolder(path.dirname(file))
+      return takeLock({ file, name: file })
+    }),
+    (lock) => Effect.sync(() => lock.close())
+  )
+
+const preparedFor = (file: string): string => `${file}.restored`
+
+/** Writes the new store beside the present one. It is removed if the scope ends before it is in place. */
+const prepare = Effect.fnUntraced(function* (backup: Backup, worker: number, file: string, log: LogSink) {
+  const prepared = preparedFor(file)
+  yield* Effect.addFinalizer(() => Effect.sync(() => removeDatabase(prepared)))
+  yield* attempt(file, () => {
+    removeDatabase(prepared)
+    createFreshDataFile(prepared, "", fs.statSync(file, { throwIfNoEntry: false }))
+    backup.extract(worker, prepared)
+    const database = newDatabase(prepared)
+    try {
+      requireStore(database, file)
+      database.exec("DROP TABLE IF EXISTS backup")
+    } finally {
+      database.close()
+    }
+  })
+  if (backup.wasInUse) yield* forgetOutdated(prepared, log)
+  yield* attempt(file, () => syncFile(prepared))
+})
+
+/** The broker has gone on after the backup. */
+const forgetOutdated = Effect.fnUntraced(function* (file: string, log: LogSink) {
+  const engine = yield* openSqlite({ file, durability: "fsync", log })
+  const changes = growingChanges()
+  // Other nodes have to notice that the store lacks the later sessions. They may be restored too, so it forgets theirs.
+  const member = yield* readStoredMember(engine)
+  if (member) changes.records.push(storedMemberRecord({ ...member, since: "restored" }))
+  yield* eachRecord(engine, peerStoreKind, ({ key }) => changes.records.push({ kind: peerStoreKind, key, value: null }))
+  // The clients have finished these QoS 2 exchanges, and use their packet identifiers again. The broker would
+  // acknowledge such a new message and drop it as a repetition.
+  yield* eachSession(engine, ({ awaitingPubrel, row: { session } }) => {
+    for (const { packetIdentifier } of awaitingPubrel) {
+      changes.awaitingPubrel.push({ session, packetIdentifier, since: 0 })
+    }
+  })
+  yield* engine.commit(changes, engine.highest.committedAt)
+}, Effect.scoped)

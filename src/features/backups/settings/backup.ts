@@ -1,0 +1,24 @@
+// `[backup]`: scheduled backups of the node's SQLite stores.
+import { duration, filePath, integer } from "../../../config/settingCodecs.ts"
+import { section, setting } from "../../../config/table.ts"
+
+export const backup = section({
+  isLive: true,
+  isFileOnly: true,
+  explanation: `
+    The node backs up the SQLite stores of all its workers on a schedule, and verifies each backup
+    (docs/operate/backup.md). Backups contain payloads, password hashes and secrets.`,
+  fields: {
+    directory: setting("directory", "Backup directory", filePath(`a directory, or "" for none`, "output"), "")`
+      The directory for scheduled backups. "" = there are none. A relative path starts in node.data_dir. Choose another
+      disk, so that the backups survive a failure of the store's disk.`,
+    intervalMillis: setting("interval", "Backup interval", duration("1s", "365d"), "1d")`
+      The time between two backups, {range}. It continues across restarts. A failed backup is retried after one minute,
+      and then with a back-off of up to one hour.`,
+    keep: setting("keep", "Backups to keep", integer(1, 1_000), 7)`
+      The number of backups to keep, {range}. The node deletes its oldest backup after it has verified a new one. It
+      deletes no other files.`
+  }
+})
+
+export type BackupSettings = typeof backup.defaults

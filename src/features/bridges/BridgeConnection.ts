@@ -1,0 +1,521 @@
+// Keeps one connection of a bridge open. It chooses the address (failover), the version of MQTT and the back-off of
+// each attempt. It ends a connection that this node should not have any more. Invariant: at most one attempt or
+// connection exists at a time.
+import type { Effect, Fiber, FileSystem } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { remoteLimits } from "./settings/remoteLimits.ts"
+import { bridgeClientId } from "../../config/sessionIds.ts"
+import type { BridgeSettings } from "../../config/Settings.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
+import type { ConsumerParts } from "../../broker/consumer/SessionClient.ts"
+import { WaitingMessages } from "../../broker/consumer/WaitingMessages.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { PacketType, type QoS } from "../../mqtt/Packet.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { Actor } from "../../base/otp/Actor.ts"
+import type { Supervisor } from "../../base/otp/Supervisor.ts"
+import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
+import { dial } from "../../base/platform/outbound/dial.ts"
+import type { DialFailure } from "../../base/platform/outbound/dialFailure.ts"
+import type { TcpHandlers, TcpSocket } from "../../base/platform/Tcp.ts"
+import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
+import { brokerSource } from "../../broker/publish/Source.ts"
+import type { Session } from "../../broker/session/Session.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import { bridgeDown } from "./alerts.ts"
+import type { BridgeState, ConnectionStatus } from "./BridgeStatus.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
+import { BridgeTranslation } from "./BridgeTranslation.ts"
+import { type RemoteAccess, remoteAccess } from "./remoteAccess.ts"
+import { RemoteConnection, type RemoteEnding, type RemoteOwner } from "./RemoteConnection.ts"
+import { loginOf, protocolsFor, RemoteCapabilities, sendsRetain, statusPayload } from "./remoteLogin.ts"
+import type { RemoteFilters } from "./RemoteSubscriptions.ts"
+import type { LoopWatch } from "./topics/LoopWatch.ts"
+import type { TopicMappings } from "./topics/TopicMappings.ts"
+
+/** `done` is called unless the fiber was interrupted. */
+export type RunBeside = <A, E extends Error>(
+  effect: Effect.Effect<A, E, FileSystem.FileSystem>,
+  done: (result: A | E) => void
+) => Fiber.Fiber<unknown, unknown>
+
+/** Called when a connection comes or goes. Undefined: this node does not run the bridge any more. */
+export type OnState = (remoteClientId: string, isConnected: boolean | undefined) => void
+
+type BarredState = Exclude<BridgeState, "connected" | "waiting">
+
+export interface ConnectionParts extends ConsumerParts {
+  readonly settings: BridgeSettings
+  readonly remoteClientId: string
+  /** Returns the name of this broker in marks. */
+  readonly identity: () => string
+  readonly mappings: TopicMappings
+  readonly loops: LoopWatch
+  /**
+   * The filters that this connection subscribes to at the remote broker. Only the first connection of a bridge
+   * subscribes to anything.
+   */
+  readonly filters: ReadonlyMap<string, QoS>
+  readonly tally: BridgeTally
+  readonly supervisor: Supervisor
+  readonly run: RunBeside
+  readonly onState: OnState
+}
+
+/** The back-off after this broker has refused the session of a connection, for example because its node is down. */
+export const sessionRetryMillis = 500
+/** After this time without a failure a connection counts as good, and the next back-off is short again. */
+const goodAfterMillis = 10_000
+/** The interval at which a lazy bridge checks for waiting messages. */
+const lookMillis = 1_000
+/**
+ * If this many connections in a row end without an acknowledgement, the bridge sends one message at a time. If as many
+ * connections then end at the same message, the bridge drops it.
+ */
+const maxUnacknowledgedConnections = 2
+const maxFailuresPerMessage = 3
+/** Limit of remembered topics whose messages were dropped. The next message with such a topic is dropped sooner. */
+const maxRefusedTopics = 1_000
+/** Limit of messages for `local_status_topic` that wait for a plugin. */
+const maxWaitingStatuses = 100
+
+/** While the remote is unreachable, the state alternates between "connecting" and "waiting". Both are one phase. */
+const phaseOf = (state: BridgeState): BridgeState => state === "connecting" ? "waiting" : state
+
+const handlers: Omit<TcpHandlers<RemoteConnection>, "open"> = {
+  data: (connection, chunk) => connection.onChunk(chunk),
+  drain: (connection) => connection.onDrain(),
+  close: (connection) => connection.onSocketClosed()
+}
+
+/** Exponential back-off with decorrelated jitter, so that thousands of bridges do not come back at the same moment. */
+const nextBackoff = ({ retryMaxMillis, retryMinMillis }: BridgeSettings, lastMillis: number): number =>
+  Math.min(retryMaxMillis, retryMinMillis + Math.random() * Math.max(0, lastMillis * 3 - retryMinMillis))
+
+export class BridgeConnection extends Actor implements RemoteOwner, Timed {
+  parts: ConnectionParts
+  /** Why it must not connect. Undefined: it may. */
+  private barred: { readonly state: BarredState; readonly reason: string } | undefined
+  private state: BridgeState = "stopped"
+  private reason = ""
+  private since: number
+  private reportedState: boolean | undefined
+  private failure = ""
+  private failedAt: number | undefined
+  private retryAt = 0
+  private readonly statusQueue: PublishQueue
+  private backoffMillis = 0
+  private readonly waiting = new WaitingMessages()
+  private address = 0
+  /** Addresses that have failed since the last back-off. */
+  private tried = 0
+  private protocols: ReturnType<typeof protocolsFor>
+  private protocolIndex = 0
+  /**
+   * True if the earlier protocol versions got no response from the remote broker, not even a refusal. If the remote
+   * broker accepts this version, the bridge tries the first version once more.
+   */
+  private isGuess = false
+  private isAskedAgain = false
+  /** The addresses that have accepted the first protocol version. */
+  private readonly accepted = new Set<string>()
+  private cancelAttempt: (() => void) | null = null
+  private connection: RemoteConnection | null = null
+  private serial = 0
+  private timer: Timer<Timed> | undefined
+  private usedAt = 0
+  /** The time of the last attempt to reach the first address while another one is in use. */
+  private lookedAt = 0
+  private tls: RemoteAccess["tls"] | undefined
+  /** The subscriptions at each remote broker, by its address. */
+  private readonly filtersAtRemotes = new Map<string, RemoteFilters>()
+  private readonly capabilitiesOfRemotes = new Map<string, RemoteCapabilities>()
+  private unacknowledgedConnections = 0
+  private messageFailures = 0
+  private readonly refusedTopics = new Set<string>()
+
+  constructor(parts: ConnectionParts) {
+    super(`bridge ${parts.settings.name}`, parts.services.scheduler)
+    this.parts = parts
+    this.statusQueue = new PublishQueue(parts.services, brokerSource, maxWaitingStatuses)
+    this.since = this.scheduler.refresh()
+    this.protocols = protocolsFor(parts.settings)
+    this.barred = { state: "stopped", reason: "it was not started yet" }
+  }
+
+  // --- what others ask ---------------------------------------------------------------------------------------------
+
+  allow(): void {
+    if (this.barred === undefined) return
+    this.barred = undefined
+    this.retryAt = 0
+    this.wake()
+  }
+
+  bar(state: BarredState, reason: string): void {
+    this.barred = { state, reason }
+    this.wake()
+  }
+
+  /** Takes changed settings, and connects anew with them. Waiting messages stay. */
+  change(parts: ConnectionParts): void {
+    this.parts = parts
+    this.address = 0
+    this.tried = 0
+    this.protocols = protocolsFor(parts.settings)
+    this.protocolIndex = 0
+    this.accepted.clear()
+    this.capabilitiesOfRemotes.clear()
+    this.retryAt = 0
+    this.stopAttempt()
+    this.connection?.disconnect("the settings of the bridge have changed")
+    this.wake()
+  }
+
+  reconnect(reason: string): void {
+    this.connection?.disconnect(reason)
+  }
+
+  get status(): ConnectionStatus {
+    const { connection, failedAt, failure, reason, retryAt, since, state } = this
+    return {
+      clientId: this.parts.remoteClientId,
+      state,
+      reason,
+      failure,
+      failedAt,
+      address: shownAddress(this.addressInUse),
+      since,
+      retryAt: state === "waiting" ? retryAt : undefined,
+      version: connection === null ? undefined : connection.version === 5 ? 5 : 4,
+      roundTripMillis: connection?.roundTripMillis,
+      ...this.waiting.look(this.session)
+    }
+  }
+
+  /** Completes when `status` knows the age of the oldest message. */
+  get readWaiting(): Effect.Effect<void> {
+    return this.waiting.read(this.session)
+  }
+
+  get session(): Session | undefined {
+    return this.parts.sessions.get(this.parts.clientId)
+  }
+
+  onTimer(): void {
+    this.wake()
+  }
+
+  // --- one turn ----------------------------------------------------------------------------------------------------
+
+  protected receive(): void {
+    const { barred, scheduler: { now } } = this
+    if (barred !== undefined) {
+      this.stopAttempt()
+      this.connection?.disconnect(barred.reason)
+      if (this.connection === null) this.enter(barred.state, barred.reason)
+      return
+    }
+    if (this.connection !== null) return this.lookAfter(this.connection, now)
+    if (this.cancelAttempt !== null) return
+    if (now < this.retryAt) return this.setTimer(this.retryAt)
+    if (this.isLazy && this.owed < this.parts.settings.lazyMessages) {
+      this.enter("idle", "no messages wait")
+      return this.setTimer(now + lookMillis)
+    }
+    // A new connection would push out that of a node which has taken the bridge over.
+    if (this.parts.services.journal.lacksLease) return this.parts.services.journal.wait(this)
+    this.attempt()
+  }
+
+  private get addressInUse(): string {
+    return this.parts.settings.addresses[this.address] ?? ""
+  }
+
+  private get capabilities(): RemoteCapabilities {
+    return getOrInsert(this.capabilitiesOfRemotes, this.addressInUse, () => new RemoteCapabilities())
+  }
+
+  private get isLazy(): boolean {
+    return this.parts.settings.start === "lazy"
+  }
+
+  private get owed(): number {
+    return this.session?.owed ?? 0
+  }
+
+  private lookAfter(connection: RemoteConnection, now: number): void {
+    const { lazyIdleMillis } = this.parts.settings
+    if (connection.isAccepted && now - connection.connectedAt >= goodAfterMillis) {
+      this.backoffMillis = 0
+      if (connection.isCautious) {
+        this.unacknowledgedConnections = 0
+        this.messageFailures = 0
+        return connection.disconnect("no message is in doubt any more")
+      }
+    }
+    if (this.isLazy) {
+      if (this.owed > 0) this.usedAt = now
+      if (now - this.usedAt >= lazyIdleMillis) return connection.disconnect("no messages wait")
+    }
+    if (connection.isAccepted) this.lookForFirst(connection, now)
+    this.setTimer(now + (this.isLazy ? lookMillis : goodAfterMillis))
+  }
+
+  /**
+   * While another address is in use, this checks now and then whether the first address responds again. If so, the
+   * bridge returns to it.
+   */
+  private lookForFirst(connection: RemoteConnection, now: number): void {
+    const { addresses: [first], connectTimeoutMillis, dialLimits, retryMaxMillis, roundRobin } = this.parts.settings
+    if (this.address === 0 || first === undefined || roundRobin || this.tls === undefined) return
+    if (now - Math.max(this.lookedAt, connection.connectedAt) < retryMaxMillis) return
+    this.lookedAt = now
+    const onOpen = (socket: TcpSocket): void => {
+      socket.destroy()
+      if (this.connection !== connection) return
+      this.address = 0
+      connection.disconnect(`${first} responds again`)
+    }
+    dial(
+      { address: first, dialLimits, timeoutMillis: connectTimeoutMillis, tls: this.tls },
+      { open: onOpen, data: () => {}, drain: () => {}, close: () => {} },
+      () => {}
+    )
+  }
+
+  private setTimer(deadline: number): void {
+    if (this.timer !== undefined) this.parts.services.wheel.cancel(this.timer)
+    this.timer = this.parts.services.wheel.schedule(deadline, this)
+  }
+
+  private enter(state: BridgeState, reason: string): void {
+    if (phaseOf(this.state) !== phaseOf(state)) this.since = this.scheduler.now
+    this.state = state
+    this.reason = reason
+    this.tell(state === "elsewhere" ? undefined : state === "connected")
+  }
+
+  private tell(isConnected: boolean | undefined): void {
+    if (this.reportedState === isConnected) return
+    this.reportedState = isConnected
+    this.parts.onState(this.parts.remoteClientId, isConnected)
+    this.publishStatus(isConnected === true)
+  }
+
+  /** Only the first connection of a bridge publishes its status. */
+  private publishStatus(isConnected: boolean): void {
+    const { clientId, settings: { localStatusTopic, name } } = this.parts
+    if (localStatusTopic === "" || clientId !== bridgeClientId(name, 0)) return
+    const message = Message.make({
+      topic: localStatusTopic,
+      payload: statusPayload(isConnected),
+      qos: 1,
+      retain: true,
+      publisher: "",
+      properties: null,
+      now: this.scheduler.now
+    })
+    this.statusQueue.push(message)
+  }
+
+  // --- an attempt --------------------------------------------------------------------------------------------------
+
+  private attempt(): void {
+    const { run, settings } = this.parts
+    this.enter("connecting", this.reason)
+    // Without files to read, `run` calls back before it returns. So this has to be set first.
+    const cancel = this.cancelAttempt = (): void => fiber.interruptUnsafe()
+    const fiber = run(remoteAccess(settings), (result) => {
+      if (this.cancelAttempt !== cancel) return
+      if (result instanceof Error) return this.failed(result.message)
+      this.cancelAttempt = this.dial(result)
+    })
+  }
+
+  private dial(access: RemoteAccess): () => void {
+    // Reusing the object also reuses its TLS context, which takes milliseconds to make (platform/outbound/dialTls.ts).
+    const tls = this.tls = isDeepStrictEqual(this.tls, access.tls) && this.tls !== undefined ? this.tls : access.tls
+    const { connectTimeoutMillis, dialLimits } = this.parts.settings
+    return dial(
+      { address: this.addressInUse, dialLimits, timeoutMillis: connectTimeoutMillis, tls },
+      { ...handlers, open: (socket) => this.open(new RemoteConnection(socket, this.connectionParts(access), this)) },
+      ({ reason, step }: DialFailure) => this.failed(`${step}: ${reason}`)
+    )
+  }
+
+  private open(connection: RemoteConnection): RemoteConnection {
+    invariant(this.connection === null, "a connection of a bridge has one socket at a time")
+    this.cancelAttempt = null
+    this.connection = connection
+    const id = `${this.parts.clientId} ${++this.serial}`
+    this.parts.supervisor.startChild({ id, kind: "worker", restart: "temporary", start: connection })
+    return connection
+  }
+
+  private connectionParts(access: RemoteAccess) {
+    const { identity, loops, mappings, remoteClientId, settings, tally, ...consumer } = this.parts
+    const { scheduler, settings: { connection }, topics } = consumer.services
+    const { capabilities } = this
+    const limits = remoteLimits(settings.peer)
+    const login = capabilities.fitted(
+      loginOf(settings, this.protocols[this.protocolIndex], {
+        ...access,
+        clientId: remoteClientId,
+        brokerName: identity(),
+        connection
+      })
+    )
+    return {
+      ...consumer,
+      login,
+      capabilities,
+      translation: new BridgeTranslation({
+        mappings,
+        tally,
+        topics,
+        scheduler,
+        limits,
+        sendsRetain: sendsRetain(settings),
+        takesRetain: connection.retainAvailable,
+        maxHops: settings.maxHops,
+        mapsResponseTopic: settings.mapResponseTopic,
+        version: login.version,
+        loops
+      }),
+      tally,
+      remoteLimits: limits,
+      connectTimeoutMillis: settings.connectTimeoutMillis,
+      answerTimeoutMillis: settings.answerTimeoutMillis,
+      isCautious: this.unacknowledgedConnections >= maxUnacknowledgedConnections,
+      atRemote: getOrInsert(this.filtersAtRemotes, this.addressInUse, () => new Map())
+    }
+  }
+
+  private stopAttempt(): void {
+    this.cancelAttempt?.()
+    this.cancelAttempt = null
+  }
+
+  // --- RemoteOwner -------------------------------------------------------------------------------------------------
+
+  connectionReady(connection: RemoteConnection): void {
+    this.tried = 0
+    this.usedAt = this.scheduler.now
+    this.capabilities.mayHaveNewSession = false
+    if (this.isGuess) {
+      this.protocolIndex = 0
+      this.isGuess = false
+      this.isAskedAgain = true
+      return connection.disconnect("the remote broker responds, so it is asked for the newest version of MQTT again")
+    }
+    this.isAskedAgain = false
+    if (this.protocolIndex === 0) this.accepted.add(this.addressInUse)
+    this.enter("connected", "")
+    this.parts.services.log.info("bridge connected", {
+      bridge: this.parts.settings.name,
+      address: shownAddress(this.addressInUse),
+      version: connection.version === 5 ? "5" : "3.1.1"
+    })
+    this.setTimer(this.scheduler.now + (this.isLazy ? lookMillis : goodAfterMillis))
+  }
+
+  connectionEnded(connection: RemoteConnection, ending: RemoteEnding): void {
+    if (this.connection !== connection) return
+    this.connection = null
+    this.detectPoisonMessage(connection, ending)
+    if (ending.step === "connack" && ending.reasonCode !== undefined) this.capabilities.refused(ending.reasonCode)
+    else if (ending.step !== "connected") this.capabilities.mayHaveNewSession = true
+    if (!ending.isByRemote) {
+      if (ending.step === "session") this.retryAt = this.scheduler.now + sessionRetryMillis
+      this.enter("connecting", ending.reason)
+      return this.wake()
+    }
+    if (ending.step === "connack" && this.tryNextProtocol(ending)) return this.wake()
+    this.failed(ending.reason)
+  }
+
+  /**
+   * A remote broker that does not know a version says so, or closes the connection without a response. But a remote
+   * broker may also close it while it starts, or behind a proxy. So a missing response counts as a refusal only if the
+   * remote broker has never accepted the version.
+   */
+  private tryNextProtocol({ reasonCode }: RemoteEnding): boolean {
+    const isSilent = reasonCode === undefined
+    if (isSilent ? this.accepted.has(this.addressInUse) : reasonCode !== ReasonCode.UnsupportedProtocolVersion) {
+      return false
+    }
+    this.protocolIndex = (this.protocolIndex + 1) % this.protocols.length
+    if (this.protocolIndex === 0) this.isAskedAgain = false
+    this.isGuess = this.protocolIndex > 0 && !this.isAskedAgain && (isSilent || this.isGuess)
+    return this.protocolIndex > 0
+  }
+
+  private failed(reason: string): void {
+    const { settings, tally } = this.parts
+    const { log, scheduler } = this.parts.services
+    this.cancelAttempt = null
+    this.failure = reason
+    this.failedAt = scheduler.refresh()
+    tally.reconnects++
+    const address = shownAddress(this.addressInUse)
+    this.tried++
+    this.address = (this.address + 1) % settings.addresses.length
+    const isOver = this.tried >= settings.addresses.length
+    if (isOver) {
+      this.tried = 0
+      if (!settings.roundRobin) this.address = 0
+      this.backoffMillis = nextBackoff(settings, this.backoffMillis)
+      this.retryAt = scheduler.refresh() + this.backoffMillis
+    }
+    log.warning("bridge not connected", {
+      bridge: settings.name,
+      address,
+      reason,
+      retry_seconds: isOver ? Math.round((this.retryAt - scheduler.now) / 100) / 10 : undefined
+    }, bridgeDown)
+    this.enter(isOver ? "waiting" : "connecting", reason)
+    this.wake()
+  }
+
+  // --- messages that the remote broker does not take ---------------------------------------------------------------
+
+  /**
+   * A remote broker with MQTT 3 cannot refuse a message, so some services close the connection whenever they get a
+   * message that they do not accept. A bad link looks similar. So the bridge blames a message only if it was alone in
+   * flight, and the remote broker had just responded to a PINGREQ. This has to happen several times.
+   */
+  private detectPoisonMessage(connection: RemoteConnection, { mayBlameMessage, step }: RemoteEnding): void {
+    if (connection.acknowledged > 0) {
+      this.unacknowledgedConnections = 0
+      this.messageFailures = 0
+      return
+    }
+    const { session } = this
+    const sent = session?.details.outgoing?.inflight.inOrder().find(({ written }) => written)
+    if (step !== "connected" || !mayBlameMessage || sent === undefined) return
+    if (!connection.isCautious) {
+      this.unacknowledgedConnections++
+      return
+    }
+    const topic = sent.message?.topic ?? ""
+    if (++this.messageFailures < maxFailuresPerMessage && !this.refusedTopics.has(topic)) return
+    this.messageFailures = 0
+    if (this.refusedTopics.size < maxRefusedTopics) this.refusedTopics.add(topic)
+    this.parts.tally.drop(
+      "refused",
+      { topic, qos: sent.qos },
+      "the remote broker closes the connection whenever it gets this message"
+    )
+    const ack = sent.qos === 2 ? PacketType.Pubrec : PacketType.Puback
+    session?.acknowledge(sent.packetIdentifier | ReasonCode.UnspecifiedError << 16 | ack << 24)
+  }
+
+  protected override closed(): void {
+    this.stopAttempt()
+    this.connection?.disconnect("the bridge ends")
+    this.tell(undefined)
+    if (this.timer !== undefined) this.parts.services.wheel.cancel(this.timer)
+  }
+}

@@ -1,0 +1,158 @@
+// Changes the topics of messages between the broker and the remote broker of one connection, and drops messages that
+// the other side cannot take. The remote broker is not disconnected for a message, because it would send it again on
+// the next connection. Each dropped message is counted with its reason.
+import { Buffer } from "node:buffer"
+import { type RemoteLimits, sizeError } from "./settings/remoteLimits.ts"
+import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
+import { type Message, renamedMessage } from "../../mqtt/Message.ts"
+import type { ProtocolVersion, QoS } from "../../mqtt/Packet.ts"
+import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
+import type { Translation } from "../../broker/session/Translation.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
+import { isStub } from "./RemoteInput.ts"
+import type { LoopWatch } from "./topics/LoopWatch.ts"
+import type { TopicMappings } from "./topics/TopicMappings.ts"
+
+export interface TranslationParts {
+  readonly mappings: TopicMappings
+  readonly tally: BridgeTally
+  readonly topics: TopicTable
+  readonly scheduler: Pick<Scheduler, "now">
+  readonly limits: RemoteLimits
+  /** False: messages go to the remote broker without RETAIN. */
+  readonly sendsRetain: boolean
+  /** False: messages of the remote broker enter without RETAIN. */
+  readonly takesRetain: boolean
+  readonly maxHops: number
+  readonly mapsResponseTopic?: boolean
+  readonly version: ProtocolVersion
+  /** All connections of a bridge share it. */
+  readonly loops: LoopWatch
+}
+
+/** HiveMQ counts in this user property how many bridges a message has crossed. */
+const hiveMqHops = Buffer.from("hmq-bridge-hop-count", "latin1")
+
+const owed = ({ qos, topic }: Message, entry: { readonly qos: QoS }) => ({ topic, qos: Math.min(qos, entry.qos) })
+
+export class BridgeTranslation implements Translation {
+  maximumQoS: QoS
+  sendsRetain: boolean
+  private readonly parts: TranslationParts
+  /** The last topic that a mapping has changed. Most messages have the same topic as the one before. */
+  private lastName: TopicName | undefined = undefined
+
+  constructor(parts: TranslationParts) {
+    this.parts = parts
+    this.maximumQoS = parts.limits.maximumQoS
+    this.sendsRetain = parts.sendsRetain
+  }
+
+  limitTo({ maximumQoS, retainAvailable }: Pick<ReceivedConnack, "maximumQoS" | "retainAvailable">): void {
+    this.limitQoS(maximumQoS, "its CONNACK has this limit")
+    if (!retainAvailable) this.sendsRetain = false
+  }
+
+  /** MQTT 3 has no other way to name this limit. The next connection tries QoS 2 again. */
+  lowerQoS(): void {
+    this.limitQoS(1, "it acknowledges QoS 2 with PUBACK")
+  }
+
+  private limitQoS(qos: QoS, reason: string): void {
+    if (qos >= this.maximumQoS) return
+    this.maximumQoS = qos
+    const { mappings, tally } = this.parts
+    if (mappings.localSubscriptions.some((wanted) => wanted.qos > qos)) {
+      tally.warnOnce("bridge: the remote broker takes messages with a lower QoS", { qos, reason })
+    }
+  }
+
+  toClient(message: Message): Message | undefined {
+    const { limits, loops, mappings, scheduler, tally, topics, version } = this.parts
+    const { receivedAt, topic } = message
+    const mapped = mappings.toRemote(topic)
+    if (mapped === undefined) {
+      tally.drop("no_mapping", message, "no topic of the bridge's settings matches it any more")
+      return undefined
+    }
+    if (scheduler.now - receivedAt > mapped.maxAgeMillis) {
+      tally.drop("too_old", { topic }, "it has waited longer than max_age allows")
+      return undefined
+    }
+    const responseTopic = this.responseTopicOf(message)
+    const there = responseTopic && mappings.responseToRemote(responseTopic, mapped.entry)
+    if (responseTopic !== undefined && there === undefined) {
+      tally.drop("refused", owed(message, mapped.entry), "its Response Topic would be empty or too long")
+      return undefined
+    }
+    const sent = there === responseTopic ? message : message.withResponseTopic(there)
+    const oversize = sizeError(limits, sent, version === 5, this.sendsRetain)
+    if (oversize !== undefined) {
+      tally.drop("too_large", owed(message, mapped.entry), oversize)
+      return undefined
+    }
+    if (mapped.error !== undefined) {
+      tally.drop("refused", owed(message, mapped.entry), `its topic ${mapped.topic} ${mapped.error}`)
+      return undefined
+    }
+    if (!loops.goes(message, mapped.entry, scheduler.now)) {
+      tally.dropCopy(message)
+      return undefined
+    }
+    const isMarked = message.mark !== undefined && version === 5
+    if (isMarked && this.isTooFar(message)) return undefined
+    tally.messagesOut++
+    if (mapped.topic === topic) return isMarked ? sent.forBridge(sent.topicName) : sent
+    if (this.lastName?.text !== mapped.topic) this.lastName = topics.of(mapped.topic)
+    return isMarked ? sent.forBridge(this.lastName) : sent.withTopic(this.lastName)
+  }
+
+  toBroker(message: Message): Message | undefined {
+    const { loops, mappings, scheduler, tally, topics } = this.parts
+    if (isStub(message)) return undefined
+    const { topic } = message
+    const mapped = mappings.toBroker(topic)
+    if (mapped === undefined) {
+      tally.drop("no_mapping", { topic }, "the remote broker sent it, but no topic of the bridge's settings matches it")
+      return undefined
+    }
+    if (mapped.error !== undefined) {
+      tally.drop("refused", message, `the remote broker sent it, but its topic here ${mapped.error}`)
+      return undefined
+    }
+    const given = this.responseTopicOf(message)
+    const responseTopic = given && mappings.responseToBroker(given, mapped.entry)
+    if (given !== undefined && responseTopic === undefined) {
+      tally.drop(
+        "refused",
+        message,
+        "the remote broker sent it, but its Response Topic here would be empty or too long"
+      )
+      return undefined
+    }
+    if (this.isTooFar(message)) return undefined
+    if (message.mark === undefined) loops.comes(message, mapped.topic, scheduler.now)
+    tally.messagesIn++
+    const retain = message.retain && this.parts.takesRetain
+    if (mapped.topic === topic && retain === message.retain && responseTopic === given) return message
+    const properties = responseTopic === given ? message.properties : { ...message.properties, responseTopic }
+    return renamedMessage(message, mapped.topic, topics, { properties, retain })
+  }
+
+  /** Undefined if the message has none, or if it stays as it is. */
+  private responseTopicOf(message: Message): string | undefined {
+    const { mapsResponseTopic, version } = this.parts
+    return mapsResponseTopic === true && version === 5 ? message.properties?.responseTopic : undefined
+  }
+
+  /** Counts and drops a message that crosses more bridges than the settings allow. */
+  private isTooFar(message: Message): boolean {
+    const { maxHops, tally } = this.parts
+    const counted = Number(message.userProperty(hiveMqHops) ?? 0) || 0
+    const hops = Math.max(counted, message.mark?.trail.hops ?? 0)
+    if (hops <= maxHops) return false
+    tally.drop("loop", message, `it crosses ${hops} bridges, and max_hops is ${maxHops}`)
+    return true
+  }
+}

@@ -1,0 +1,375 @@
+// All bridges of this node: it makes them from the settings, changes them after a reload, and starts and stops them for
+// an operator. The session of each bridge exists before clients can publish, so no message is missed.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Effect, Redacted, Result } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { withMadeBridges } from "./settings/madeBridges.ts"
+import { formatDuration } from "../../base/std/Quantity.ts"
+import { remoteLimits } from "./settings/remoteLimits.ts"
+import {
+  bridgeClientId,
+  bridgeZone,
+  isOfAnyBridge,
+  isOfBridge,
+  maxBridgeConnections,
+  remoteClientId
+} from "../../config/sessionIds.ts"
+import type { BridgeSettings, Settings } from "../../config/Settings.ts"
+import { type ConnectionServices, publishLimitsOf, zonedConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
+import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
+import type { Extension, ExtensionHost } from "../../manage/feature/Extension.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { Actor } from "../../base/otp/Actor.ts"
+import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
+import type { HookResult } from "../../broker/publish/MessageHooks.ts"
+import { later, type PublishResult } from "../../broker/publish/publish.ts"
+import type { Source } from "../../broker/publish/Source.ts"
+import { abandonedQueue } from "../../broker/session/alerts.ts"
+import { bridgeLimited } from "./alerts.ts"
+import { Bridge } from "./Bridge.ts"
+import type { ConnectionParts, RunBeside } from "./BridgeConnection.ts"
+import { type Bar, BridgeConnections, logNoSession } from "./BridgeConnections.ts"
+import type { BridgeStatus } from "./BridgeStatus.ts"
+import { BridgeTally } from "./BridgeTally.ts"
+import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
+import { TopicMappings } from "./topics/TopicMappings.ts"
+
+/** Says which node of a cluster runs a bridge. While all nodes see each other, one node runs each bridge. */
+export interface Placement {
+  /** The node that has to run the bridge. Undefined: no node has the bridge in its settings, or nobody knows yet. */
+  nodeOf(bridge: string): string | undefined
+  runsHere(bridge: string): boolean
+  /** `changed` is called when the results may have changed. */
+  follow(changed: () => void): void
+  /** The settings of this node have these bridges. Finishes when the other functions can be called. */
+  offer(bridges: ReadonlyArray<string>): Effect.Effect<void>
+}
+
+/** For a node without a cluster. */
+const onThisNode = (node: string): Placement => {
+  let offered: ReadonlyArray<string> = []
+  return {
+    nodeOf: (bridge) => offered.includes(bridge) ? node : undefined,
+    runsHere: (bridge) => offered.includes(bridge),
+    follow: () => {},
+    offer: (bridges) => Effect.sync(() => void (offered = bridges))
+  }
+}
+
+interface BridgesParts extends Pick<ConnectionParts, "onState" | "run" | "services" | "sessions" | "supervisor"> {
+  readonly placement: Placement
+  /** Returns the lasting and unique name of this cluster. It is called when a bridge connects. */
+  readonly identity: () => string
+}
+
+const noFilters = new Map<string, never>()
+
+/** Counts the messages of the remote broker that `publish` drops. Incoming counts those that the access rules deny. */
+const countingDrops = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
+  const publish = (message: Message, source: Source, hookResult?: HookResult): PublishResult => {
+    const result = services.publish(message, source, hookResult)
+    const { denied, isRepeated, reasonCode } = result
+    if (isRepeated) tally.count("duplicate")
+    if (reasonCode < 0x80 || result === later || denied !== undefined) return result
+    // While the store takes nothing, the remote broker keeps its messages.
+    if (reasonCode === ReasonCode.QuotaExceeded && !services.journal.takesMessages) return result
+    tally.drop(
+      "refused",
+      message,
+      `the remote broker sent it, but this broker refuses it: ${reasonName(reasonCode)}`
+    )
+    return result
+  }
+  return { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) }
+}
+
+/**
+ * Returns the settings whose change needs new connections. Secrets are unwrapped, because they hide their values from
+ * comparisons.
+ */
+const comparable = ({ password, ...settings }: BridgeSettings) => ({
+  ...settings,
+  connections: 0,
+  password: Redacted.value(password)
+})
+
+export class Bridges implements Extension {
+  private readonly parts: BridgesParts
+  private readonly byName = new Map<string, Bridge>()
+  /** The bridges that a reload has taken out of the settings. */
+  private readonly removed = new Set<string>()
+  private settings: Settings
+  /** The cluster name under which bridges have connected. Undefined until the first bridge connects. */
+  private identity: string | undefined
+
+  private readonly placeAgain = () => this.place()
+
+  /** `placement` is undefined if the node is in no cluster. */
+  static readonly prepare = Effect.fnUntraced(function* (
+    { services, sessions, supervise }: ExtensionHost,
+    node: Pick<BridgesParts, "identity" | "onState"> & { readonly placement: Placement | undefined }
+  ) {
+    const fork = Effect.runForkWith(yield* Effect.context<never>())
+    const run: RunBeside = (effect, done) =>
+      fork(Effect.result(effect).pipe(Effect.map(Result.merge), Effect.map(done), Effect.provide(NodeFileSystem.layer)))
+    const placement = node.placement ?? onThisNode(services.settings.node.name)
+    return new Bridges({ ...node, services, sessions, supervisor: yield* supervise("bridges"), placement, run })
+  })
+
+  private constructor(parts: BridgesParts) {
+    this.parts = parts
+    this.settings = parts.services.settings
+    parts.placement.follow(this.placeAgain)
+    parts.sessions.bridges.follow(this.placeAgain)
+    const start = new BridgeWatch(parts.services, (now) => {
+      for (const bridge of this.byName.values()) bridge.measure(now)
+      this.retireLate()
+    })
+    parts.supervisor.startChild({ id: "watch", kind: "worker", restart: "permanent", start })
+  }
+
+  /** Completes when `list` knows the ages of all messages that wait, or after a second if the store is silent. */
+  get readWaiting(): Effect.Effect<void> {
+    const own = [...this.byName.values()].flatMap(({ connections }) => connections.all)
+    return awaitReads(own.map(({ readWaiting }) => readWaiting))
+  }
+
+  list(): ReadonlyArray<BridgeStatus> {
+    const { placement } = this.parts
+    return [...this.byName.values()].map((bridge) => bridge.status(placement.nodeOf(bridge.settings.name)))
+  }
+
+  /** Starts or stops a bridge in the whole cluster. Returns false if the settings have no such bridge. */
+  order(name: string, ordered: "started" | "stopped"): boolean {
+    if (!this.byName.has(name)) return false
+    this.parts.sessions.bridges.order(name, ordered)
+    return true
+  }
+
+  /** Takes the bridges of the settings and those that an operator has made. Finishes when each has its session. */
+  readonly apply = Effect.fnUntraced({ self: this }, function* (this: Bridges, configured: Settings) {
+    const settings = this.settings = withMadeBridges(configured, this.parts.sessions.bridges.made)
+    const names = settings.bridges.map(({ name }) => name)
+    for (const name of names) this.removed.delete(name)
+    yield* this.parts.placement.offer(names)
+    for (const [name, bridge] of this.byName) {
+      if (names.includes(name)) continue
+      this.byName.delete(name)
+      yield* bridge.connections.end()
+      this.removed.add(name)
+    }
+    for (const name of this.parts.sessions.bridges.named()) if (!names.includes(name)) this.retire(name)
+    for (const one of settings.bridges) {
+      const bridge = this.byName.get(one.name)
+      if (bridge === undefined) yield* this.add(one)
+      else this.change(bridge, one)
+    }
+    this.markForOtherNodes(settings)
+    this.place()
+  })
+
+  /** Another node may run these bridges. */
+  private markForOtherNodes({ bridges }: Settings): void {
+    const all = bridges.map(({ topics }) => new TopicMappings(topics))
+    const { marks } = this.parts.services.router
+    marks.concernsOthers = all.length < 2 ? null : (topic) => all.some((one) => one.toRemote(topic) !== undefined)
+  }
+
+  /** Starts the bridges that belong to this node, and ends the others. */
+  private place(): void {
+    const { placement, services, sessions } = this.parts
+    const { identity } = this
+    if (identity !== undefined && sessions.bridges.identity?.name !== identity) {
+      this.identity = undefined
+      for (const { connections, settings } of this.byName.values()) {
+        if (settings.clientId === "") { for (const one of connections.all) one.reconnect("its client id has changed") }
+      }
+    }
+    for (const [name, bridge] of this.byName) {
+      const node = placement.nodeOf(name)
+      if (node !== undefined && bridge.node !== node) {
+        services.log.info("bridge: a node runs it", { bridge: name, node })
+      }
+      bridge.node = node
+      bridge.ordered = sessions.bridges.orderOf(name)
+      if (!placement.runsHere(name)) bridge.connections.close()
+      else if (bridge.connections.open(this.placeAgain)) continue
+      bridge.connections.steer(this.barOf(bridge))
+    }
+  }
+
+  private barOf({ isWanted, node, ordered, settings: { name } }: Bridge): Bar | undefined {
+    if (!isWanted) {
+      const reason = ordered === undefined ? `its setting start is "manual"` : "an operator stopped it"
+      return { state: "stopped", reason }
+    }
+    if (this.parts.placement.runsHere(name)) return undefined
+    return { state: "elsewhere", reason: node === undefined ? "no node runs it" : `it runs on ${node}` }
+  }
+
+  private add(one: BridgeSettings): Effect.Effect<void> {
+    return Effect.callback((resume) => {
+      const { placement, run, services: { log, zoneDrops }, sessions, supervisor } = this.parts
+      const { name } = one
+      const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
+      const partsOf = (index: number) => this.partsOf(bridge, index)
+      const connections = new BridgeConnections({ name, sessions, supervisor, run, partsOf })
+      const bridge = new Bridge({ settings: one, tally, loops: this.watchLoops(name), connections, log })
+      this.byName.set(name, bridge)
+      connections.resize(one.connections)
+      if (!placement.runsHere(name) || !connections.open(() => resume(Effect.void))) resume(Effect.void)
+    })
+  }
+
+  private change(bridge: Bridge, next: BridgeSettings): void {
+    const { connections, settings } = bridge
+    bridge.settings = next
+    if (!isDeepStrictEqual(comparable(settings), comparable(next))) {
+      bridge.loops = this.watchLoops(next.name)
+      connections.renew()
+    }
+    if (settings.connections !== next.connections) connections.resize(next.connections)
+  }
+
+  /**
+   * The settings do not have the bridge any more. If no other node has it, its sessions take no new messages. They keep
+   * their queued messages for some days, in case the bridge comes back.
+   */
+  private retire(name: string): void {
+    const { placement, services, sessions, supervisor } = this.parts
+    if (placement.nodeOf(name) !== undefined) return
+    let messages = 0
+    for (let index = 0; index < maxBridgeConnections; index++) {
+      const clientId = bridgeClientId(name, index)
+      const session = sessions.get(clientId)
+      if (session === undefined || session.expiryMillis <= retired.expiryMillis) continue
+      messages += session.owed
+      const zoned = zonedConnectionServices(services, this.settings, bridgeZone(name))
+      const parts = { ...retired, services: zoned, sessions, clientId }
+      openSession(parts, supervisor, (failure) => failure === undefined || logNoSession(parts, failure))
+    }
+    sessions.bridges.order(name, undefined)
+    const kept = formatDuration(retired.expiryMillis)
+    if (messages > 0) {
+      services.log.warning("bridge: not in the settings any more", { bridge: name, messages, kept }, abandonedQueue)
+    }
+  }
+
+  /** Other nodes and workers read their settings a little later, and a session may be on its way here meanwhile. */
+  private retireLate(): void {
+    for (const name of this.removed) {
+      const isLeft = [...this.parts.sessions.ofBridgesAndRules()]
+        .some(({ clientId, expiryMillis }) => isOfBridge(clientId, name) && expiryMillis > retired.expiryMillis)
+      if (isLeft) this.retire(name)
+    }
+  }
+
+  private clientIdOf({ clientId, name }: BridgeSettings): string {
+    return clientId === "" ? remoteClientId(this.identity = this.parts.identity(), name) : clientId
+  }
+
+  private watchLoops(bridge: string): LoopWatch {
+    const { services: { log, router }, sessions } = this.parts
+    return new LoopWatch({
+      isBridge: (publisher) => {
+        if (isOfAnyBridge(publisher)) return true
+        const session = sessions.get(publisher)
+        return session?.client?.subject.isBridge === true || session?.isForBridge === true
+      },
+      onLoop: ({ entry: { direction, filter }, publisher, topic }) => {
+        router.withholds = this.withholds
+        log.warning("bridge: messages go round, so the broker drops the copies of one publisher", {
+          bridge,
+          topic,
+          filter,
+          direction,
+          client_id: publisher,
+          minutes: stoppedMillis / 60_000,
+          advice: "connect these brokers by one bridge only, or give each direction a remote_prefix of its own"
+        }, bridgeLimited)
+      }
+    })
+  }
+
+  /** For `Router.withholds`. */
+  private readonly withholds = (message: Message, subscriber: string): boolean => {
+    const { log, scheduler } = this.parts.services
+    if (!isOfAnyBridge(message.publisher)) return false
+    for (const [name, { loops, tally }] of this.byName) {
+      if (!isOfBridge(message.publisher, name) || !loops.withholds(message, subscriber, scheduler.now)) continue
+      tally.count("loop")
+      log.history.dropped(undefined, subscriber, message.topic, "the client would send it round in a loop of bridges")
+      return true
+    }
+    return false
+  }
+
+  private partsOf({ loops, settings: one, tally }: Bridge, index: number): ConnectionParts {
+    const { identity, onState, run, services, sessions, supervisor } = this.parts
+    const mappings = new TopicMappings(one.topics, remoteLimits(one.peer), publishLimitsOf(this.settings))
+    const clientIdAtRemote = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
+    return {
+      services: countingDrops(zonedConnectionServices(services, this.settings, bridgeZone(one.name)), tally),
+      sessions,
+      clientId: bridgeClientId(one.name, index),
+      userName: one.user,
+      subscriptions: mappings.localSubscriptions,
+      settings: one,
+      get remoteClientId() {
+        return clientIdAtRemote()
+      },
+      identity,
+      mappings,
+      loops,
+      filters: index === 0 ? mappings.remoteFilters : noFilters,
+      tally,
+      supervisor,
+      run,
+      onState
+    }
+  }
+}
+
+const everyMillis = 1_000
+
+/**
+ * Looks at all bridges once a second, or less often on a quiet node. It measures how many messages they carry, and
+ * warns when their queues fill up.
+ */
+class BridgeWatch extends Actor implements Timed {
+  readonly neededAt = Infinity
+  private readonly wheel: TimerWheel<Timed>
+  private readonly look: (now: number) => void
+  private timer: Timer<Timed> | undefined
+
+  constructor({ scheduler, wheel }: ConnectionServices, look: (now: number) => void) {
+    super("bridge watch", scheduler)
+    this.wheel = wheel
+    this.look = look
+    this.setTimer()
+  }
+
+  onTimer(): void {
+    this.wake()
+  }
+
+  protected receive(): void {
+    if (this.timer?.active === true) return
+    this.setTimer()
+    this.look(this.scheduler.now)
+  }
+
+  protected override restarted(): void {
+    this.setTimer()
+  }
+
+  protected override closed(): void {
+    if (this.timer !== undefined) this.wheel.cancel(this.timer)
+  }
+
+  private setTimer(): void {
+    this.timer = this.wheel.schedule(this.scheduler.refresh() + everyMillis, this)
+  }
+}

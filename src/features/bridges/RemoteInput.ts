@@ -1,0 +1,164 @@
+// The receiving side of a connection to a remote broker: it keeps the bytes that have arrived, and cuts them into
+// packets. Plain state of one RemoteConnection. No packet above `connection.max_packet_size` is kept in memory.
+import { Buffer } from "node:buffer"
+import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import { ChunkMailbox } from "../../broker/connection/takeFrames.ts"
+import { FrameReader, headerLength, measure } from "../../mqtt/FrameReader.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
+import { ProtocolError } from "../../mqtt/ProtocolError.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { TcpSocket } from "../../base/platform/Tcp.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
+import type { RemoteCapabilities, RemoteLogin } from "./remoteLogin.ts"
+
+export interface InputParts {
+  readonly services: Pick<ConnectionServices, "counters" | "settings">
+  readonly login: RemoteLogin
+  readonly tally: BridgeTally
+  readonly capabilities: RemoteCapabilities
+}
+
+export class RemoteInput {
+  readonly reader: FrameReader
+  readonly chunks: ChunkMailbox
+  /** Set if the remote broker has ignored the Maximum Packet Size. No packet follows, and the connection has to end. */
+  breach: string | undefined = undefined
+  private readonly parts: InputParts
+  private readonly packets: OversizedPackets
+
+  constructor(socket: TcpSocket, parts: InputParts) {
+    const { login: { maximumPacketSize, version }, services } = this.parts = parts
+    this.reader = new FrameReader(maximumPacketSize)
+    this.chunks = new ChunkMailbox(socket, services.settings.connection.mailboxBytes)
+    this.packets = new OversizedPackets({
+      maximumPacketSize,
+      version,
+      take: () => this.takeChunk(),
+      onSkipped: (topic, bytes, qos) => this.onOversized(topic, bytes, qos)
+    })
+  }
+
+  /** Moves the reader to the next packet. Returns false if none has arrived completely. Throws ProtocolError. */
+  next(): boolean {
+    const { reader } = this
+    while (!reader.next()) {
+      const chunk = this.breach === undefined ? this.packets.take() : undefined
+      if (chunk === undefined) return false
+      reader.push(chunk)
+    }
+    this.parts.services.counters.packetReceived(reader.header >> 4)
+    return true
+  }
+
+  private takeChunk(): Buffer | undefined {
+    const chunk = this.chunks.take()
+    if (chunk === undefined) this.chunks.workedOff()
+    else this.parts.services.counters.bytes_received_total += chunk.length
+    return chunk
+  }
+
+  /**
+   * Section 3.1.2.11.4 of MQTT 5 demands DISCONNECT. The bridge sends it only once, because each new subscription may
+   * bring the same retained message.
+   */
+  private onOversized(topic: string, bytes: number, qos: number): void {
+    const { capabilities, login: { maximumPacketSize, version }, tally } = this.parts
+    const error =
+      `the remote broker sent a packet of ${bytes} bytes, and connection.max_packet_size is ${maximumPacketSize}`
+    tally.drop("too_large", { topic, qos }, error)
+    if (version !== 5 || capabilities.ignoresPacketSize) return
+    capabilities.ignoresPacketSize = true
+    this.breach = error
+  }
+}
+
+interface OversizedParts {
+  readonly maximumPacketSize: number
+  readonly version: ProtocolVersion
+  /** Returns the next bytes of the remote broker, or undefined if none have arrived. */
+  readonly take: () => Buffer | undefined
+  /** `topic` is the topic at the remote broker. It is "" if the packet has only a topic alias. */
+  readonly onSkipped: (topic: string, bytes: number, qos: number) => void
+}
+
+const nothing = Buffer.alloc(0)
+const stubs = new WeakSet<Buffer>()
+
+export const isStub = ({ buffer }: Pick<Message, "buffer">): boolean => stubs.has(buffer)
+
+/**
+ * Takes the messages above `connection.max_packet_size` out of the bytes of a remote broker, without keeping them. A
+ * client would be disconnected for such a message, but a remote broker would send it again on each new connection. So a
+ * short PUBLISH with the same packet identifier stands in its place, which the bridge acknowledges in its turn and does
+ * not deliver. Plain state of one RemoteConnection. Invariant: it keeps at most one chunk and the head of one packet.
+ */
+export class OversizedPackets {
+  private readonly parts: OversizedParts
+  private rest: Buffer = nothing
+  /** The bytes of the current packet that have not arrived yet. They are either passed on or skipped. */
+  private passing = 0
+  private skipping = 0
+
+  constructor(parts: OversizedParts) {
+    this.parts = parts
+  }
+
+  /** Returns the next bytes for the FrameReader, or undefined if none have arrived. Throws ProtocolError. */
+  take(): Buffer | undefined {
+    for (;;) {
+      const found = this.rest.length === 0 ? undefined : this.passed() ?? this.replaced()
+      if (found !== undefined) return found
+      const chunk = this.parts.take()
+      if (chunk === undefined) return undefined
+      this.add(chunk)
+    }
+  }
+
+  private add(chunk: Buffer): void {
+    const skipped = Math.min(this.skipping, chunk.length)
+    this.skipping -= skipped
+    // A copy is needed after a skip too, because a small view would keep a large chunk in memory.
+    this.rest = skipped + this.rest.length === 0 ? chunk : Buffer.concat([this.rest, chunk.subarray(skipped)])
+    invariant(this.skipping === 0 || this.rest.length === 0, "no byte of an oversized message is kept")
+  }
+
+  /** Returns the bytes before the next oversized message or incomplete header, if there are any. */
+  private passed(): Buffer | undefined {
+    const { parts: { maximumPacketSize }, rest } = this
+    let at = this.passing
+    while (at < rest.length) {
+      const size = measure(rest, at, rest.length - at)
+      if (size === 0 || (size > maximumPacketSize && (rest[at] as number) >> 4 === PacketType.Publish)) break
+      at += size
+    }
+    this.passing = Math.max(0, at - rest.length)
+    if (at === 0) return undefined
+    this.rest = at >= rest.length ? nothing : rest.subarray(at)
+    return at >= rest.length ? rest : rest.subarray(0, at)
+  }
+
+  /** Returns the stub for the message at the start of the bytes, or undefined while its head is incomplete. */
+  private replaced(): Buffer | undefined {
+    const { parts: { onSkipped, version }, rest } = this
+    const size = measure(rest, 0, rest.length)
+    const topicStart = headerLength(size) + 2
+    if (size === 0 || rest.length < topicStart) return undefined
+    const header = rest[0] as number
+    const topicEnd = topicStart + rest.readUInt16BE(topicStart - 2)
+    const headEnd = topicEnd + ((header & 6) === 0 ? 0 : 2)
+    if (headEnd > size) {
+      throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-4.13.1", "a topic longer than its PUBLISH")
+    }
+    if (rest.length < headEnd) return undefined
+    const body = [0, 1, 0x2d, ...rest.subarray(topicEnd, headEnd), ...(version === 5 ? [0] : [])]
+    const stub = Buffer.from([header, body.length, ...body])
+    stubs.add(stub)
+    this.rest = nothing
+    this.skipping = size
+    this.add(rest)
+    onSkipped(rest.toString("utf8", topicStart, topicEnd), size, header >> 1 & 3)
+    return stub
+  }
+}

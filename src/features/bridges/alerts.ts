@@ -1,0 +1,47 @@
+// The alerts of bridges.
+import type { AlertKind } from "../../metrics/AlertKind.ts"
+import { describeLosses } from "../../metrics/dropReasons.ts"
+
+export const bridgeDown: AlertKind = {
+  name: "bridge_down",
+  severity: "warning",
+  title: "A bridge is not connected",
+  advice: "Check the remote broker and the network. Messages wait in the bridge's queue meanwhile.",
+  manual: "docs/reference/bridges.md",
+  ends: "check",
+  delayMillis: 60_000,
+  concern: "bridge"
+}
+
+export const bridgeQueueNearlyFull: AlertKind = {
+  name: "bridge_queue_nearly_full",
+  severity: "warning",
+  title: "The queue of a bridge is nearly full",
+  advice: "Restore the connection, or raise queue_messages and queue_bytes of the bridge. A full queue drops messages.",
+  manual: "docs/reference/bridges.md#queues-and-failover",
+  ends: "check",
+  concern: "bridge"
+}
+
+export const bridgeDropped: AlertKind = {
+  name: "bridge_dropped",
+  severity: "error",
+  title: "A bridge has dropped messages",
+  advice: "Remove the cause in the bridge's settings or at the remote broker. Then acknowledge this alert.",
+  manual: "docs/reference/bridges.md#why-a-bridge-drops-messages",
+  ends: "acknowledgement",
+  concern: "dropped",
+  describe: describeLosses
+}
+
+/** A connection reports most of these only once, so the alert lasts long. */
+export const bridgeLimited: AlertKind = {
+  name: "bridge_limited",
+  severity: "warning",
+  title: "A bridge does not carry all that its settings ask for",
+  advice: "Compare its topics with the access rules and limits of both brokers. The log has the details.",
+  manual: "docs/reference/bridges.md#limits-of-the-remote-broker",
+  ends: 86_400_000,
+  concern: "bridge",
+  subjectField: "bridge"
+}

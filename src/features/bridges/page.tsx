@@ -1,0 +1,128 @@
+// The connections to other brokers, and the form for one of them. The page also has the Kafka sources, if there are any.
+import { useDraft } from "../../dashboard/forms/basis.tsx"
+import { Editor } from "../../dashboard/forms/Editor.tsx"
+import { Fields, MoreFields, NameField } from "../../dashboard/forms/Fields.tsx"
+import { AddButton, FormLink, type FormProps, ListOrForm } from "../../dashboard/forms/ListOrForm.tsx"
+import { Steps, Tester } from "../../dashboard/forms/Tester.tsx"
+import { TypeField } from "../kafka/dashboard/TypeField.tsx"
+import { PartFigures } from "../../dashboard/overview/Figures.tsx"
+import { inPath } from "../../dashboard/state/api.ts"
+import { useInUse } from "../../dashboard/state/inUse.ts"
+import { change, useLive } from "../../dashboard/state/live.ts"
+import { addPart } from "../../dashboard/state/parts.ts"
+import { route } from "../../dashboard/state/route.ts"
+import { useShared } from "../../dashboard/state/Shared.ts"
+import { Counts, State } from "../../dashboard/system/State.tsx"
+import { texts } from "../../dashboard/texts.ts"
+import { Card } from "../../dashboard/widgets/Card.tsx"
+import { ctl } from "../../dashboard/widgets/Copy.tsx"
+import { Action } from "../../dashboard/widgets/Dialog.tsx"
+import { onDemand } from "../../dashboard/widgets/onDemand.tsx"
+import { Table } from "../../dashboard/widgets/Table.tsx"
+import { Text } from "../../dashboard/widgets/Text.tsx"
+import type { BridgeDryRun } from "../../manage/trials/api.ts"
+import type { BridgesList, ListedBridge } from "./api.ts"
+
+const t = texts.bridges
+const c = texts.columns
+
+const actionFor = ({ name, state }: ListedBridge) => {
+  const order = state === "stopped" ? "start" : "stop"
+  return <Action words={t[order]} subject={name} run={() => change("POST", `bridges/${inPath(name)}/${order}`)} />
+}
+
+const Sources = onDemand(async () => (await import("../kafka/dashboard/KafkaSources.tsx")).Sources)
+const SourceForm = onDemand(async () => (await import("../kafka/dashboard/KafkaSources.tsx")).SourceForm)
+
+const Bridges = () => {
+  const isKafka = useShared(route).parameters.get("table") === "kafka_sources"
+  return (
+    <ListOrForm kind={isKafka ? "kafka_sources" : "bridges"} form={isKafka ? SourceForm : BridgeForm}>
+      <List />
+    </ListOrForm>
+  )
+}
+
+const List = () => {
+  const response = useLive<BridgesList>("bridges")
+  // The settings file of another node may have a source.
+  const mayHaveSources = [useInUse("kafkaSources"), useInUse("cluster")].includes(true)
+  return (
+    <>
+      <Card
+        title={texts.parts.bridges}
+        count={response.value?.bridges.length}
+        command={ctl("bridges", "list")}
+        tools={<AddButton verb={t.add} />}
+      >
+        <Table
+          stacks
+          response={response}
+          rows={response.value?.bridges}
+          keyOf={(row) => row.name}
+          empty={t.none}
+          columns={[
+            { title: c.name, cell: (row) => <FormLink name={row.name} /> },
+            { title: c.state, cell: (row) => <State {...row} /> },
+            { title: c.address, kind: "minor", cell: (row) => row.address },
+            { title: t.out, kind: "number minor", cell: (row) => row.out_per_second },
+            { title: t.in, kind: "number minor", cell: (row) => row.in_per_second },
+            { title: c.waiting, kind: "number", cell: (row) => row.queued_messages },
+            { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> }
+          ]}
+          actions={actionFor}
+        />
+      </Card>
+      {mayHaveSources && <Sources />}
+      <PartFigures kind="bridge" of={response.value?.bridges} />
+    </>
+  )
+}
+
+const BridgeForm = ({ name }: FormProps) => {
+  const bridge = useDraft("bridges", name, () => ({ entries: { topics: [{}] } }))
+  const hasTls = /^(?:mqtts|wss):/m.test(bridge.text("addresses"))
+  const usual = ["addresses", "username", "password", ...hasTls ? ["ca", "certificate", "key"] : [], "topics"]
+  const tester = (
+    <Tester<BridgeDryRun> words={t.test} path="trials/bridge" of={bridge}>
+      {({ addresses }) =>
+        addresses.map(({ address, steps }) => (
+          <div key={address}>
+            {addresses.length > 1 && (
+              <h3>
+                <Text of={address} />
+              </h3>
+            )}
+            <Steps of={steps} />
+          </div>
+        ))}
+    </Tester>
+  )
+  return (
+    <Editor
+      manual="docs/guides/edge-bridge.md#configure-the-bridge-on-the-gateway"
+      title={name === undefined ? t.new : t.one(name)}
+      drafts={[bridge]}
+      removal={t.remove}
+      testers={tester}
+    >
+      {name !== undefined && <PresentState name={name} />}
+      <TypeField of={bridge} />
+      <NameField of={bridge} />
+      <Fields of={bridge} names={usual} examples={{ addresses: "mqtts://broker.example" }} />
+      <MoreFields of={bridge} besides={usual} />
+    </Editor>
+  )
+}
+
+const PresentState = ({ name }: { readonly name: string }) => {
+  const { value } = useLive<ListedBridge>(`bridges/${inPath(name)}`)
+  return <div class="inset">{value && <State {...value} />}</div>
+}
+
+addPart("bridges", Bridges, {
+  title: texts.parts.bridges,
+  place: ["setUp", 3],
+  icon: "M4 8h16l-4-4M20 16H4l4 4",
+  manual: "docs/concepts/bridges.md"
+})

@@ -1,0 +1,97 @@
+// One device at one moment: its entry in the list, overlaid by its connection. It is made for one look and not kept.
+// All times are of the broker's clock, in ms, and 0 stands for never.
+import { shownName } from "../../broker/connection/connectionLog.ts"
+import type { DeviceConnection } from "../../broker/connection/ConnectionServices.ts"
+import { ownerOf } from "../../metrics/ledger/Owner.ts"
+import {
+  type DeviceRecord,
+  joinRecords,
+  originOf,
+  slotOfOwner,
+  type TimeField,
+  timeOf,
+  unpack
+} from "./DeviceRecord.ts"
+
+/** An id that stays connected for this long is established. */
+export const stayMillis = 10 * 60_000
+
+export class Device {
+  readonly clientId: string
+  /** Undefined while it is offline. */
+  readonly connection: DeviceConnection | undefined
+  /** Undefined during its first connection. */
+  private readonly packed: string | undefined
+
+  constructor(clientId: string, packed: string | undefined, connection: DeviceConnection | undefined) {
+    this.clientId = clientId
+    this.packed = packed
+    this.connection = connection
+  }
+
+  get isOnline(): boolean {
+    return this.connection !== undefined
+  }
+
+  /** True if it has been refused since its last connection. */
+  get isRefused(): boolean {
+    return !this.isOnline && this.stored("refused_at") > this.connectedAt
+  }
+
+  get firstSeenAt(): number {
+    return this.stored("first_seen_at") || this.connectedAt
+  }
+
+  get connectedAt(): number {
+    return this.connection?.connectedAt ?? this.stored("connected_at")
+  }
+
+  get disconnectedAt(): number {
+    return this.stored("disconnected_at")
+  }
+
+  get messageAt(): number {
+    return this.connection?.lastMessage?.lastMessageAt || this.stored("message_at")
+  }
+
+  /** Its last connect, message or disconnect. */
+  get lastSeenAt(): number {
+    return Math.max(this.connectedAt, this.messageAt, this.disconnectedAt)
+  }
+
+  /** Its user name and its address as one text. */
+  get origin(): string {
+    const { connection, packed } = this
+    if (connection === undefined) return packed === undefined ? "" : originOf(packed)
+    return `${shownName(connection.subject.userName) ?? ""}\0${connection.subject.address ?? ""}`
+  }
+
+  /** All fields. This costs ten times as much as one of the others. With `reason` its connection ends now. */
+  record(now: number, reason?: string): DeviceRecord {
+    const { connection, packed } = this
+    if (connection === undefined) return unpack(packed ?? "")
+    const { lastMessage, subject, version } = connection
+    // A connection can be taken over before it has written its CONNACK.
+    const connectedAt = connection.connectedAt || now
+    const record: DeviceRecord = {
+      first_seen_at: connectedAt,
+      connected_at: connectedAt,
+      disconnected_at: reason === undefined ? 0 : now,
+      message_at: lastMessage?.lastMessageAt ?? 0,
+      refused_at: 0,
+      user_name: shownName(subject.userName) ?? "",
+      address: subject.address ?? "",
+      topic: lastMessage?.lastTopic ?? "",
+      reason: reason ?? "",
+      refusal: "",
+      protocol: version,
+      owner_slot: slotOfOwner(ownerOf(subject)),
+      is_established: now - connectedAt >= stayMillis
+    }
+    return packed === undefined ? record : joinRecords(record, unpack(packed))
+  }
+
+  private stored(field: TimeField): number {
+    return this.packed === undefined ? 0 : timeOf(this.packed, field)
+  }
+}

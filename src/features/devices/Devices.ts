@@ -1,0 +1,383 @@
+// The devices of this node: each client id that has logged in here last. A client gets its entry when it disconnects.
+// Until then its connection has all values, so a CONNECT and a connected client cost nothing here.
+// A `clientId` is a `clientKeyOf`, so that of a tenant's device contains the tenant.
+// Invariant: no newcomer displaces an established, named or watched device.
+import { clientKeyOf, isAssignedClientId, sessionIdOf, shownId } from "../../config/sessionIds.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { ConnectionObserver, DeviceConnection } from "../../broker/connection/ConnectionServices.ts"
+import type { EventInfo } from "../../metrics/ClientEvents.ts"
+import type { Work } from "../../base/otp/inSlices.ts"
+import { networkKey } from "../../base/platform/addresses.ts"
+import { withoutPort } from "../../base/platform/hostPort.ts"
+import { ownMemory } from "../../broker/session/memoryGuard.ts"
+import type { Sessions } from "../../broker/session/Sessions.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { SetOnce, Signal } from "../../base/std/hooks.ts"
+import type { NamedRecords } from "../../store/ReplicatedRecords.ts"
+import { deviceListFull } from "./alerts.ts"
+import { Device } from "./Device.ts"
+import type { DeviceLabel } from "./DeviceLabel.ts"
+import {
+  type DeviceRecord,
+  hasNeverConnected,
+  isEstablished,
+  joinRecords,
+  longestText,
+  mayBeStored,
+  neverSeen,
+  ownerSlots,
+  pack,
+  slotOf,
+  unpack
+} from "./DeviceRecord.ts"
+
+export type DeviceState = "online" | "silent" | "offline" | "refused"
+
+/** The watches, as the list sees them. */
+export interface DeviceWatcher {
+  /** A watched device does not expire, and is stored from its first connection on. */
+  isWatched(device: Device): boolean
+  /** Only asked for a device that is online. */
+  isSilent(device: Device): boolean
+}
+
+/** A refused CONNECT, with the names that it claims. */
+export interface RefusedLogin {
+  readonly clientId: string
+  readonly userName: string
+  readonly address: string
+  readonly reason: string
+}
+
+/** The other nodes of the cluster. Neither method waits. */
+export interface DevicePeers {
+  /** True if the peers have responded to all announcements. */
+  readonly isSettled: boolean
+  /** Another node may have an entry of this device too. */
+  announce(clientId: string): void
+  /** This node has no entry of that client id. */
+  passOn(login: RefusedLogin): void
+}
+
+interface DevicesNode {
+  readonly services: SessionServices
+  readonly sessions: Sessions
+  readonly live: { readonly current: Settings }
+}
+
+/** A device that reports once a day returns within this time. */
+const newcomerMillis = 25 * 60 * 60_000
+const bytesPerDevice = 300
+const memoryShare = 0.05
+
+export const isDeviceId = (clientKey: string): boolean => {
+  const clientId = shownId(clientKey)
+  return clientId !== "" && clientId.length <= longestText && !isAssignedClientId(clientId)
+}
+
+const keyOf = ({ subject: { clientId, tenant } }: DeviceConnection): string =>
+  tenant === undefined ? clientId : sessionIdOf(clientId, tenant)
+
+export class Devices implements ConnectionObserver {
+  readonly labels: NamedRecords<DeviceLabel>
+  readonly watcher = new SetOnce<DeviceWatcher>()
+  readonly peers = new SetOnce<DevicePeers>()
+  /** The ids whose records the store has to write or delete. It is undefined without a store. */
+  unsaved: Set<string> | undefined = undefined
+  /** The store has to write or delete the record of this id in the present batch. */
+  readonly changedForGood = new Signal<[clientId: string]>()
+  private readonly node: DevicesNode
+  /** The packed records, by client id. */
+  private readonly entries = new Map<string, string>()
+  private readonly ownerCounts = new Uint32Array(ownerSlots)
+  /** By owner slot: the ids that were not established when they came, oldest first. */
+  private readonly newcomers = new Map<number, Array<string>>()
+  /** The connections of removed devices, whose ends must not bring them back. */
+  private readonly forgotten = new WeakSet<DeviceConnection>()
+  private readonly defaultLimit: number
+
+  constructor(node: DevicesNode, labels: NamedRecords<DeviceLabel>) {
+    this.node = node
+    this.labels = labels
+    this.defaultLimit = Math.floor(ownMemory(node.live.current.node) * memoryShare / bytesPerDevice)
+  }
+
+  /** The devices that have an entry. Those in their first connection have none. */
+  get size(): number {
+    return this.entries.size
+  }
+
+  find(clientId: string): Device | undefined {
+    const packed = this.entries.get(clientId)
+    const connection = this.connectionOf(clientId)
+    const isUnknown = connection === undefined && (packed === undefined || this.isOrphan(clientId, packed))
+    return isUnknown ? undefined : new Device(clientId, packed, connection)
+  }
+
+  /** For work in slices. Undefined stands for a step that found no device. One that leaves meanwhile may come twice. */
+  *all(isNewestFirst = false): Iterable<Device | undefined> {
+    for (const device of this.online()) {
+      yield device === undefined || this.entries.has(device.clientId) ? undefined : device
+    }
+    let left = this.entries.size
+    for (const [clientId, packed] of isNewestFirst ? this.reversed() : this.entries) {
+      if (left-- <= 0) return
+      const connection = this.connectionOf(clientId)
+      const isOrphan = connection === undefined && this.isOrphan(clientId, packed)
+      yield isOrphan ? undefined : new Device(clientId, packed, connection)
+    }
+  }
+
+  /** Like `all`, for the connected devices. */
+  *online(): Iterable<Device | undefined> {
+    const { sessions } = this.node
+    let left = sessions.clientCount
+    for (const { client, clientId: sessionId } of sessions.ofClients()) {
+      if (left-- <= 0) return
+      const clientId = clientKeyOf(sessionId)
+      yield this.isListed(clientId, client) ? new Device(clientId, this.entries.get(clientId), client) : undefined
+    }
+  }
+
+  /** True if this client id has last logged in from the network of that address. */
+  hasComeFrom(clientId: string, address: string): boolean {
+    const known = this.find(clientId)?.record(this.now).address ?? ""
+    return known !== "" && networkKey(known) === networkKey(address)
+  }
+
+  stateOf(device: Device): DeviceState {
+    if (device.isOnline) return this.watcher.value?.isSilent(device) === true ? "silent" : "online"
+    return device.isRefused ? "refused" : "offline"
+  }
+
+  /** True if an operator has named the device or watches it. */
+  isWanted(device: Device): boolean {
+    return this.labels.find(device.clientId) !== undefined || this.watcher.value?.isWatched(device) === true
+  }
+
+  /**
+   * Stores the label, and lists the device even if it has never connected. Returns the batch of the journal. The caller
+   * checks `isDeviceId` and `labels.hasRoomFor`.
+   */
+  name(label: DeviceLabel): number {
+    const clientId = label.name
+    this.labels.put(label)
+    const packed = this.entries.get(clientId)
+    if (packed !== undefined) this.restore(clientId, unpack(packed))
+    else if (this.connectionOf(clientId) === undefined) {
+      this.restore(clientId, neverSeen)
+      this.peers.value?.announce(clientId)
+    }
+    this.changedForGood.emit(clientId)
+    return this.node.services.journal.barrier()
+  }
+
+  /** Removes the device from this node, also if it is still connected. Its label stays. Returns false if it is unknown. */
+  forget(clientId: string): boolean {
+    const connection = this.connectionOf(clientId)
+    if (connection === undefined && !this.entries.has(clientId)) return false
+    if (connection !== undefined) this.forgotten.add(connection)
+    this.drop(clientId)
+    this.changedForGood.emit(clientId)
+    return true
+  }
+
+  connected(connection: DeviceConnection): void {
+    const peers = this.peers.value
+    if (peers === undefined) return
+    const clientId = keyOf(connection)
+    if (!this.entries.has(clientId) && isDeviceId(clientId)) peers.announce(clientId)
+  }
+
+  disconnected(connection: DeviceConnection, because: string, reason = "the client sent DISCONNECT"): void {
+    const clientId = keyOf(connection)
+    if (!isDeviceId(clientId) || this.forgotten.has(connection)) return
+    const record = new Device(clientId, this.entries.get(clientId), connection).record(this.now, reason)
+    this.put(clientId, record)
+    // The new connection may be on another node.
+    if (because === "conflict") this.peers.value?.announce(clientId)
+  }
+
+  onRefused(clientId: string, { cause, peer = "", reason = "", userName = "" }: EventInfo): void {
+    if (!isDeviceId(clientId)) return
+    const text = cause === undefined ? reason : `${reason} (${cause.replaceAll("_", " ")})`
+    const login = { clientId, userName, address: withoutPort(peer), reason: text }
+    if (!this.noteRefusal(login)) this.peers.value?.passOn(login)
+  }
+
+  /** Anybody can claim a client id, so the user name or the network has to match too. Returns false for an unknown id. */
+  noteRefusal({ address, clientId, reason, userName }: RefusedLogin): boolean {
+    const device = this.find(clientId)
+    if (device === undefined || device.isOnline) return device !== undefined
+    const record = device.record(this.now)
+    const isSame = record.connected_at === 0 || (userName !== "" && userName === record.user_name) ||
+      this.hasComeFrom(clientId, address)
+    if (isSame) {
+      this.put(clientId, { ...record, refused_at: Math.max(this.now, record.connected_at + 1), refusal: reason })
+    }
+    return true
+  }
+
+  /** Joins the entry of another node with that of this one. No limit applies to a hand-over. */
+  takeIn(clientId: string, other: DeviceRecord, isHandOver = false): void {
+    const packed = this.entries.get(clientId)
+    const own = packed === undefined ? undefined : unpack(packed)
+    const record = own === undefined
+      ? other
+      : own.connected_at >= other.connected_at
+      ? joinRecords(own, other)
+      : joinRecords(other, own)
+    if (isHandOver) {
+      this.restore(clientId, record)
+      return this.changedForGood.emit(clientId)
+    }
+    this.put(clientId, record)
+    // The id has returned, so it is established.
+    if (this.connectionOf(clientId) !== undefined) this.unsaved?.add(clientId)
+  }
+
+  /** Takes a record that the store has, or is about to get. No limit applies. */
+  restore(clientId: string, record: DeviceRecord): void {
+    this.set(clientId, pack(record, true))
+  }
+
+  /** Removes the entry. A connected device stays in the list. */
+  drop(clientId: string): void {
+    const packed = this.entries.get(clientId)
+    if (packed === undefined) return
+    this.entries.delete(clientId)
+    this.count(packed, -1)
+    if (mayBeStored(packed)) this.unsaved?.add(clientId)
+  }
+
+  /** Returns the latest ids of each owner that only the memory has, about `limit` in all. */
+  latestNewcomers(limit: number): ReadonlyArray<string> {
+    const share = Math.ceil(limit / Math.max(1, this.newcomers.size))
+    return [...this.newcomers.values()].flatMap((ids) => ids.slice(-share)).filter((clientId) => {
+      const packed = this.entries.get(clientId)
+      return packed !== undefined && !mayBeStored(packed)
+    })
+  }
+
+  /** Drops the devices that have been away for too long. */
+  *expire(): Work<void> {
+    const { forgetAfterMillis } = this.node.live.current.devices
+    let left = this.entries.size
+    for (const [clientId, packed] of this.entries) {
+      if (left-- <= 0) break
+      const device = new Device(clientId, packed, undefined)
+      const keptMillis = isEstablished(packed) ? forgetAfterMillis : Math.min(forgetAfterMillis, newcomerMillis)
+      const isOver = this.now - device.lastSeenAt > keptMillis && this.mayGo(device)
+      if (isOver || this.isOrphan(clientId, packed)) this.drop(clientId)
+      yield 1
+    }
+    for (const slot of [...this.newcomers.keys()]) yield this.compact(slot)
+  }
+
+  private get now(): number {
+    return this.node.services.scheduler.now
+  }
+
+  private *reversed(): Iterable<readonly [string, string]> {
+    for (const clientId of [...this.entries.keys()].reverse()) {
+      const packed = this.entries.get(clientId)
+      if (packed !== undefined) yield [clientId, packed]
+    }
+  }
+
+  private connectionOf(clientId: string): DeviceConnection | undefined {
+    const client = this.node.sessions.ofClient(clientId)?.client ?? null
+    return this.isListed(clientId, client) ? client : undefined
+  }
+
+  private isListed(clientId: string, client: DeviceConnection | null): client is DeviceConnection {
+    return client !== null && client.accepting && client.hasEnded !== true && isDeviceId(clientId) &&
+      !this.forgotten.has(client)
+  }
+
+  private mayGo(device: Device): boolean {
+    return this.connectionOf(device.clientId) === undefined && !this.isWanted(device)
+  }
+
+  /** Adds an entry within the limits, or replaces one. A device keeps its first owner, so no other one can displace it. */
+  private put(clientId: string, given: DeviceRecord): void {
+    const former = this.entries.get(clientId)
+    const record = former === undefined || hasNeverConnected(former) ? given : { ...given, owner_slot: slotOf(former) }
+    const packed = pack(record, former !== undefined && mayBeStored(former))
+    const isWanted = this.isWanted(new Device(clientId, packed, undefined))
+    // Even without room: the store may have got it while it was connected.
+    if (isWanted || mayBeStored(packed)) this.unsaved?.add(clientId)
+    if (former === undefined && this.labels.find(clientId) === undefined && !this.makeRoom(record.owner_slot)) {
+      return this.reportFull(clientId, record)
+    }
+    this.set(clientId, isWanted && !mayBeStored(packed) ? pack(record, true) : packed)
+  }
+
+  /** The entry of a device that never connected ends with its label, which another node may have removed. */
+  private isOrphan(clientId: string, packed: string): boolean {
+    return hasNeverConnected(packed) && this.labels.find(clientId) === undefined
+  }
+
+  private set(clientId: string, packed: string): void {
+    const former = this.entries.get(clientId)
+    if (former !== undefined) this.count(former, -1)
+    this.entries.set(clientId, packed)
+    const count = this.count(packed, 1)
+    if (former !== undefined || isEstablished(packed)) return
+    const slot = slotOf(packed)
+    if (getOrInsert(this.newcomers, slot, () => []).push(clientId) > 2 * count + 16) this.compact(slot)
+  }
+
+  private count(packed: string, change: number): number {
+    const slot = slotOf(packed)
+    return this.ownerCounts[slot] = (this.ownerCounts[slot] ?? 0) + change
+  }
+
+  /** Removes the ids that are no newcomers any more. Returns how many it has looked at. */
+  private compact(slot: number): number {
+    const ids = this.newcomers.get(slot) ?? []
+    const left = [...new Set(ids)].filter((clientId) => {
+      const packed = this.entries.get(clientId)
+      return packed !== undefined && !isEstablished(packed)
+    })
+    if (left.length === 0) this.newcomers.delete(slot)
+    else this.newcomers.set(slot, left)
+    return ids.length
+  }
+
+  /** An owner at its limit loses its own newcomers. In a full list, the owner with the most newcomers does. */
+  private makeRoom(slot: number): boolean {
+    const limit = this.node.live.current.devices.maxDevices || this.defaultLimit
+    if ((this.ownerCounts[slot] ?? 0) >= limit / 2) return this.displace(slot)
+    if (this.entries.size < limit) return true
+    while (this.newcomers.size > 0) {
+      const [largest] = [...this.newcomers].reduce((most, one) => one[1].length > most[1].length ? one : most)
+      if (this.displace(largest)) return true
+    }
+    return false
+  }
+
+  /** Drops the oldest newcomers of an owner, several at once so that a flood costs little. False if it has none. */
+  private displace(slot: number): boolean {
+    const ids = this.newcomers.get(slot) ?? []
+    const before = this.entries.size
+    while (ids.length > 0 && this.entries.size === before) {
+      for (const clientId of ids.splice(0, Math.min(500, 1 + (ids.length >> 6)))) {
+        const packed = this.entries.get(clientId)
+        if (packed === undefined || isEstablished(packed)) continue
+        if (this.mayGo(new Device(clientId, packed, undefined))) this.drop(clientId)
+      }
+    }
+    if (ids.length === 0) this.newcomers.delete(slot)
+    this.node.services.counters.devices_displaced_total += before - this.entries.size
+    return this.entries.size < before
+  }
+
+  private reportFull(clientId: string, { address, user_name }: DeviceRecord): void {
+    const { counters, log } = this.node.services
+    counters.devices_not_listed_total++
+    const fields = { limit: "devices.max_devices", client_id: clientId, user_name: user_name || undefined, address }
+    log.warning("device not remembered: the list or the share of its owner is full", fields, deviceListFull)
+  }
+}

@@ -1,0 +1,121 @@
+// The endpoints for devices: each client id that has logged in, whether it is connected or not.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone, gathered, holder, mergedPages } from "../../manage/combining.ts"
+import { changeOfOne, declared, group } from "../../manage/endpoint.ts"
+import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
+import { csvQuery, nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../../manage/pages.ts"
+
+/** In ms since 1970. Null means never. */
+const Time = Schema.NullOr(Schema.Finite)
+const Text = Schema.NullOr(Schema.String)
+
+const State = Schema.Literals(["online", "silent", "offline", "refused"])
+
+export const DeviceRow = Schema.Struct({
+  client_id: Schema.String,
+  ...tenantOfRow,
+  ...nodeField,
+  /** "" if it has none. */
+  display_name: Schema.String,
+  /** A silent device is connected, but a watch misses its messages. */
+  state: State,
+  tags: Schema.Array(Schema.String),
+  note: Schema.String,
+  /** Its last connect, message or disconnect. */
+  last_seen_at: Time,
+  first_seen_at: Time,
+  connected_at: Time,
+  disconnected_at: Time,
+  disconnect_reason: Text,
+  last_message_at: Time,
+  /** With the mount point of the client. */
+  last_topic: Text,
+  refused_at: Time,
+  refusal_reason: Text,
+  user_name: Text,
+  address: Text,
+  /** The protocol level: 3 for MQTT 3.1, 4 for 3.1.1, 5 for 5. */
+  protocol: Schema.NullOr(Schema.Int)
+})
+
+export const DevicesPage = Schema.Struct({ ...pageFields, devices: Schema.Array(DeviceRow) })
+
+export const DevicesQuery = Schema.Struct({
+  ...pageQuery,
+  ...tenantQuery,
+  sort: Schema.optional(Schema.Literals(["client_id", "name", "last_seen", "first_seen"])),
+  state: Schema.optional(State),
+  tag: Schema.optional(Schema.String)
+})
+
+export const ExportQuery = Schema.Struct({
+  ...tenantQuery,
+  search: pageQuery.search,
+  state: DevicesQuery.fields.state,
+  tag: DevicesQuery.fields.tag,
+  ...csvQuery
+})
+
+/** A missing field keeps its value. */
+export const LabelChange = Schema.Struct({
+  display_name: Schema.optional(Schema.String),
+  tags: Schema.optional(Schema.Array(Schema.String)),
+  note: Schema.optional(Schema.String)
+})
+
+export type DeviceRow = typeof DeviceRow.Type
+export type DevicesPage = typeof DevicesPage.Type
+export type DevicesQuery = typeof DevicesQuery.Type
+export type ExportQuery = typeof ExportQuery.Type
+export type LabelChange = typeof LabelChange.Type
+
+const params = { clientId: Schema.String }
+
+export const DevicesApi = group("devices", {
+  prefix: "/api/v1/devices",
+  summary: "Devices",
+  description: "The client ids that have logged in, also those that are offline."
+}, [
+  HttpApiEndpoint.get("list", "/", { query: DevicesQuery.fields, success: DevicesPage, error: [Invalid, NotFound] })
+    .pipe(declared({
+      summary: "List the devices",
+      description:
+        `state and tag narrow the list. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
+      forTenants: "Only the tenant's devices.",
+      combining: mergedPages
+    })),
+  // A path of one level would hide a client id.
+  HttpApiEndpoint.get("export", "/export/csv", {
+    query: ExportQuery.fields,
+    success: HttpApiSchema.StreamUint8Array({ contentType: "text/csv" }),
+    error: NotFound
+  }).pipe(declared({
+    summary: "Export the devices as CSV",
+    description:
+      "search, state, tag and tenant work as in the list. A broker with tenants adds the column tenant. With bom=true a spreadsheet recognizes the CSV as UTF-8. Excel needs separator=semicolon in countries with a decimal comma. The header emqttd-missing names the nodes that do not respond.",
+    forTenants: "Only the tenant's devices.",
+    combining: gathered
+  })),
+  HttpApiEndpoint.get("show", "/:clientId", { params, query: tenantQuery, success: DeviceRow, error: NotFound }).pipe(
+    declared({
+      summary: "Show a device",
+      description: "Returns its state, its label, and when it was last connected and sent its last message.",
+      forTenants: "Only the tenant's devices.",
+      combining: holder
+    })
+  ),
+  HttpApiEndpoint.put("set", "/:clientId", {
+    params,
+    query: tenantQuery,
+    payload: LabelChange,
+    success: changeOfOne.success,
+    error: [Invalid, NotFound, Refused]
+  }).pipe(declared({
+    summary: "Set the display name, tags or note of a device",
+    description:
+      "A missing field keeps its value. A device with any of the three never expires, and is listed even if it has never connected.",
+    forTenants: "Only the tenant's devices.",
+    combining: alone
+  }))
+])

@@ -1,0 +1,32 @@
+// A device as the API shows it, with times of the system clock.
+import { wholeBroker } from "../../manage/Scope.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { DeviceRow } from "./api.ts"
+import type { Device } from "./Device.ts"
+
+export const deviceRow = (node: ManagedNode, device: Device, scope = wholeBroker): DeviceRow => {
+  const { clock, now } = node.services.scheduler
+  const { devices } = node
+  const label = devices.labels.find(device.clientId)
+  const record = device.record(now)
+  const time = (at: number) => at === 0 ? null : clock.toSystemTime(at)
+  return {
+    ...scope.client(device.clientId),
+    display_name: label?.display_name ?? "",
+    state: devices.stateOf(device),
+    tags: label?.tags ?? [],
+    note: label?.note ?? "",
+    last_seen_at: time(device.lastSeenAt),
+    first_seen_at: time(record.first_seen_at),
+    connected_at: time(record.connected_at),
+    disconnected_at: time(record.disconnected_at),
+    disconnect_reason: record.reason || null,
+    last_message_at: time(record.message_at),
+    last_topic: scope.shownTopic(record.topic) || null,
+    refused_at: time(record.refused_at),
+    refusal_reason: record.refusal || null,
+    user_name: record.user_name || null,
+    address: record.address || null,
+    protocol: record.protocol || null
+  }
+}

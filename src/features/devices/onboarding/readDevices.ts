@@ -1,0 +1,141 @@
+// Reads the devices of a CSV file as spreadsheets save it. Pure. A name or a password is taken as it stands, or its row
+// has an error. No message quotes a field of a device, because a password may have slipped into any column.
+import { Result } from "effect"
+import { gunzipSync } from "node:zlib"
+import { decodeText, decodeWindows1252 } from "../../../base/platform/decodeText.ts"
+import { type CsvError, type CsvRow, damageOf, readCsv } from "../../../base/platform/readCsv.ts"
+import type { NewDevice } from "./api.ts"
+import { type Column, columns } from "./importFiles.ts"
+
+export interface DeviceRow {
+  readonly line: number
+  readonly device: NewDevice
+  readonly error: string | undefined
+}
+
+export interface DeviceFile {
+  readonly rows: ReadonlyArray<DeviceRow>
+  readonly warnings: ReadonlyArray<string>
+  readonly separator: string
+}
+
+const maxRows = 20_000
+const maxBytes = 4 * 1024 * 1024
+/** The header is among these first lines. */
+const headLines = 20
+
+const otherNames: Partial<Record<Column, ReadonlyArray<string>>> = {
+  name: ["user", "username", "userid", "device", "devicename"],
+  tags: ["tag"],
+  topics: ["topic"],
+  note: ["notes"]
+}
+
+const columnOf = (heading: string): Column | undefined => {
+  const word = heading.toLowerCase().replace(/[\s_"-]/g, "")
+  return columns.find((column) => column.replace("_", "") === word || otherNames[column]?.includes(word))
+}
+
+/** A title above the header may contain any separator. So the header is the line that names the most columns. */
+const findHeader = (text: string) => {
+  const lines = text.split("\n", headLines)
+  const candidates = lines.flatMap((line, index) =>
+    [",", ";", "\t", "|"].map((separator) => {
+      const cells = line.slice(0, 2_000).split(separator).map(columnOf)
+      const score = cells.includes("name") ? new Set(cells.filter(Boolean)).size : 0
+      return { line: index + 1, separator, score }
+    })
+  )
+  const best = candidates.reduce((one, other) => other.score > one.score ? other : one)
+  return best.score === 0 ? undefined : best
+}
+
+const unpacked = (bytes: Uint8Array): Uint8Array | undefined =>
+  bytes[0] === 0x1f && bytes[1] === 0x8b
+    ? Result.getOrUndefined(Result.try(() => gunzipSync(bytes, { maxOutputLength: maxBytes })))
+    : bytes
+
+/** A ZIP archive, or the compound file of .xls. */
+const isWorkbook = (bytes: Uint8Array): boolean =>
+  /^(?:504b0304|d0cf11e0)/.test(Buffer.from(bytes.subarray(0, 4)).toString("hex"))
+
+export const readDevices = (file: Uint8Array): DeviceFile | CsvError => {
+  const bytes = unpacked(file)
+  if (bytes === undefined || bytes.length > maxBytes) {
+    return { line: 1, message: "the file is damaged, or has more than 4 MiB. Split a large file." }
+  }
+  if (isWorkbook(bytes)) {
+    return {
+      line: 1,
+      message:
+        `this is a workbook, not CSV. In Excel or LibreOffice, use "Save As" and choose "CSV UTF-8" or "Text CSV".`
+    }
+  }
+  const decoded = decodeText(bytes)
+  const text = Result.isSuccess(decoded) ? decoded.success : decodeWindows1252(bytes) ?? decoded.failure
+  if (typeof text !== "string") return text
+  const header = findHeader(text)
+  if (header === undefined) {
+    return {
+      line: 1,
+      message:
+        `no column has the heading "name". Rename that of the devices' names, or add a header: name,password,tags`
+    }
+  }
+  // One field takes some 100 bytes of memory, and can be as short as its separator.
+  if (text.split("\n", 5 * maxRows + 1).length > 5 * maxRows) return tooMany
+  const table = readCsv(text, header.separator)
+  if ("message" in table) return table
+  const [head, ...others] = table.filter(({ line }) => line >= header.line)
+  const names = head?.fields.map((field) => columnOf(field.text)) ?? []
+  const inHead = (message: string): CsvError => ({ line: header.line, message })
+  if (head === undefined || !names.includes("name")) return inHead("the header does not use the separator of its file.")
+  const twice = columns.find((column) => names.indexOf(column) !== names.lastIndexOf(column))
+  if (twice !== undefined) return inHead(`two columns mean ${twice}. Rename one of them.`)
+  if (others.length === 0) return inHead("there are no devices below the header.")
+  if (others.length > maxRows) return tooMany
+  const unknown = head.fields.filter(({ text }, at) => names[at] === undefined && text.trim() !== "")
+  const titles = table.length - others.length - 1
+  const warnings = [
+    Result.isFailure(decoded) &&
+    `The file was read as Windows-1252. If letters look wrong, save it as "CSV UTF-8".`,
+    titles > 0 && `The header is in line ${header.line}. The lines above it are ignored.`,
+    unknown.length > 0 &&
+    `These columns are ignored: ${
+        unknown.slice(0, 20).map(({ text }) => JSON.stringify(text.slice(0, 40))).join(", ")
+      }. ` +
+      `The known ones are ${columns.join(", ")}.`
+  ]
+  const rows = others.map((row) => rowOf(row, head, names))
+  return { rows, warnings: warnings.filter((one) => one !== false), separator: header.separator }
+}
+
+const tooMany: CsvError = { line: 1, message: "a file has at most 20,000 devices. Split it." }
+
+const rowOf = ({ fields, line }: CsvRow, head: CsvRow, names: ReadonlyArray<Column | undefined>): DeviceRow => {
+  const fieldOf = (column: Column) => fields[names.indexOf(column)] ?? { text: "", isQuoted: false }
+  const exact = (column: Column) => fieldOf(column).text || undefined
+  const trimmed = (column: Column) => exact(column)?.trim() || undefined
+  const list = (column: Column) => {
+    const items = new Set(exact(column)?.split(/[,;|\n]/).map((item) => item.trim()).filter(Boolean))
+    return items.size === 0 ? undefined : [...items]
+  }
+  const device = {
+    name: exact("name") ?? "",
+    password: exact("password"),
+    generated: trimmed("generated")?.toLowerCase() === "yes" || undefined,
+    client_id: exact("client_id"),
+    tags: list("tags"),
+    topics: list("topics"),
+    display_name: trimmed("display_name"),
+    note: trimmed("note")
+  }
+  const extra = fields.findIndex(({ text }, at) => text.trim() !== "" && (head.fields[at]?.text.trim() ?? "") === "")
+  const isHeader = head.fields.every(({ text }, at) => text === fields[at]?.text)
+  const error = extra >= 0
+    ? `field ${extra + 1} has no column. Put a field that contains the separator in quotes.`
+    : isHeader
+    ? "the header is there again."
+    : (["name", "password", "client_id"] as const).map((column) => damageOf(column, fieldOf(column))).find(Boolean)
+  return { line, device, error }
+}

@@ -1,0 +1,145 @@
+// One node's part in the removal of a device: it reports what it has, drops the will, or ends all of it.
+import { Effect } from "effect"
+import { clientKeyOf, shownId, tenantOfSession } from "../../../config/sessionIds.ts"
+import type { Connection } from "../../../broker/connection/Connection.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import type { Work } from "../../../base/otp/inSlices.ts"
+import type { DelayedMessage } from "../../../broker/publish/delayed/DelayedMessage.ts"
+import type { Session } from "../../../broker/session/Session.ts"
+import { disconnectClients } from "../../../manage/clients/handlers.ts"
+import type { Scope } from "../../../manage/Scope.ts"
+import { type ManagedNode, runInSlices } from "../../../manage/server/ManagedNode.ts"
+import { atMost } from "../../../manage/server/pageResponse.ts"
+import { askSession } from "../../../manage/sessions/handlers.ts"
+import type { Device } from "../Device.ts"
+import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
+
+/** A node names this many other devices for each name. */
+const maxOthers = 5
+
+export const takeStep = Effect.fnUntraced(
+  function* (node: ManagedNode, scope: Scope, shown: string, wanted: RemovalStep) {
+    const clientId = scope.idOf(shown)
+    const { names, step } = wanted
+    const traces = yield* runInSlices(node, () => findTraces(node, scope, clientId, step === "look" ? names : []))
+    if (step === "look") return traces
+    // This comes first, or the end of the connection would make a new entry.
+    if (step === "end") node.devices.forget(clientId)
+    const session = node.sessions.ofClient(clientId)
+    if (session !== undefined) {
+      yield* askSession<void>((respond) =>
+        session.command({
+          _tag: "Step",
+          run: () => respond(step === "end" ? endSession(session) : dropWill(session)),
+          onEnded: respond
+        })
+      )
+    }
+    if (step === "drop_will") return traces
+    // A connection may still wait for its session.
+    disconnectClients(
+      node,
+      (one) =>
+        clientKeyOf(one.sessionId) === clientId
+          ? one !== session?.client
+          : one.subject.tenant === scope.tenant && names.some((name) => name === one.subject.userName)
+    )
+    yield* runInSlices(node, function* () {
+      for (const one of delayedOf(node, clientId)) yield one !== undefined && node.services.delayed.cancel(one) ? 8 : 1
+    })
+    return traces
+  }
+)
+
+const dropWill = (session: Session): void => {
+  if (session.lastWill === null) return
+  session.inCluster?.willChanges()
+  session.lastWill = null
+  session.save()
+}
+
+export const endSession = (session: Session): void => {
+  dropWill(session)
+  session.forget()
+  session.terminate(ReasonCode.AdministrativeAction, "removed by the administrator")
+}
+
+/** Yields undefined for each message of another client. */
+function* delayedOf({ services: { delayed } }: ManagedNode, clientId: string): Iterable<DelayedMessage | undefined> {
+  for (const one of atMost(delayed.size, delayed.values())) {
+    yield clientKeyOf(one.publisher) === clientId ? one : undefined
+  }
+}
+
+function* connectionsOf({ listeners }: ManagedNode): Iterable<Connection> {
+  for (const { connections } of listeners.open) yield* atMost(connections.size, connections)
+}
+
+const loginOf = ({ socket: { peerCertificate }, subject }: Connection): Login => ({
+  user_name: subject.userName ?? null,
+  by: subject.by,
+  certificate: peerCertificate && { id: peerCertificate.id, name: peerCertificate.commonName ?? "" }
+})
+
+/** Undefined if the device has never connected. */
+export const userOf = ({ connectedAt, origin }: Device): string | null | undefined =>
+  connectedAt === 0 ? undefined : origin.slice(0, origin.indexOf("\0")) || null
+
+function* findTraces(
+  node: ManagedNode,
+  scope: Scope,
+  clientId: string,
+  names: ReadonlyArray<string>
+): Work<DeviceTraces> {
+  const others = new Map(names.map((name) => [name, new Set<string>()]))
+  const noteUse = (id: string, name: string | null | undefined): void => {
+    const ids = typeof name === "string" && id !== clientId && tenantOfSession(id) === scope.tenant
+      ? others.get(name)
+      : undefined
+    if (ids !== undefined && ids.size < maxOthers) ids.add(shownId(id))
+  }
+  const logins: Array<Login> = []
+  let peer: string | null = null
+  for (const connection of connectionsOf(node)) {
+    yield 1
+    if (!connection.connected) continue
+    const id = clientKeyOf(connection.sessionId)
+    noteUse(id, connection.subject.userName)
+    const { certificateName } = connection.subject
+    noteUse(id, certificateName && scope.qualified(certificateName))
+    if (id !== clientId) continue
+    logins.push(loginOf(connection))
+    peer = connection.remoteAddress
+  }
+  if (names.length > 0) {
+    for (const session of atMost(node.sessions.clientCount, node.sessions.ofClients())) {
+      noteUse(clientKeyOf(session.clientId), session.userName)
+      yield 1
+    }
+    for (const device of node.devices.all()) {
+      if (device !== undefined) noteUse(device.clientId, userOf(device))
+      yield 1
+    }
+  }
+  let delayed = 0
+  for (const one of delayedOf(node, clientId)) {
+    if (one !== undefined) delayed++
+    yield 1
+  }
+  const found = node.sessions.ofClient(clientId)
+  const session = found?.isFinished === false ? found : undefined
+  const entry = node.devices.find(clientId)
+  for (const user_name of [session?.userName, entry && userOf(entry)]) {
+    if (user_name !== undefined) logins.push({ user_name })
+  }
+  const will = session?.lastWill?.content
+  return {
+    logins,
+    others: [...others].flatMap(([name, ids]) => Array.from(ids, (client_id) => ({ name, client_id }))),
+    peer,
+    session: session ? { subscriptions: session.subscriptions?.size ?? 0, messages: session.owed } : null,
+    will_topic: will === undefined ? null : scope.shownTopic(will.topic),
+    delayed,
+    has_entry: entry !== undefined
+  }
+}

@@ -1,0 +1,72 @@
+// The devices or topics that one scan has found late. All times are in ms on the broker's clock.
+// Invariant: what was late stays late until there is a later sign of life, also during a grace period.
+import type { WatchSettings } from "../settings/watches.ts"
+import { shownClient } from "../../../config/sessionIds.ts"
+import type { AlertKind } from "../../../metrics/AlertKind.ts"
+import { type Finding, maxSubjects, otherSubjects } from "../../../metrics/Alerts.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+
+export const timeText = ({ services }: ManagedNode, at: number): string =>
+  `${new Date(services.scheduler.clock.toSystemTime(at)).toISOString().slice(0, 19).replace("T", " ")} UTC`
+
+export interface Moment {
+  readonly now: number
+  /** See `Uptime.cutoff`. */
+  readonly cutoff: (limit: number) => number
+}
+
+export class Lateness {
+  /** When each was first found late, by client id or topic. */
+  readonly foundAt = new Map<string, number>()
+  /** By the name of the watch. */
+  readonly counts = new Map<string, { covered: number; late: number }>()
+  private readonly before: ReadonlyMap<string, number>
+  private readonly kind: AlertKind
+  /** Those that have their own alert keep it. */
+  private readonly alerted: ReadonlySet<string>
+  private readonly named: Array<Finding> = []
+  private room: number
+  private isAnyNew = false
+
+  constructor(kind: AlertKind, before: ReadonlyMap<string, number>, alerted: ReadonlySet<string>) {
+    this.kind = kind
+    this.before = before
+    this.alerted = alerted
+    this.room = maxSubjects - alerted.size
+  }
+
+  get hasChanged(): boolean {
+    return this.isAnyNew || this.foundAt.size !== this.before.size
+  }
+
+  wasLate(name: string): boolean {
+    return this.before.has(name)
+  }
+
+  isLate(name: string, { cutoff, now }: Moment, limit: number, lastAt: number): boolean {
+    if (lastAt > now - limit) return false
+    return lastAt <= cutoff(limit) || lastAt < (this.before.get(name) ?? -Infinity)
+  }
+
+  count({ name }: WatchSettings, isLate: boolean): void {
+    const counts = getOrInsert(this.counts, name, () => ({ covered: 0, late: 0 }))
+    counts.covered++
+    if (isLate) counts.late++
+  }
+
+  add(name: string, now: number, describe: () => Omit<Finding, "kind" | "subject">): void {
+    if (this.foundAt.has(name)) return
+    this.foundAt.set(name, this.before.get(name) ?? now)
+    this.isAnyNew ||= !this.before.has(name)
+    const subject = shownClient(name)
+    if (this.alerted.has(subject) || this.room-- > 0) this.named.push({ ...describe(), kind: this.kind, subject })
+  }
+
+  /** One finding stands for all above the limit of alerts. */
+  findings(describeOthers: (count: number) => string): ReadonlyArray<Finding> {
+    const count = this.foundAt.size - this.named.length
+    if (count === 0) return this.named
+    return [...this.named, { kind: this.kind, subject: otherSubjects, count, message: describeOthers(count) }]
+  }
+}

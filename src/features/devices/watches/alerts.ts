@@ -1,0 +1,55 @@
+// The alerts of watches.
+import { type AlertKind, fiveMinutes } from "../../../metrics/AlertKind.ts"
+
+export const deviceMissing: AlertKind = {
+  name: "device_missing",
+  severity: "warning",
+  title: "A watched device is offline or silent",
+  advice: "Check its power and its network. If it is gone for good, remove the device or take it out of the watch.",
+  manual: "docs/reference/devices.md#watches",
+  ends: "check",
+  concern: "reconnecting"
+}
+
+export const topicSilent: AlertKind = {
+  name: "topic_silent",
+  severity: "warning",
+  title: "A watched topic gets no messages",
+  advice: "Check the sensor and its gateway. If the topic is gone for good: emqttd ctl watches forget TOPIC",
+  manual: "docs/reference/devices.md#watched-topics",
+  ends: "check",
+  concern: "reconnecting"
+}
+
+export const watchIncomplete: AlertKind = {
+  name: "watch_incomplete",
+  severity: "warning",
+  title: "A watch cannot see the devices of an absent node",
+  advice:
+    "Bring the node back. Until then, its devices raise no alert unless they have a label or the watch names them.",
+  manual: "docs/reference/devices.md#outages-of-the-broker",
+  ends: "check",
+  delayMillis: 2 * 60_000,
+  concern: "member"
+}
+
+export const watchFull: AlertKind = {
+  name: "watch_full",
+  severity: "warning",
+  title: "A watch leaves out new topics",
+  advice: "Narrow its filters, raise its max_topics, or forget old topics: emqttd ctl watches forget FILTER",
+  manual: "docs/reference/devices.md#watched-topics",
+  ends: fiveMinutes,
+  concern: "limit",
+  counters: ["watched_topics_refused_total"]
+}
+
+export const sensorsLeftOut: AlertKind = {
+  name: "home_assistant_full",
+  severity: "info",
+  title: "Some watched devices have no sensor in Home Assistant",
+  advice: "Raise home_assistant.max_devices if you need them. They still count as missing devices when they are late.",
+  manual: "docs/reference/home-assistant.md#connectivity-sensors",
+  ends: "check",
+  concern: "limit"
+}

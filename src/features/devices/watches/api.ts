@@ -1,0 +1,77 @@
+// The endpoints for watches. They are tables of the settings, so PATCH /api/v1/config adds and removes them.
+import { Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { type All, alone, joinByName, merged, missing } from "../../../manage/combining.ts"
+import { declared, group } from "../../../manage/endpoint.ts"
+import { Invalid, NotFound, Refused } from "../../../manage/errors.ts"
+import { pageFields, pageQuery, paging } from "../../../manage/pages.ts"
+
+const Texts = Schema.Array(Schema.String)
+
+const ListedWatch = Schema.Struct({
+  name: Schema.String,
+  devices: Texts,
+  tags: Texts,
+  topics: Texts,
+  except: Texts,
+  offline_for_seconds: Schema.NullOr(Schema.Finite),
+  no_message_for_seconds: Schema.NullOr(Schema.Finite),
+  /** The devices or topics that the watch covers, and how many of them are late. */
+  covered: Schema.Int,
+  late: Schema.Int
+})
+export type ListedWatch = typeof ListedWatch.Type
+
+export const WatchList = Schema.Struct({ watches: Schema.Array(ListedWatch), missing })
+export type WatchList = typeof WatchList.Type
+
+const ListedTopic = Schema.Struct({
+  topic: Schema.String,
+  watches: Texts,
+  late: Schema.Boolean,
+  /** The last message, in ms since 1970. For a retained topic without one, it is when the watch found the topic. */
+  silent_since: Schema.Finite
+})
+
+export const WatchedTopicsPage = Schema.Struct({ ...pageFields, topics: Schema.Array(ListedTopic) })
+export type WatchedTopicsPage = typeof WatchedTopicsPage.Type
+
+/** Each node knows all topics, but counts only its own devices. */
+const together = (one: ListedWatch, other: ListedWatch): ListedWatch => {
+  const join = one.topics.length > 0 ? Math.max : (a: number, b: number) => a + b
+  return { ...one, covered: join(one.covered, other.covered), late: join(one.late, other.late) }
+}
+
+const combinedWatches = (all: All<WatchList>): WatchList => ({
+  watches: joinByName(all.flatMap(({ watches }) => watches), together)
+})
+
+export const WatchesApi = group("watches", {
+  prefix: "/api/v1/watches",
+  summary: "Watches",
+  description: "Alerts for devices and topics that have stopped."
+}, [
+  HttpApiEndpoint.get("list", "/", { success: WatchList }).pipe(declared({
+    summary: "List the watches",
+    description: "Returns how many devices or topics each one covers, and how many of them are late.",
+    combining: merged("members", combinedWatches)
+  })),
+  HttpApiEndpoint.get("topics", "/topics", {
+    query: { ...pageQuery, state: Schema.optional(Schema.Literals(["late"])) },
+    success: WatchedTopicsPage,
+    error: Invalid
+  }).pipe(declared({
+    summary: "List the watched topics",
+    description: paging,
+    combining: alone
+  })),
+  HttpApiEndpoint.post("forget", "/topics/forget", {
+    payload: Schema.Struct({ filter: Schema.String }),
+    success: Schema.Struct({ forgotten: Schema.Int }),
+    error: [Invalid, NotFound, Refused]
+  }).pipe(declared({
+    summary: "Forget watched topics",
+    description: "All nodes forget the topics that match the filter. A topic is watched again from its next message.",
+    combining: alone
+  }))
+])

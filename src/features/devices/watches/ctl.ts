@@ -1,0 +1,120 @@
+// `emqttd ctl watches`.
+import { Effect } from "effect"
+import { Command, Flag } from "effect/cli"
+import { formatDuration } from "../../../base/std/Quantity.ts"
+import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
+import { listFlags, namedArgument, requiredFlag, switchFlag, textFlag } from "../../../base/terminal/flags.ts"
+import { printNotice } from "../../../base/terminal/printNotice.ts"
+import { aligned, plain, timeText } from "../../../base/terminal/render.ts"
+import { changeSettings } from "../../../manage/config/ctl.ts"
+import { ask, askAndPrint, askForPage, inHelp, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import type { ListedWatch, WatchList } from "./api.ts"
+
+const name = namedArgument("name", "The name of the watch, as in [watches.<name>]")
+
+const selectionOf = ({ devices, except, tags, topics }: ListedWatch): string =>
+  [...devices, ...tags.map((tag) => `tag ${tag}`), ...topics, ...except.map((one) => `not ${one}`)].join(", ")
+
+const limitText = (seconds: number | null): string => seconds === null ? "-" : formatDuration(seconds * 1000)
+
+const listLines = ({ missing = [], watches }: WatchList): ReadonlyArray<string> => [
+  ...watches.length === 0 ? ["no watches. Add one: emqttd ctl watches add"] : aligned([
+    ["WATCH", "OFFLINE FOR", "NO MESSAGE FOR", "COVERS", "LATE", "SELECTS"],
+    ...watches.map((watch) => [
+      watch.name,
+      limitText(watch.offline_for_seconds),
+      limitText(watch.no_message_for_seconds),
+      String(watch.covered),
+      String(watch.late),
+      plain(selectionOf(watch))
+    ])
+  ]),
+  ...missing.map(({ node, reason }) => plain(`${node}: ${reason}`))
+]
+
+const list = Command.make("list", {}, () => askAndPrint((api) => api.watches.list(), listLines)).pipe(
+  Command.withDescription("List the watches, with how many devices or topics are late")
+)
+
+const exists = (name: string) =>
+  Effect.map(ask((api) => api.watches.list()), ({ watches }) => watches.some((one) => one.name === name))
+
+const repeated = (name: string, metavar: string, description: string) =>
+  requiredFlag(name, metavar, `${description}. Can be repeated`).pipe(Flag.atLeast(0))
+
+const add = Command.make(
+  "add",
+  {
+    name,
+    devices: repeated("device", "ID", "Watch this client id. * stands for any text"),
+    tags: repeated("tag", "TAG", "Watch the devices with this tag"),
+    topics: repeated("topic", "FILTER", "Watch each topic that matches"),
+    except: repeated("except", "ID|FILTER", "Leave out these devices or topics"),
+    offline_for: textFlag("offline-for", "DURATION", "Raise an alert when a device is offline for this long"),
+    no_message_for: textFlag("no-message-for", "DURATION", "Raise an alert after this time without a message")
+  },
+  Effect.fnUntraced(function* ({ name, ...given }) {
+    if (!/^[\w-]{1,64}$/.test(name)) return yield* wrongUsage("<name>: expected 1 to 64 letters a-z, digits, - and _")
+    if (given.devices.length + given.tags.length + given.topics.length === 0) {
+      return yield* wrongUsage("say what to watch: --device, --tag or --topic")
+    }
+    if ((given.offline_for ?? given.no_message_for) === undefined) {
+      return yield* wrongUsage("say when to raise an alert: --offline-for or --no-message-for")
+    }
+    if (yield* exists(name)) {
+      const line = `emqttd: the watch ${name} exists. Choose another name, or change it with emqttd ctl config set`
+      return yield* exitWith(ExitCode.Refused, [line], "Refused")
+    }
+    const values = Object.entries(given).flatMap(([key, value]) =>
+      value === undefined || value.length === 0 ? [] : [[`watches.${name}.${key}`, value] as const]
+    )
+    yield* changeSettings({ set: Object.fromEntries(values) })
+    const { watches } = yield* ask((api) => api.watches.list())
+    // A topic is covered only from its first message on.
+    if (given.topics.length === 0 && watches.find((one) => one.name === name)?.covered === 0) {
+      printNotice("emqttd: the watch covers no device yet. Check its client ids and tags with: emqttd ctl devices list")
+    }
+    if ((yield* ask((api) => api.channels.list())).channels.length === 0) {
+      printNotice("emqttd: there is no channel, so nobody is told about its alerts. Add one: emqttd ctl channels add")
+    }
+  })
+).pipe(
+  Command.withDescription("Store a new watch on all nodes"),
+  Command.withExamples([
+    { command: "emqttd ctl watches add meters --device 'meter-*' --offline-for 5m" },
+    { command: "emqttd ctl watches add zigbee --topic 'zigbee2mqtt/+' --no-message-for 2h" }
+  ])
+)
+
+const remove = Command.make(
+  "remove",
+  { name },
+  Effect.fnUntraced(function* ({ name }) {
+    if (yield* exists(name)) return yield* changeSettings({ unset: [`watches.${name}`] })
+    return yield* exitWith(ExitCode.Refused, [`emqttd: there is no watch ${plain(name)}`], "NotFound")
+  })
+).pipe(Command.withDescription("Remove a stored watch"))
+
+const topics = Command.make(
+  "topics",
+  { ...listFlags, isLate: switchFlag("late", "Show only the topics that are late") },
+  ({ isLate, ...query }) =>
+    askForPage((api) => api.watches.topics({ query: { ...query, state: isLate ? "late" : undefined } }), {
+      field: "topics",
+      headings: ["TOPIC", "SILENT SINCE", "STATE", "WATCHES"],
+      cells: (row) => [plain(row.topic), timeText(row.silent_since), row.late ? "late" : "ok", row.watches.join(", ")]
+    })
+).pipe(Command.withDescription("List the watched topics, with their last message"))
+
+const forget = Command.make(
+  "forget",
+  { filter: namedArgument("filter", "A topic, or a topic filter") },
+  (payload) => askAndPrint((api) => api.watches.forget({ payload }), ({ forgotten }) => [`forgotten: ${forgotten}`])
+).pipe(Command.withDescription("Stop watching topics until their next message"))
+
+export const watchesCommand = Command.make("watches").pipe(
+  Command.withDescription("Get an alert when a device or a topic stops"),
+  Command.withExamples([{ command: "emqttd ctl watches list" }]),
+  Command.withSubcommands([list, add, remove, topics, forget]),
+  inHelp("Set-up", 7.6)
+)

@@ -1,0 +1,55 @@
+// Lists the watches and their topics, and forgets topics.
+import { Effect } from "effect"
+import { validateTopicFilter } from "../../../mqtt/Topic.ts"
+import { Invalid, NotFound } from "../../../manage/errors.ts"
+import { commitChange, type Handlers } from "../../../manage/server/Handlers.ts"
+import { pageResponse } from "../../../manage/server/pageResponse.ts"
+import type { WatchesApi } from "./api.ts"
+import { watcherOf } from "./checks.ts"
+import { topicSelector } from "./selection.ts"
+
+const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
+
+export const handlers: Handlers<typeof WatchesApi> = (node) => ({
+  list: Effect.fnUntraced(function* () {
+    const watcher = watcherOf(node).value
+    if (watcher !== undefined) yield* watcher.look()
+    return {
+      watches: node.currentSettings.watches.map((
+        { devices, except, name, offlineMillis, silentMillis, tags, topics }
+      ) => ({
+        name,
+        devices,
+        tags,
+        topics,
+        except,
+        offline_for_seconds: secondsOf(offlineMillis),
+        no_message_for_seconds: secondsOf(silentMillis),
+        ...watcher?.[topics.length > 0 ? "lateTopics" : "lateDevices"].counts.get(name) ?? { covered: 0, late: 0 }
+      }))
+    }
+  }),
+  topics: Effect.fnUntraced(function* ({ query }) {
+    const watcher = watcherOf(node).value
+    if (watcher !== undefined) yield* watcher.look(query.state === undefined)
+    const isLate = (topic: string, at: number) => at < (watcher?.lateTopics.foundAt.get(topic) ?? -Infinity)
+    return yield* pageResponse(node, "topics", query, () => ({
+      entries: watcher?.topics.all.values() ?? [],
+      nameOf: ({ topic }) => topic,
+      matches: ({ at, event, topic }) => event !== "forgotten" && (query.state === undefined || isLate(topic, at)),
+      rowOf: ({ at, topic }) => ({
+        topic,
+        watches: watcher?.topics.covering(topic).map(({ settings }) => settings.name),
+        late: isLate(topic, at),
+        silent_since: Math.round(node.services.scheduler.clock.toSystemTime(at))
+      })
+    }))
+  }),
+  forget: Effect.fnUntraced(function* ({ payload: { filter } }) {
+    if (!validateTopicFilter(filter)) return yield* new Invalid({ message: "filter: expected a topic filter" })
+    const forgotten = yield* watcherOf(node).value?.forgetTopics(topicSelector([filter])) ?? Effect.succeed(0)
+    if (forgotten === 0) return yield* new NotFound({ message: `no watched topic matches ${filter}` })
+    yield* commitChange(node, "watched topics forgotten", { filter, topics: forgotten })
+    return { forgotten }
+  })
+})

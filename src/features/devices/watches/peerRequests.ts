@@ -1,0 +1,20 @@
+// What the watches of a node ask the other nodes. Times travel as ages in ms, so the clocks need not agree.
+import { requestKind } from "../../../cluster/requests/RequestKind.ts"
+import type { TopicRow } from "./WatchedTopics.ts"
+
+/** Null stands for never. A connected device was last seen 0 ms ago. */
+export type DeviceAges = readonly [clientId: string, seen: number | null, message: number | null]
+
+/** The response has those of the devices that the node lists. */
+export const devicesRequest = requestKind<ReadonlyArray<string>, ReadonlyArray<DeviceAges>>("watched devices")
+
+/** The node takes the topics, and responds with those of which it knows better. */
+export const topicsRequest = requestKind<ReadonlyArray<TopicRow>, ReadonlyArray<TopicRow>>("watched topics")
+
+/** The response is true when the node has committed its topics. */
+export const saveRequest = requestKind<undefined, boolean>("watched topics save", { limitMillis: 30_000 })
+
+/** How many devices of a node each watch with a pattern covers. */
+type Covered = readonly [node: string, counts: ReadonlyArray<readonly [watch: string, devices: number]>]
+
+export const coveredRequest = requestKind<ReadonlyArray<Covered>, ReadonlyArray<never>>("watched devices covered")

@@ -1,0 +1,18 @@
+// Finds the Kafka sources that do not read, or have dead letters.
+import { kafkaDeadLetters, kafkaSourceDown } from "./source/alerts.ts"
+import { counted } from "../../base/std/text.ts"
+import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+
+export const checks: ReadonlyArray<AlertCheck> = [{
+  kinds: [kafkaSourceDown, kafkaDeadLetters],
+  *find({ kafkaSources }) {
+    for (const { deadLetters, name: subject, reason, state } of kafkaSources.current?.list() ?? []) {
+      if (state === "waiting" || state === "paused") {
+        yield { kind: kafkaSourceDown, subject, message: `It is ${state}: ${reason}` }
+      }
+      if (deadLetters > 0) {
+        yield { kind: kafkaDeadLetters, subject, message: `It has ${counted(deadLetters, "dead letter")}.` }
+      }
+    }
+  }
+}]

@@ -1,0 +1,76 @@
+// Shows the Kafka sources and their dead letters. It also tries these again or deletes them.
+import { Effect } from "effect"
+import { type Buffer, isUtf8 } from "node:buffer"
+import type { DeadLetter } from "./source/SourceLetters.ts"
+import type { SourceStatus } from "./source/SourceStatus.ts"
+import { commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
+import type { Bytes, KafkaDeadLetters, KafkaSourcesApi, ListedKafkaSource } from "./api.ts"
+
+const maxListed = 100
+
+export const handlers: Handlers<typeof KafkaSourcesApi> = (node) => {
+  const listed = () => (node.kafkaSources.current?.list() ?? []).map(rowOf)
+  const sourceOf = (name: string) => orNotFound(node.kafkaSources.current?.get(name), noSource(name))
+  const changed = (how: string, source: string, removed: number, left: number) =>
+    Effect.as(
+      commitChange(node, `dead letters of a Kafka source ${how} by the administrator`, { source, removed, left }),
+      { removed, left }
+    )
+  return {
+    list: () => Effect.sync(() => ({ sources: listed() })),
+    show: ({ params: { name } }) => orNotFound(listed().find((one) => one.name === name), noSource(name)),
+    deadLetters: ({ params, query }) =>
+      Effect.map(sourceOf(params.name), ({ letters }) => {
+        const skip = Math.max(0, query.skip ?? 0)
+        const limit = Math.max(0, Math.min(query.limit ?? maxListed, maxListed))
+        return { total: letters.count, dead_letters: letters.slice(skip, skip + limit).map(letterOf) }
+      }),
+    retry: Effect.fnUntraced(function* ({ params: { name } }) {
+      const source = yield* sourceOf(name)
+      return yield* changed("tried again", name, yield* source.retry, source.letters.count)
+    }),
+    discard: ({ params: { name } }) =>
+      Effect.flatMap(sourceOf(name), ({ letters }) => changed("deleted", name, letters.discard(), 0))
+  }
+}
+
+const noSource = (name: string): string => `the settings have no Kafka source ${name}`
+
+const shown = (bytes: Buffer | null): Bytes =>
+  bytes && (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString("base64") })
+
+const letterOf = (
+  { at, offset, partition, reason, record, topic }: DeadLetter
+): KafkaDeadLetters["dead_letters"][number] => ({
+  at,
+  reason,
+  topic,
+  partition,
+  offset,
+  record: record === undefined ? null : {
+    timestamp: record.timestamp,
+    key: shown(record.key),
+    value: shown(record.value),
+    headers: record.headers.map(([name, value]) => ({ name: shown(name), value: shown(value) }))
+  }
+})
+
+const rowOf = ({ tally, ...source }: SourceStatus): ListedKafkaSource => ({
+  name: source.name,
+  topic: source.topic,
+  group: source.group,
+  publish_filter: source.filter,
+  node: source.node ?? null,
+  state: source.state,
+  reason: source.reason,
+  last_error: source.lastError ?? null,
+  lag: source.lag ?? null,
+  partitions: source.partitions.map((one) => ({ ...one, lag: one.lag ?? null })),
+  published: tally.published,
+  per_second: Math.round(source.perSecond * 10) / 10,
+  loops: tally.loops,
+  missed: tally.missed,
+  headers_left_out: tally.headersLeftOut,
+  errors: tally.errors,
+  dead_letters: source.deadLetters
+})

@@ -1,0 +1,283 @@
+// Publishes the records of one source, one slice after the other, and waits for what a PUBACK would wait for.
+// Invariant: `onDone` is called in the order of the entries, and only when the message of an entry is safe or its dead
+// letter is in the journal. No entry overtakes one that the broker had no room for.
+import { Effect, Semaphore } from "effect"
+import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
+import {
+  crossingOf,
+  earlierTopicHeader,
+  maxCrossings,
+  parsePath,
+  pathHeader,
+  topicHeader
+} from "../../../mqtt/kafkaPath.ts"
+import { type Identity, Message } from "../../../mqtt/Message.ts"
+import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
+import { until } from "../../../base/otp/until.ts"
+import { excessOf, type MessageLimits, messageLimitsOf } from "../../../broker/publish/messageLimits.ts"
+import { later, type PublishResult, refusedWith, unstorable } from "../../../broker/publish/publish.ts"
+import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../../broker/publish/PublishQueue.ts"
+import { AckMode, brokerSource, type Source } from "../../../broker/publish/Source.ts"
+import { InputError } from "../../../base/std/InputError.ts"
+import { awaitBatch } from "../../../store/whenCommitted.ts"
+import { kafkaDeadLetters, kafkaRecordsMissed } from "./alerts.ts"
+import type { Header, KafkaRecord } from "./batches.ts"
+import type { Mapping, Place } from "./Mapping.ts"
+import { type Receiver, SlowSubscribers } from "./SlowSubscribers.ts"
+import type { DeadLetter, SourceLetters } from "./SourceLetters.ts"
+import type { SourceTally } from "./SourceStatus.ts"
+
+export interface Entry extends Place {
+  /** An error stands for an unreadable batch. Undefined: there is nothing to publish at these offsets. */
+  readonly record: KafkaRecord | InputError | undefined
+  /** The dead letter that is tried again. */
+  readonly letter?: DeadLetter
+  readonly onDone: (isRefused: boolean) => void
+}
+
+export interface PublisherParts {
+  readonly services: ConnectionServices
+  readonly settings: KafkaSourceSettings
+  /** The settings in force. */
+  readonly current: () => Settings
+  readonly mapping: Mapping
+  readonly letters: SourceLetters
+  readonly tally: SourceTally
+  /** Says why the broker takes no records now. */
+  readonly obstacle: () => string | undefined
+}
+
+/** At most this many messages wait for their acknowledgement. */
+export const sliceLength = 500
+
+/** The cost of one record for `Scheduler.spend`, without its bytes. */
+const stepsPerRecord = 64
+const lookMillis = 200
+const defect = refusedWith(ReasonCode.UnspecifiedError)
+
+/** "again": the broker had no room. */
+type Outcome = "nothing" | "published" | "loop" | "again" | InputError
+
+interface Slice {
+  readonly entries: ReadonlyArray<Entry>
+  readonly outcomes: Array<Outcome>
+  /** The messages without an acknowledgement. */
+  open: number
+  isRefused: boolean
+  slow: Receiver | undefined
+}
+
+export class RecordPublisher {
+  /** The id of the Kafka cluster, once it is known. */
+  clusterId = ""
+  /** Why the last slice had to wait. */
+  waitsFor: string | undefined
+  private readonly parts: PublisherParts
+  private readonly queue: PublishQueue
+  private readonly subscribers: SlowSubscribers
+  private readonly turn = Semaphore.makeUnsafe(1)
+  private slice: Slice | undefined
+
+  constructor(parts: PublisherParts) {
+    const { services, settings } = parts
+    this.parts = parts
+    this.subscribers = new SlowSubscribers(services.router, settings.subscriberWaitMillis)
+    const publish = Object.assign(this.publishOne, { hooks: services.publish.hooks })
+    const source = { ...brokerSource, ackMode: AckMode.ReasonCode }
+    this.queue = new PublishQueue({ ...services, publish }, source, sliceLength)
+  }
+
+  /** A slice outlives an interruption of `publish`. */
+  readonly settled: Effect.Effect<void> = until(() => this.slice === undefined, 5)
+
+  /** Waits for as long as the broker has no room. */
+  publish(entries: ReadonlyArray<Entry>): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      const { journal, memory } = this.parts.services
+      for (let rest = entries; rest.length > 0;) {
+        yield* until(() => this.parts.obstacle() === undefined, lookMillis)
+        // Dead letters have no acknowledgement that could slow the source down. A failure is the next obstacle.
+        if (journal.isFull) yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
+        const { done, slow } = yield* this.attempt(rest)
+        rest = rest.slice(done)
+        // A backlog makes garbage faster than the runtime collects it.
+        memory.collector?.check()
+        if (slow !== undefined) yield* this.subscribers.waitFor(slow)
+        else if (rest.length > 0 && done === 0) {
+          this.waitsFor = "this broker or another node has no room for its messages"
+          yield* Effect.sleep(lookMillis)
+        }
+        if (done > 0) this.waitsFor = undefined
+      }
+    }).pipe(Effect.ensuring(Effect.sync(() => this.waitsFor = undefined)))
+  }
+
+  /** Returns the number of entries that are done, and the subscriber that the next one has to wait for. */
+  private attempt(entries: ReadonlyArray<Entry>) {
+    const attempt = Effect.callback<{ readonly done: number; readonly slow: Receiver | undefined }>((resume) => {
+      const slice: Slice = { entries, outcomes: [], open: 1, isRefused: false, slow: undefined }
+      this.slice = slice
+      const onOutcome = () => {
+        if (--slice.open > 0) return
+        this.slice = undefined
+        resume(Effect.succeed({ done: this.finish(slice), slow: slice.slow }))
+      }
+      const { scheduler } = this.parts.services
+      const task = {
+        run: () => {
+          let isOver = true
+          try {
+            isOver = this.continue(slice, onOutcome)
+          } finally {
+            if (isOver) onOutcome()
+            else scheduler.enqueueLast(task)
+          }
+        }
+      }
+      // Clients come first.
+      scheduler.enqueueLast(task)
+    })
+    // The result comes inside the turn of the scheduler. The caller must continue in its own turn.
+    return this.turn.withPermit(Effect.andThen(this.settled, Effect.tap(attempt, Effect.yieldNow)))
+  }
+
+  /** Returns false if its time is over before the slice is. */
+  private continue(slice: Slice, onOutcome: () => void): boolean {
+    const { current, services } = this.parts
+    const { entries, outcomes } = slice
+    const { connection } = current()
+    const limits = { ...messageLimitsOf(current()), retainAvailable: connection.retainAvailable }
+    while (outcomes.length < sliceLength && !slice.isRefused) {
+      const index = outcomes.length
+      const entry = entries[index]
+      if (entry === undefined) break
+      const made = this.messageOf(entry, limits)
+      if (typeof made === "string" || made instanceof InputError) outcomes.push(made)
+      else {
+        const { leftOut, message } = made
+        slice.slow = this.subscribers.find(message.topicName)
+        if (slice.slow !== undefined) break
+        outcomes.push("again")
+        slice.open++
+        publishAcknowledged(services, this.queue, message, (acknowledgement) => {
+          outcomes[index] = outcomeOf(acknowledgement)
+          if (outcomes[index] === "published") this.parts.tally.headersLeftOut += leftOut
+          onOutcome()
+        })
+      }
+      const bytes = entry.record instanceof InputError ? 0 : entry.record?.value?.length ?? 0
+      if (services.scheduler.spend(stepsPerRecord + (bytes >> 6))) return false
+    }
+    return true
+  }
+
+  /** Topic rewriting is left out, because it could lead out of the source's filter. */
+  private readonly publishOne = (message: Message, source: Source): PublishResult => {
+    const { slice, parts: { services: { retainer, rewriter } } } = this
+    if (slice === undefined || slice.isRefused) return unstorable
+    let result = defect
+    try {
+      result = rewriter.direct(message, source)
+    } catch (error) {
+      // The scheduler reports the defect. The record becomes a dead letter, or it would stop the source for good.
+      this.parts.services.scheduler.enqueue({
+        run: () => {
+          throw error
+        }
+      })
+    }
+    if (result === later || result.reasonCode !== ReasonCode.QuotaExceeded) return result
+    const limit = result === unstorable
+      ? undefined
+      : (message.retain && retainer.limitFor(message)) || "a plugin's limit"
+    // A pause would also hold up the tombstones that make room among the retained messages.
+    if (limit !== undefined && limit !== "retain.mailbox_capacity") return { ...result, quota: limit }
+    slice.isRefused = true
+    return unstorable
+  }
+
+  private messageOf(entry: Entry, limits: MessageLimits & { readonly retainAvailable: boolean }) {
+    const { letter, record } = entry
+    if (record === undefined) return "nothing"
+    if (record instanceof InputError) return record
+    const { mapping, services: { router, scheduler, topics }, settings } = this.parts
+    const mapped = mapping.map(record, entry)
+    if (mapped instanceof InputError) return mapped
+    const { leftOut, payload, qos, retain, topic, userProperties } = mapped
+    const crossing = crossingOf(letter?.clusterId ?? this.clusterId, letter?.topic ?? settings.topic)
+    const path = parsePath(headerOf(record, pathHeader))
+    // Another program may have copied the headers into a record of its own.
+    const isDirect = path?.crossed.at(-1) === crossing
+    if (isDirect && headerOf(record, topicHeader) === topic && router.marks.isOwnName(path.broker)) return "loop"
+    if (record.headers.length >= maxCrossings && earlierSinksOf(record) >= maxCrossings) {
+      return new InputError(
+        `it has passed more than ${maxCrossings} Kafka sinks. Look for a loop over a bridge or client`
+      )
+    }
+    if (retain && !limits.retainAvailable) return new InputError("connection.retain_available is false")
+    if (payload.length > limits.maxPacketSize) {
+      return new InputError(`it has ${payload.length} bytes, more than connection.max_packet_size`)
+    }
+    const publisher: Identity = {
+      // It has the form of a message rule, so no client can have it.
+      clientId: `rule:$kafka:${settings.name}`,
+      userName: undefined,
+      address: undefined,
+      crossed: isDirect ? path.crossed : [...path?.crossed ?? [], crossing]
+    }
+    const properties = userProperties.length === 0 ? null : { userProperties }
+    const { now } = scheduler
+    const message = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })
+    const excess = excessOf(message, limits)
+    return excess === undefined ? { message, leftOut } : new InputError(excess)
+  }
+
+  private finish({ entries, outcomes }: Slice): number {
+    const { tally } = this.parts
+    let done = 0
+    for (const entry of entries) {
+      const outcome = outcomes[done]
+      if (outcome === undefined || outcome === "again") break
+      if (outcome instanceof InputError) this.refuse(entry, outcome.reason)
+      else if (outcome === "published") tally.published++
+      else if (outcome === "loop") tally.loops++
+      entry.onDone(outcome instanceof InputError)
+      done++
+    }
+    return done
+  }
+
+  private refuse({ letter, offset, partition, record: given }: Entry, reason: string): void {
+    const { letters, services: { log, scheduler }, settings: { name, topic }, tally } = this.parts
+    if (letter !== undefined) return void letters.add({ ...letter, reason })
+    const record = given instanceof InputError ? undefined : given
+    // A topic that is made again has the same offsets.
+    const id = `${topic}/${partition}/${offset}/${record?.timestamp ?? 0}`
+    const at = Math.round(scheduler.clock.toSystemTime(scheduler.now))
+    const dropped = letters.add({ id, at, clusterId: this.clusterId, topic, partition, offset, reason, record })
+    tally.refused++
+    if (dropped > 0) log.alerts.report(kafkaRecordsMissed, name, "its dead letter queue was full", dropped)
+    const fields = { source: name, partition, offset, reason }
+    log.about(name, "warning", "kafka source: a record becomes a dead letter", fields, kafkaDeadLetters)
+  }
+}
+
+const outcomeOf = ({ quota, reasonCode }: Acknowledgement): Outcome =>
+  quota !== undefined
+    ? new InputError(`the broker refuses it: it exceeds ${quota}`)
+    : reasonCode === ReasonCode.QuotaExceeded
+    ? "again"
+    : reasonCode >= 0x80
+    ? new InputError(`the broker refuses it: ${reasonName(reasonCode)}`)
+    : "published"
+
+const isNamed = ([name]: Header, wanted: string): boolean => name.length === wanted.length && name.toString() === wanted
+
+const earlierSinksOf = ({ headers }: KafkaRecord): number =>
+  headers.filter((one) => isNamed(one, earlierTopicHeader)).length
+
+/** The first one counts, because a sink writes its own headers first. */
+const headerOf = ({ headers }: KafkaRecord, wanted: string): string =>
+  headers.find((one) => isNamed(one, wanted))?.[1]?.toString() ?? ""

@@ -1,0 +1,45 @@
+// The alerts of Kafka sources.
+import type { AlertKind } from "../../../metrics/AlertKind.ts"
+
+export const kafkaSourceDown: AlertKind = {
+  name: "kafka_source_down",
+  severity: "warning",
+  title: "A Kafka source does not read",
+  advice: "Remove the cause. The records wait in Kafka meanwhile, until its retention deletes them.",
+  manual: "docs/reference/kafka.md#source",
+  ends: "check",
+  delayMillis: 60_000,
+  concern: "bridge"
+}
+
+export const kafkaRecordsMissed: AlertKind = {
+  name: "kafka_records_missed",
+  severity: "error",
+  title: "A Kafka source has missed records",
+  advice: "Raise the topic's retention, and let nobody else use the source's group. Then acknowledge this alert.",
+  manual: "docs/reference/kafka.md#offsets",
+  ends: "acknowledgement",
+  concern: "dropped",
+  describe: (count, detail) => `Up to ${count} in all. The last cause: ${detail}.`
+}
+
+export const kafkaDeadLetters: AlertKind = {
+  name: "kafka_dead_letters",
+  severity: "warning",
+  title: "Records of Kafka could not become messages",
+  advice: "Read why with emqttd ctl kafka-sources dead-letters NAME. Then retry or discard them.",
+  manual: "docs/reference/kafka.md#dead-letters",
+  ends: "check",
+  concern: "bridge"
+}
+
+export const kafkaOffsetsChanged: AlertKind = {
+  name: "kafka_offsets_changed",
+  severity: "warning",
+  title: "The offsets of a Kafka source were changed from outside",
+  advice: "Check that this was intended. Messages may come twice. The log has the details.",
+  manual: "docs/reference/kafka.md#offsets",
+  ends: 86_400_000,
+  concern: "bridge",
+  subjectField: "source"
+}

@@ -1,0 +1,101 @@
+// The dead letter queue: results that a sink refuses permanently, for example because a value does not fit its column.
+// They are kept in the store, so that an operator can look at them, fix the cause and try them again. Each message rule
+// has a limited number of them; the oldest one goes first.
+import { Buffer } from "node:buffer"
+import type { MessageRuleSettings } from "../../config/Settings.ts"
+import { getOrInsert, increment, sumOf } from "../../base/std/collections.ts"
+import type { Journal } from "../../store/Journal.ts"
+import { type Envelope, envelopeOf, storedForm, storedJson, storedRecord } from "./Envelope.ts"
+import { textOf } from "./sql/Value.ts"
+
+export const deadLetterKind = "set aside"
+
+export const ruleOfKey = (key: string): string => key.slice(0, key.indexOf("/"))
+
+export interface RefusedResult {
+  readonly result: Envelope
+  readonly reason: string
+  /** In ms since 1970. */
+  readonly at: number
+}
+
+type RuleLimits = Pick<MessageRuleSettings, "name" | "setAsideBytes" | "setAsideMessages">
+
+const recordOf = (rule: string, { at, reason, result }: RefusedResult) => ({
+  key: `${rule}/${result.id}`,
+  value: Buffer.from(storedJson({ at, reason, result: storedForm(result) }))
+})
+
+export class DeadLetters {
+  private readonly journal: Pick<Journal, "putRecord" | "deleteRecord">
+  private readonly byRule = new Map<string, Map<string, RefusedResult & { readonly bytes: number }>>()
+  private readonly bytesByRule = new Map<string, number>()
+
+  constructor(journal: Pick<Journal, "putRecord" | "deleteRecord">) {
+    this.journal = journal
+  }
+
+  of(rule: string): ReadonlyArray<RefusedResult> {
+    return [...this.byRule.get(rule)?.values() ?? []]
+  }
+
+  count(rule: string): number {
+    return this.byRule.get(rule)?.size ?? 0
+  }
+
+  get size(): number {
+    return sumOf(this.byRule.values(), ({ size }) => size)
+  }
+
+  *records() {
+    for (const [rule, results] of this.byRule) {
+      for (const [id, one] of results) yield { rule, id, ...recordOf(rule, one) }
+    }
+  }
+
+  /** Takes a record of another node, also above the limits. Returns false if it is damaged. */
+  receive(key: string, value: Uint8Array): boolean {
+    this.journal.putRecord(deadLetterKind, key, value)
+    return this.restore(key, value)
+  }
+
+  /** Returns the number of older results that were dropped to make room. */
+  add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
+    const { key, value } = recordOf(rule, refused)
+    this.journal.putRecord(deadLetterKind, key, value)
+    this.keep(rule, refused, value.length)
+    const before = this.count(rule)
+    for (const oldest of this.byRule.get(rule)?.keys() ?? []) {
+      if (this.count(rule) <= setAsideMessages && (this.bytesByRule.get(rule) ?? 0) <= setAsideBytes) break
+      this.remove(rule, oldest)
+    }
+    return before - this.count(rule)
+  }
+
+  private keep(rule: string, refused: RefusedResult, bytes: number): void {
+    const results = getOrInsert(this.byRule, rule, () => new Map())
+    increment(this.bytesByRule, rule, bytes - (results.get(refused.result.id)?.bytes ?? 0))
+    results.set(refused.result.id, { ...refused, bytes })
+  }
+
+  remove(rule: string, id: string): void {
+    const found = this.byRule.get(rule)?.get(id)
+    if (found === undefined) return
+    this.byRule.get(rule)?.delete(id)
+    increment(this.bytesByRule, rule, -found.bytes)
+    this.journal.deleteRecord(deadLetterKind, `${rule}/${id}`)
+  }
+
+  /** Takes a stored record of `deadLetterKind`. Returns false if it is damaged, and deletes it. */
+  restore(key: string, value: Uint8Array): boolean {
+    const { at, reason = null, result: stored = null } = storedRecord(value) ?? {}
+    const result = envelopeOf(stored)
+    if (result === undefined) {
+      this.journal.deleteRecord(deadLetterKind, key)
+      return false
+    }
+    const refused = { at: typeof at === "number" ? at : 0, reason: textOf(reason), result: { ...result, hops: 0 } }
+    this.keep(ruleOfKey(key), refused, value.length)
+    return true
+  }
+}

@@ -1,0 +1,464 @@
+// Makes the message rules of this node from the settings, changes them after a reload, and brings their results to the
+// sinks. The session of each rule exists before clients can publish. An invalid rule does not affect the others.
+import { Effect, Exit, Scope } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { entriesOf, pathsOf, revealed } from "../../config/guard/tablesOf.ts"
+import { sinks } from "./settings/sinks.ts"
+import { ruleZone } from "../../config/sessionIds.ts"
+import type { MessageRuleSettings, Settings, SinkSettings } from "../../config/Settings.ts"
+import { type ConnectionServices, zonedConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
+import { type Extension, type ExtensionHost, failIfAny, type LazyExtension } from "../../manage/feature/Extension.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { birthFiltersOf } from "../../mqtt/sparkplug/sparkplugTopic.ts"
+import type { Notifier } from "../alerts/channels/Notifier.ts"
+import type { Supervisor } from "../../base/otp/Supervisor.ts"
+import { type MessageLimits, messageLimitsOf } from "../../broker/publish/messageLimits.ts"
+import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
+import { AckMode, brokerSource, type Source } from "../../broker/publish/Source.ts"
+import { abandonedQueue } from "../../broker/session/alerts.ts"
+import { countDrop } from "../../broker/session/outgoing/ZoneDrops.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { deadLetters, messageRuleNotice, resultsLost, sinkFailing } from "./alerts.ts"
+import { type MessageRuleInvalid, openWriter, readNotice, readRule, readTemplates } from "./checkRules.ts"
+import { deadLetterKind, DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
+import { type Envelope, sealed, withBase64 } from "./Envelope.ts"
+import { NoticeWriter } from "./NoticeWriter.ts"
+import { republishing } from "./republish.ts"
+import { ResultWriter, type RunWrite, type WriterOwner } from "./ResultWriter.ts"
+import { RuleEvents } from "./RuleEvents.ts"
+import { bytesInJson, RuleNotices } from "./RuleNotices.ts"
+import { RuleReaders } from "./RuleReaders.ts"
+import { RuleRunner } from "./RuleRunner.ts"
+import type { RuleSession, RuleSessions } from "./RuleSession.ts"
+import { type RuleHealth, type RuleStatus, RuleStatuses } from "./RuleStatus.ts"
+import { newMessageId, RunningRule } from "./RunningRule.ts"
+import type { Writer } from "./Sink.ts"
+import { type EventName, eventOf, isAlarmSource, isEventSource, topicFiltersOf } from "./sources.ts"
+import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
+import type { ParsedRule } from "./sql/parseRule.ts"
+import type { Template } from "./template.ts"
+
+interface MessageRulesParts extends Pick<ExtensionHost, "followers" | "services" | "sessions"> {
+  readonly ruleSessions: RuleSessions
+  readonly notifier: LazyExtension<Notifier>
+  readonly supervisor: Supervisor
+  readonly run: RunWrite
+}
+
+/** One rule with the parts that bring its results to the sink. */
+interface Active extends RuleHealth {
+  readonly sink: SinkSettings | undefined
+  readers?: RuleReaders
+  /** A rule with `notify` has `notices` instead. */
+  writer?: ResultWriter
+  notices?: NoticeWriter
+  scope?: Scope.Closeable
+}
+
+/** The number of batches in flight for each connection of the sink. Together they have at most `maxOut` results. */
+const batchesOut = 2
+const maxOut = 20_000
+/** Results in flight do not count for `queue_messages`, so they are limited to this share of it. */
+const partOut = 0.1
+/** Limit of republished messages that wait for the access rules or a plugin. All rules share it. */
+const publishCapacity = 100_000
+
+const sinkOfRepublish = {
+  batchBytes: 1024 * 1024,
+  batchMillis: 0,
+  batchSize: 1_000,
+  poolSize: 1,
+  retryMinMillis: 100,
+  retryMaxMillis: 10_000
+}
+
+const hasNoFiles = (sink: SinkSettings | undefined): boolean =>
+  entriesOf("sinks", sinks, sink).every((one) => one.setting.codec.use?.kind === "output" || pathsOf(one).length === 0)
+
+const comparable = (sink: SinkSettings | undefined) =>
+  new Map(Object.entries(sink ?? {}).map(([name, value]) => [name, [value].flat().map(revealed)]))
+
+/** A sink that reads files, such as a CA, is opened again, because the files may have changed. */
+const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | undefined): boolean =>
+  active.error === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
+  isDeepStrictEqual(comparable(active.sink), comparable(sink))
+
+const reportDamaged = ({ log, zoneDrops }: ConnectionServices, rule: string, bytes: number): void => {
+  countDrop(zoneDrops.of(ruleZone(rule)), "damaged")
+  log.alerts.report(resultsLost, rule, "a stored result was damaged")
+  log.about(rule, "warning", "message rule: a stored result is damaged and is dropped", { rule, bytes }, raisedBeside)
+}
+
+/** Finds the births of Sparkplug B that a message rule needs. */
+const birthFilters = ({ calledFunctions, sources }: ParsedRule): ReadonlyArray<string> =>
+  calledFunctions.some((name) => Object.hasOwn(sparkplugFunctions, name))
+    ? topicFiltersOf(sources, []).flatMap(birthFiltersOf)
+    : []
+
+/**
+ * Applies the key `bytes` of a message rule to the results on their way to a sink. The stored results keep their bytes,
+ * so a changed key also applies to results that wait or were dead-lettered.
+ */
+const encodingBytes = (writer: Writer, { bytes, sink }: MessageRuleSettings, notices: RuleNotices): Writer => {
+  if (bytes === "raw" || (bytes === "auto" && sink === "")) return writer
+  const encoded = (result: Envelope): Envelope => {
+    if (result.hasBytes !== true) return result
+    if (bytes === "auto" && writer.encodesBytes !== undefined) {
+      if (writer.encodesBytes(result)) notices.encoded(bytesInJson)
+      return result
+    }
+    if (bytes === "auto") notices.encoded(`Set bytes = "raw" to keep them, or bytes = "base64" to end this warning`)
+    return { ...result, fields: withBase64(result.fields), hasBytes: false }
+  }
+  return { ...writer, write: (results) => writer.write(results.map(encoded)) }
+}
+
+export class MessageRules implements Extension {
+  readonly deadLetters: DeadLetters
+  private readonly parts: MessageRulesParts
+  private readonly active = new Map<string, Active>()
+  private readonly queue: PublishQueue
+  private readonly hops = new WeakMap<Message, number>()
+  private readonly runner: RuleRunner
+  private readonly statuses: RuleStatuses
+  private limits: MessageLimits
+  private events: RuleEvents | null = null
+
+  static readonly prepare = Effect.fnUntraced(function* (
+    { followers, restore, services, sessions, supervise }: ExtensionHost,
+    ruleSessions: RuleSessions,
+    notifier: LazyExtension<Notifier>
+  ) {
+    const deadLetters = new DeadLetters(services.journal)
+    yield* restore(deadLetterKind, ({ key, value }) => {
+      if (!deadLetters.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
+    })
+    const fork = Effect.runForkWith(yield* Effect.context<never>())
+    // The callers go on in a turn of their own, so a sink that responds at once cannot fill the stack.
+    const run: RunWrite = (write, done) =>
+      fork(Effect.match(Effect.andThen(Effect.yieldNow, write), { onFailure: done, onSuccess: done }))
+    const supervisor = yield* supervise("message rules")
+    const parts = { services, sessions, followers, ruleSessions, notifier, supervisor, run }
+    const made = new MessageRules(parts, deadLetters)
+    yield* Effect.addFinalizer(() => Effect.forEach([...made.active.values()], (active) => made.end(active)))
+    return made
+  })
+
+  private constructor(parts: MessageRulesParts, deadLetters: DeadLetters) {
+    this.parts = parts
+    const { ruleSessions, services } = parts
+    this.limits = messageLimitsOf(services.settings)
+    this.deadLetters = deadLetters
+    this.statuses = new RuleStatuses(ruleSessions, this.deadLetters, services.zoneDrops)
+    this.runner = new RuleRunner(services, (session) => this.ruleOf(session))
+    services.publish.hooks.preparer = this.runner
+    const publish = (message: Message, source: Source) => {
+      this.runner.hops = this.hops.get(message) ?? 0
+      try {
+        return services.publish(message, source)
+      } finally {
+        this.runner.hops = 0
+      }
+    }
+    this.queue = new PublishQueue(
+      { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) },
+      { ...brokerSource, ackMode: AckMode.ReasonCode },
+      publishCapacity
+    )
+    ruleSessions.resultsOf.set((session, message) => this.runner.resultsOf(session, message))
+    services.log.alerts.announced.listen((row) => this.events?.alertChanged(row))
+  }
+
+  // --- messages in -------------------------------------------------------------------------------------------------
+
+  private ruleOf({ clientId, ruleName }: RuleSession): RunningRule | undefined {
+    const active = this.active.get(ruleName)
+    return active?.readers?.clientId === clientId && active.rule.settings.enabled ? active.rule : undefined
+  }
+
+  /** Events cost nothing while no rule selects them. */
+  private followEvents(): void {
+    const { followers, services: { scheduler, settings }, sessions } = this.parts
+    const byEvent = new Map<EventName, Array<Active>>()
+    for (const active of this.active.values()) {
+      if (!active.rule.settings.enabled || active.error !== undefined) continue
+      for (const source of active.rule.rule.sources) {
+        const event = isEventSource(source) ? eventOf(source) : undefined
+        if (event !== undefined) getOrInsert(byEvent, event, () => []).push(active)
+      }
+    }
+    const namesOf = (event: EventName) => new Set(byEvent.get(event)?.map(({ rule }) => rule.settings.name))
+    const [starts, ends] = [namesOf("client_connected"), namesOf("client_disconnected")]
+    this.parts.services.pendingEnds.areRulesSplit = starts.size > 0 && ends.size > 0 && !isDeepStrictEqual(starts, ends)
+    this.events = byEvent.size === 0 ? null : new RuleEvents({
+      wanted: new Set(byEvent.keys()),
+      node: settings.node.name,
+      runner: this.runner,
+      infoOf: (clientId) => {
+        const { client = null, userName = null } = sessions.get(clientId) ?? {}
+        return {
+          username: client?.subject.userName ?? userName,
+          peerhost: client?.subject.address ?? null,
+          connected_at: client === null ? null : Math.round(scheduler.clock.toSystemTime(client.connectedAt))
+        }
+      },
+      tell: (event, columns, json) => {
+        const id = newMessageId()
+        const withId = {
+          names: ["id", ...columns.names],
+          get: (name: string) => name === "id" ? id : columns.get(name)
+        }
+        for (const active of byEvent.get(event) ?? []) {
+          this.sessionOf(active)?.keep(active.rule.resultsOf(withId, 0, scheduler.now, json))
+        }
+      }
+    })
+    followers.set(this, this.events)
+  }
+
+  /** True if the subject of an alert is a message rule that selects alarms. */
+  readsAlarms(subject: string): boolean {
+    return [...this.active].some(([name, { rule }]) =>
+      (subject === name || subject === ruleZone(name)) && rule.rule.sources.some(isAlarmSource)
+    )
+  }
+
+  /** A birth of Sparkplug B may be published on another node than its data. */
+  private followBirths(): void {
+    const rules = [...this.active.values()].map(({ rule }) => rule).filter(({ settings }) => settings.enabled)
+    this.parts.services.publish.hooks.births?.follow([...new Set(rules.flatMap(({ rule }) => birthFilters(rule)))])
+  }
+
+  // --- settings ----------------------------------------------------------------------------------------------------
+
+  readonly apply = Effect.fnUntraced({ self: this }, function* (this: MessageRules, settings: Settings) {
+    this.limits = messageLimitsOf(settings)
+    for (const [name, active] of this.active) {
+      if (settings.message_rules.some((one) => one.name === name)) continue
+      this.active.delete(name)
+      yield* this.end(active)
+    }
+    yield* this.retireSessions(settings)
+    const [, errors] = yield* Effect.partition(settings.message_rules, (one) => this.applyRule(one, settings))
+    this.followEvents()
+    this.followBirths()
+    yield* failIfAny(errors.map((error) => error.withWholeKey))
+  })
+
+  private applyRule(one: MessageRuleSettings, settings: Settings): Effect.Effect<void, MessageRuleInvalid> {
+    return Effect.gen({ self: this }, function* () {
+      const { parsed, sink } = yield* readRule(one, settings)
+      const present = this.active.get(one.name)
+      const topicFilters = topicFiltersOf(parsed.sources, settings.bridges)
+      const hasSameTopics = isDeepStrictEqual(present?.readers?.parts.topicFilters, topicFilters)
+      if (present !== undefined && hasSameTopics && isSame(present, one, sink)) {
+        // The operator may have repaired the target.
+        return present.writer?.tryNow()
+      }
+      const { log } = this.parts.services
+      const definition = { settings: one, rule: parsed, sink }
+      const rule = present?.rule ?? new RunningRule(definition, new RuleNotices(one.name, log))
+      const active: Active = { rule, sink }
+      const target = yield* Effect.tapError(this.targetOf(active, one, parsed), ({ message }) => {
+        active.error = message
+        // A running rule continues unchanged.
+        if (present === undefined || present.error !== undefined) this.active.set(one.name, active)
+        return this.endWriter(active)
+      })
+      rule.change(definition, "write" in target ? target.keep : undefined)
+      for (const warning of rule.warnings) {
+        log.about(`${one.name}.${warning}`, "warning", "message rule has a warning", {
+          rule: one.name,
+          mistake: warning
+        }, messageRuleNotice)
+      }
+      if (present !== undefined) yield* this.endWriter(present)
+      const isSerial = "write" in target && target.isSerial === true
+      const batching = { ...sink ?? sinkOfRepublish, ...isSerial ? { poolSize: 1 } : {} }
+      const { batchSize, poolSize } = batching
+      const window = Math.min(maxOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut))
+      const notifier = this.parts.notifier.current
+      if ("write" in target) {
+        const writer = encodingBytes(target, one, rule.notices)
+        active.writer = new ResultWriter(
+          { ...batching, window },
+          writer,
+          this.parts.run,
+          this.ownerOf(active, one, writer)
+        )
+      } else if (notifier !== undefined) {
+        const parts = { notifier, settings: one, template: target, tally: rule.tally, window }
+        active.notices = new NoticeWriter(parts, present?.notices)
+      }
+      active.readers = new RuleReaders({
+        ...this.parts,
+        services: zonedConnectionServices(this.parts.services, settings, ruleZone(one.name)),
+        rule: one,
+        topicFilters,
+        window,
+        damaged: (bytes) => reportDamaged(this.parts.services, one.name, bytes),
+        take: (taken) => (active.writer ?? active.notices)?.push(taken)
+      }, present?.readers)
+      this.active.set(one.name, active)
+      // The new reader takes the session over. If the old reader left first, results in memory would be lost.
+      present?.readers?.retire()
+      yield* active.readers.start
+      present?.readers?.stop()
+    })
+  }
+
+  private ownerOf(active: Active, one: MessageRuleSettings, { isLoop }: Writer): WriterOwner {
+    const { rule } = active
+    const { log } = this.parts.services
+    return {
+      written: (taken) => {
+        const loops = isLoop === undefined ? 0 : taken.filter(({ result }) => isLoop(result)).length
+        rule.tally.loops += loops
+        rule.rate.take(rule.tally.written += taken.length - loops, performance.now())
+        for (const { done } of taken) done()
+      },
+      refused: (taken, reason, logged) => {
+        const discarded = this.deadLetters.add(one, { result: taken.result, reason, at: Date.now() })
+        rule.tally.discarded += discarded
+        if (discarded > 0) log.alerts.report(resultsLost, one.name, "its dead letter queue was full", discarded)
+        log.warning("message rule: the sink refuses a result, which is dead-lettered", {
+          rule: one.name,
+          reason: logged
+        }, deadLetters)
+        taken.done()
+      },
+      expired: (taken) => {
+        const drops = this.parts.services.zoneDrops.of(ruleZone(one.name))
+        for (const { done } of taken) {
+          countDrop(drops, "expired")
+          done()
+        }
+      },
+      failing: (reason, retryMillis, response) => this.failing(active, reason, retryMillis, response)
+    }
+  }
+
+  /** A rule with `notify` has only its template. */
+  private targetOf(
+    active: Active,
+    one: MessageRuleSettings,
+    parsed: ParsedRule
+  ): Effect.Effect<Writer | Template, MessageRuleInvalid> {
+    const { services } = this.parts
+    if (one.notify !== "") return readNotice(one)
+    if (active.sink === undefined) {
+      const { journal, scheduler } = services
+      const { hops, queue } = this
+      const parts = { journal, scheduler, queue, hops, limits: () => this.limits, notices: active.rule.notices }
+      return Effect.map(readTemplates(one), (templates) => republishing(one, templates, parts))
+    }
+    active.scope = Scope.makeUnsafe()
+    const host = { dataDir: services.settings.node.dataDir, brokerName: () => services.router.marks.ownName }
+    return Scope.provide(openWriter(one, parsed, active.sink, host), active.scope)
+  }
+
+  private failing(active: Active, reason: string | undefined, retryMillis: number, response?: string): void {
+    const { log } = this.parts.services
+    const { name, sink } = active.rule.settings
+    if (reason === undefined) log.info("message rule: the sink takes results again", { rule: name, sink })
+    else {
+      active.rule.tally.retried++
+      active.rule.lastError = { at: Date.now(), reason }
+      if (active.sinkError === undefined) {
+        log.warning("message rule: the sink takes nothing now, the results wait", {
+          rule: name,
+          sink,
+          reason,
+          retry_seconds: Math.round(retryMillis / 100) / 10
+        }, sinkFailing)
+      }
+    }
+    active.sinkError = reason
+    active.response = response
+    active.retryAt = performance.now() + retryMillis
+  }
+
+  // --- sessions ----------------------------------------------------------------------------------------------------
+
+  /** The session that gets the new results. A rule that could not start has none. */
+  private sessionOf({ readers }: Active): RuleSession | undefined {
+    return readers === undefined ? undefined : this.parts.ruleSessions.get(readers.clientId)
+  }
+
+  /**
+   * The session of a rule that is not in the settings any more gets no new messages. It keeps its results for a week, in
+   * case the rule comes back.
+   */
+  private retireSessions(settings: Settings): Effect.Effect<void> {
+    const { services, sessions, supervisor } = this.parts
+    const left = this.parts.ruleSessions.all().filter(({ expiryMillis, ruleName }) =>
+      expiryMillis === Infinity && !settings.message_rules.some(({ name }) => name === ruleName)
+    )
+    return Effect.forEach(left, ({ clientId, services: { zone } }) =>
+      Effect.callback<void>((resume) => {
+        services.log.warning(
+          "message rule is gone: its results are kept for seven days",
+          { client_id: clientId },
+          abandonedQueue
+        )
+        const parts = { ...retired, services: zonedConnectionServices(services, settings, zone), sessions, clientId }
+        openSession(parts, supervisor, () => resume(Effect.void))
+      }), { discard: true })
+  }
+
+  private end(active: Active): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      active.readers?.stop()
+      return this.endWriter(active)
+    })
+  }
+
+  private endWriter({ notices, scope, writer }: Active): Effect.Effect<void> {
+    notices?.stop()
+    writer?.stop()
+    return scope === undefined ? Effect.void : Scope.close(scope, Exit.void)
+  }
+
+  // --- dead letters ------------------------------------------------------------------------------------------------
+
+  /** Undefined: the settings have no such rule. */
+  deadLettersOf(name: string): ReadonlyArray<RefusedResult> | undefined {
+    return this.active.has(name) ? this.deadLetters.of(name) : undefined
+  }
+
+  /** Gives the results to the sink again. Returns their number. */
+  retry(name: string): number | undefined {
+    const active = this.active.get(name)
+    if (active === undefined) return undefined
+    const session = this.sessionOf(active)
+    if (session === undefined) return 0
+    const refused = this.deadLetters.of(name)
+    for (const { result } of refused) {
+      session.keep([sealed(result, this.parts.services.scheduler.now, active.rule.settings.maxAgeMillis)])
+      this.deadLetters.remove(name, result.id)
+    }
+    return refused.length
+  }
+
+  discard(name: string): number | undefined {
+    const active = this.active.get(name)
+    if (active === undefined) return undefined
+    const refused = this.deadLetters.of(name)
+    for (const { result } of refused) this.deadLetters.remove(name, result.id)
+    active.rule.tally.discarded += refused.length
+    return refused.length
+  }
+
+  // --- status ------------------------------------------------------------------------------------------------------
+
+  /** Completes when `list` knows the ages of all results that wait, or after a second if the store is silent. */
+  get readWaiting(): Effect.Effect<void> {
+    return this.statuses.readWaiting
+  }
+
+  list(): ReadonlyArray<RuleStatus> {
+    return [...this.active.values()].map((active) => this.statuses.of(active))
+  }
+}

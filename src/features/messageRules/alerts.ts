@@ -1,0 +1,55 @@
+// The alerts of message rules and their sinks.
+import type { AlertKind } from "../../metrics/AlertKind.ts"
+import { describeDrops } from "../../metrics/dropReasons.ts"
+
+export const sinkFailing: AlertKind = {
+  name: "sink_failing",
+  severity: "warning",
+  title: "The sink of a message rule fails",
+  advice: "Check the target of the sink. The results wait in the rule's queue meanwhile.",
+  manual: "docs/reference/sinks.md",
+  ends: "check",
+  delayMillis: 60_000,
+  concern: "message_rule"
+}
+
+export const messageRuleFaulty: AlertKind = {
+  name: "message_rule_faulty",
+  severity: "error",
+  title: "A message rule does not run",
+  advice: "Correct its SQL or its templates. Messages make no results meanwhile.",
+  manual: "docs/reference/sql.md",
+  ends: "check",
+  concern: "message_rule"
+}
+
+export const deadLetters: AlertKind = {
+  name: "dead_letters",
+  severity: "warning",
+  title: "A sink has refused results",
+  advice: "Read why with emqttd ctl message-rules refused NAME. Then retry or discard the dead letters.",
+  manual: "docs/reference/sinks.md#retries-and-errors",
+  ends: "check",
+  concern: "message_rule"
+}
+
+export const messageRuleNotice: AlertKind = {
+  name: "message_rule_notice",
+  severity: "info",
+  title: "A message rule may not do what you expect",
+  advice: "Check its SQL and the payloads of its topics: emqttd ctl message-rules show NAME",
+  manual: "docs/reference/sql.md",
+  ends: "check",
+  concern: "message_rule"
+}
+
+export const resultsLost: AlertKind = {
+  name: "results_lost",
+  severity: "error",
+  title: "A message rule has lost results",
+  advice: "Raise the rule's limit, or repair its sink. Then acknowledge this alert.",
+  manual: "docs/reference/sinks.md#retries-and-errors",
+  ends: "acknowledgement",
+  concern: "dropped",
+  describe: describeDrops
+}

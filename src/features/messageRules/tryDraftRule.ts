@@ -1,0 +1,256 @@
+// Runs the SQL of a message rule that is not stored yet on recent messages, and proposes a table for its results.
+import { Effect, Result } from "effect"
+import { sinkDeclarations } from "../../config/sections/declarations.ts"
+import { type SinkType, typesWithTables } from "./settings/sinks.ts"
+import { MessageColumns } from "./MessageColumns.ts"
+import { lintTemplate, unusedFields } from "./ruleWarnings.ts"
+import { newMessageId } from "./RunningRule.ts"
+import { isTableName, proposeTable } from "./sinks/sql/proposeTable.ts"
+import { bridgeError, eventError, topicFiltersOf } from "./sources.ts"
+import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
+import { jsonOf, textOf } from "./sql/Value.ts"
+import { parseTemplate, type Template } from "./template.ts"
+import { type TriedRule, tryRule } from "./tryRule.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { matches, validateTopicName } from "../../mqtt/Topic.ts"
+import type { Work } from "../../base/otp/inSlices.ts"
+import { Invalid } from "../../manage/errors.ts"
+import { Author } from "../../manage/Principal.ts"
+import { type ManagedNode, nodeName, runInSlices } from "../../manage/server/ManagedNode.ts"
+import { openCursor } from "../../manage/streams/openRange.ts"
+import { trafficWatchOf } from "../../manage/topicTree/TrafficWatch.ts"
+import {
+  distinctMessages,
+  maxTriedMessages,
+  type RuleDraft,
+  type RuleDryRun,
+  type RuleRemark,
+  type TableDraft,
+  type TriedMessage
+} from "../../manage/trials/api.ts"
+
+/** A response has this many results of a message, and this many characters of each text. */
+const maxResults = 20
+const longestText = 2_000
+/** A rule reads about this many bytes of a payload in one step (otp/inSlices.ts). */
+const bytesPerStep = 64
+
+interface Tried extends RecentMessage {
+  readonly at: number
+  /** Undefined if the rule is not about the topic. */
+  readonly outcome: TriedRule | undefined
+}
+
+const readSql = ({ currentSettings }: ManagedNode, sql: string): ParsedRule | RuleRemark => {
+  const rule = parseRule(sql)
+  if ("message" in rule) return { key: "sql", message: rule.message, line: rule.line, column: rule.column }
+  const message = eventError(rule.sources) ?? bridgeError(rule.sources, currentSettings.bridges)
+  return message === undefined ? rule : { key: "sql", message }
+}
+
+const givenMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, examples: RuleDraft["messages"] = []) {
+  if (examples.length > maxTriedMessages) {
+    return yield* new Invalid({ message: `messages: at most ${maxTriedMessages} messages` })
+  }
+  if (examples.some(({ topic }) => !validateTopicName(topic))) {
+    return yield* new Invalid({ message: "messages: expected topics without + and #" })
+  }
+  const rest = {
+    qos: 0,
+    retain: false,
+    publisher: "example",
+    properties: null,
+    now: services.scheduler.refresh()
+  } as const
+  return examples.map((example): RecentMessage => ({ source: "given", message: Message.make({ ...example, ...rest }) }))
+})
+
+const tryOnMessages = Effect.fnUntraced(
+  function* (node: ManagedNode, rule: ParsedRule, examples: RuleDraft["messages"]) {
+    const { publish: { hooks: { births } }, scheduler } = node.services
+    const filters = topicFiltersOf(rule.sources, node.currentSettings.bridges)
+    const messages = distinctMessages(
+      [...yield* givenMessages(node, examples), ...yield* recentMessages(node, filters)],
+      ({ message }) => [message.topic, Buffer.from(message.payload).toString("latin1")]
+    )
+    const tried = yield* runInSlices(node, function* (): Work<ReadonlyArray<Tried>> {
+      const all: Array<Tried> = []
+      for (const { message, source } of messages) {
+        const at = Math.round(scheduler.clock.toSystemTime(message.receivedAt))
+        const columns = new MessageColumns(message, { id: newMessageId(), node: nodeName(node), timestamp: at, births })
+        const isAbout = filters.some((filter) => matches(filter, message.topic))
+        all.push({ source, message, at, outcome: isAbout ? yield* tryRule(rule, columns) : undefined })
+        yield message.payloadLength / bytesPerStep
+      }
+      return all
+    })
+    return { filters, tried }
+  }
+)
+
+const problemOf = (outcome: TriedRule | undefined): string | undefined => {
+  if (outcome === undefined) return "the rule is not about this topic"
+  return outcome.limit === undefined ? outcome.warnings()[0] : `the broker would drop this message: ${outcome.limit}`
+}
+
+function* shown({ at, message, outcome, source }: Tried, template: Template | undefined): Work<TriedMessage> {
+  const total = outcome?.results.length ?? 0
+  let shortened = total > maxResults
+  const short = (text: string): string => {
+    shortened ||= text.length > longestText
+    return text.slice(0, longestText).toWellFormed()
+  }
+  const results: Array<TriedMessage["results"][number]> = []
+  for (const result of outcome?.results.slice(0, maxResults) ?? []) {
+    const json = jsonOf(result)
+    const filled = template === undefined ? undefined : outcome?.fill(template, result)
+    results.push({ json: short(json), ...(filled === undefined ? {} : { filled: short(filled) }) })
+    yield (json.length + (filled?.length ?? 0)) / bytesPerStep
+  }
+  const payload = short(textOf(message.payload))
+  const problem = problemOf(outcome)
+  const { topic } = message
+  return {
+    source,
+    at,
+    topic,
+    payload,
+    results,
+    total_results: total,
+    shortened,
+    ...(problem === undefined ? {} : { problem })
+  }
+}
+
+export const tryDraftRule = Effect.fnUntraced(function* (
+  node: ManagedNode,
+  draft: RuleDraft
+): Effect.fn.Return<RuleDryRun, Invalid> {
+  const failed = (error: RuleRemark): RuleDryRun => ({ faults: [error], warnings: [], topic_filters: [], messages: [] })
+  const rule = readSql(node, draft.sql)
+  if ("key" in rule) return failed(rule)
+  const parsed = parseTemplate(draft.template ?? "")
+  if (Result.isFailure(parsed)) return failed({ key: "template", message: parsed.failure.message })
+  const template = draft.template ? parsed.success : undefined
+  const { filters, tried } = yield* tryOnMessages(node, rule, draft.messages)
+  return {
+    faults: [],
+    warnings: [
+      ...rule.warnings.map(({ column, line, message }): RuleRemark => ({ key: "sql", message, line, column })),
+      ...[
+        ...lintTemplate(parsed.success, rule.statement),
+        ...template === undefined ? [] : unusedFields(template, rule.statement)
+      ].map((message): RuleRemark => ({ key: "template", message }))
+    ],
+    topic_filters: filters,
+    messages: yield* Effect.forEach(tried, (one) => runInSlices(node, () => shown(one, template)))
+  }
+})
+
+export const requireTableName = (table: string): Effect.Effect<void, Invalid> =>
+  isTableName(table) ? Effect.void : Effect.fail(
+    new Invalid({
+      message: "table: expected a name of letters a-z, digits, - and _, with or without a schema"
+    })
+  )
+
+export const tableDialectOf = (type: SinkType) =>
+  Effect.mapError(
+    Effect.fromNullishOr(sinkDeclarations[type].tables),
+    () => new Invalid({ message: `name: only a sink of the type ${typesWithTables.join(" or ")} has tables` })
+  )
+
+export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode, draft: TableDraft) {
+  yield* requireTableName(draft.table)
+  const rule = readSql(node, draft.sql)
+  if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
+  const { tried } = yield* tryOnMessages(node, rule, draft.messages)
+  const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults) ?? [])
+  const dialect = yield* tableDialectOf(draft.type)
+  const proposal = proposeTable({ ...draft, dialect, splitsPayload: draft.split_payload }, rule.statement, results)
+  if (proposal === undefined) {
+    return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
+  }
+  return { create_table: proposal.createTable, template: proposal.template, columns: proposal.columns }
+})
+
+interface RecentMessage {
+  readonly source: TriedMessage["source"]
+  readonly message: Message
+}
+
+const maxFilters = 10
+/** The search of each tree ends after this many topics. */
+const maxTopics = 100_000
+/** An editor runs the rule after each key. */
+const largestPayload = 1024 * 1024
+const streamMillis = 1_000
+
+const newestFirst = (all: ReadonlyArray<RecentMessage>): ReadonlyArray<RecentMessage> =>
+  all.toSorted((one, other) => other.message.receivedAt - one.message.receivedAt)
+
+/** Asking makes the topic tree count for a while. So the next request gets the messages that came meanwhile. */
+function* latestMessages(node: ManagedNode, filters: ReadonlyArray<string>): Work<ReadonlyArray<RecentMessage>> {
+  let found: ReadonlyArray<RecentMessage> = []
+  let left = maxTopics
+  for (const { last, topic } of trafficWatchOf(node).look().topics.values()) {
+    if (left-- === 0) break
+    yield filters.length
+    // The tree keeps only the start of a long payload.
+    if (last === undefined || last.start.length < last.bytes) continue
+    if (last.at <= (found[maxTriedMessages - 1]?.message.receivedAt ?? 0)) continue
+    if (!filters.some((filter) => matches(filter, topic))) continue
+    const { at: now, publisher, retain } = last
+    const payload = Buffer.from(last.start, "latin1")
+    const qos = last.qos === 1 || last.qos === 2 ? last.qos : 0
+    const message = Message.make({ topic, payload, qos, retain, publisher, properties: null, now })
+    found = newestFirst([...found, { source: "latest", message }]).slice(0, maxTriedMessages)
+    yield maxTriedMessages
+  }
+  return found
+}
+
+function* retainedMessages({ services }: ManagedNode, filter: string): Work<ReadonlyArray<RecentMessage>> {
+  const stepsAtOnce = 100
+  const cursor = services.retainer.cursor(filter)
+  const found: Array<RecentMessage> = []
+  for (let steps = 0; steps < maxTopics && !cursor.done && found.length < maxTriedMessages; steps += stepsAtOnce) {
+    const message = cursor.next(stepsAtOnce)
+    if (message !== undefined) found.push({ source: "retained", message })
+    yield stepsAtOnce
+  }
+  return found
+}
+
+/** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
+const streamMessages = Effect.fnUntraced(function* (node: ManagedNode, filter: string) {
+  const { streams } = node.services
+  const stream = streams.candidatesFor(filter)[0]?.name
+  if (stream === undefined) return []
+  const position = streams.positionAt(stream, { _tag: "Last", count: maxTriedMessages })
+  const options = { subject: { stream, filter }, position, until: streams.parts.now(), principal: yield* Author }
+  const messages = yield* openCursor(node, options).pipe(
+    Effect.flatMap((cursor) => cursor.next(maxTriedMessages)),
+    Effect.map((page) => page.messages),
+    Effect.scoped,
+    Effect.timeoutOrElse({ duration: streamMillis, orElse: () => Effect.succeed([]) })
+  )
+  return messages.toReversed().map((one): RecentMessage => ({
+    source: "stream",
+    message: one.toMessage(false)
+  }))
+})
+
+/**
+ * Finds recent messages of some topic filters on this node: in streams, in the topic tree, and among the retained ones.
+ * The search has a limit, however many topics the node has. The same message may come from several sources.
+ */
+const recentMessages = Effect.fnUntraced(function* (node: ManagedNode, topicFilters: ReadonlyArray<string>) {
+  const filters = topicFilters.slice(0, maxFilters)
+  const found = [
+    ...yield* Effect.forEach(filters, (filter) => streamMessages(node, filter), { concurrency: "unbounded" }),
+    ...yield* Effect.forEach(filters, (filter) => runInSlices(node, () => retainedMessages(node, filter))),
+    yield* runInSlices(node, () => latestMessages(node, filters))
+  ]
+  return newestFirst(found.flat().filter(({ message }) => message.payloadLength <= largestPayload))
+})

@@ -1,0 +1,39 @@
+// The alerts of plugins.
+import { type AlertKind, fiveMinutes, type NoAlert } from "../../metrics/AlertKind.ts"
+import { counted } from "../../base/std/text.ts"
+
+export const pluginDown: AlertKind = {
+  name: "plugin_down",
+  severity: "error",
+  title: "A plugin does not run",
+  advice: "Read its error with emqttd ctl plugins list. Correct the file, and run: emqttd ctl plugins load NAME",
+  manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
+  ends: "check",
+  concern: "plugin"
+}
+
+export const pluginFailing: AlertKind = {
+  name: "plugin_failing",
+  severity: "warning",
+  title: "A plugin fails",
+  advice: "Repair the plugin. Meanwhile plugins.on_failure and plugins.on_timeout decide in its place.",
+  manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
+  ends: fiveMinutes,
+  concern: "plugin",
+  subjectField: "plugin"
+}
+
+export const pluginDropped: AlertKind = {
+  name: "plugin_dropped",
+  severity: "error",
+  title: "A failing plugin has cost messages",
+  advice: "Repair the plugin, or let messages pass when it fails. Then acknowledge this alert.",
+  manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
+  ends: "acknowledgement",
+  concern: "dropped",
+  describe: (count) => `The broker has dropped ${counted(count, "message")}, because the plugin had no result.`
+}
+
+export const wordsOfPlugin: NoAlert = {
+  because: "The plugin has written this line. The broker cannot tell whether it needs a person."
+}

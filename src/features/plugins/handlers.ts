@@ -1,0 +1,40 @@
+// Lists, loads and unloads plugins.
+// Only principals who may read payloads see the error of a plugin. It often quotes the message.
+import { Effect } from "effect"
+import { asRefused } from "../../manage/errors.ts"
+import { changedOrNotFound, type Handlers, logChange, maySeePayloads } from "../../manage/server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import type { ListedPlugin, PluginsApi } from "./api.ts"
+import { withoutLastError } from "./checks.ts"
+
+export const handlers: Handlers<typeof PluginsApi> = (node) => ({
+  list: Effect.fnUntraced(function* () {
+    return { node: nodeName(node), plugins: listPlugins(node, yield* maySeePayloads(node)) }
+  }),
+  load: Effect.fnUntraced(function* ({ params: { name } }) {
+    const loading = node.plugins.current?.load(name) ?? Effect.succeed(false)
+    yield* changedOrNotFound(Effect.mapError(loading, asRefused), noPlugin(name))
+    yield* logChange(node, "plugin loaded by the administrator", { plugin: name })
+  }),
+  unload: Effect.fnUntraced(function* ({ params: { name } }) {
+    yield* changedOrNotFound(node.plugins.current?.unload(name) ?? Effect.succeed(false), noPlugin(name))
+    yield* logChange(node, "plugin unloaded by the administrator", { plugin: name })
+  })
+})
+
+const noPlugin = (name: string): string => `plugins.directory has no plugin ${name}`
+
+const listPlugins = ({ plugins }: ManagedNode, withErrors: boolean): ReadonlyArray<ListedPlugin> =>
+  (plugins.current?.list() ?? []).map(({ inProcess, results, ...plugin }) => ({
+    ...plugin,
+    reason: withErrors ? plugin.reason : withoutLastError(plugin.reason),
+    in_process: inProcess,
+    results: { ...results }
+  }))
+
+const hidden = "hidden, because it may quote a payload"
+
+export const lineWithoutPluginErrors = <A extends { readonly message: string; readonly fields: unknown }>(line: A): A =>
+  line.message === "plugin failed" || line.message === "plugin switched off"
+    ? { ...line, fields: Object.assign({}, line.fields, { reason: hidden }) }
+    : line

@@ -1,0 +1,238 @@
+// The browsers that are logged in by single sign-on. Like those of Logins.ts, the records are stored, replicated, and
+// have a fixed number of slots. They are a kind of their own, which older nodes ignore.
+// Invariants: the provider's tokens are encrypted with a key that follows from the cookie, so neither the store nor a
+// backup reveals them. A login counts only while the provider has confirmed it lately, and a mapping gives it a role.
+import { Schema } from "effect"
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto"
+import type { SsoSettings } from "./settings/sso.ts"
+import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
+import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
+import { tryOr } from "../../base/std/errors.ts"
+import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
+import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { hashOf } from "../../access/keys/LoginLinks.ts"
+import { type AccountRole, accountRoles } from "../../access/accounts/accountRoles.ts"
+import {
+  chooseSlot,
+  loginMillis,
+  makeCookie,
+  type NewLogin,
+  type PersonHolder,
+  tenantSlotCount,
+  tenantSlots
+} from "../../access/accounts/Logins.ts"
+import { mappedGroups, type Person, rightsOf } from "./personOf.ts"
+import { RecheckLeases } from "./RecheckLeases.ts"
+
+const slotsPerRole = 500
+/** A login lapses if the provider has not confirmed it for this many intervals of `sso.recheck`. */
+export const rechecksUntilLapse = 3
+
+const PersonLogin = Schema.Struct({
+  name: Schema.String,
+  cookie_sha256: Schema.String,
+  /** The hash of the issuer and the client ID. A login does not count for another provider. */
+  client_sha256: Schema.String,
+  /** A back-channel logout names the person, or the session at the provider. */
+  sub_sha256: Schema.String,
+  sid_sha256: Schema.NullOr(Schema.String),
+  /** Only those that a mapping names. */
+  groups: Schema.Array(Schema.String),
+  /** `KeptTokens` in AES-256-GCM: the IV, the tag and the ciphertext, in base64. */
+  sealed: Schema.String,
+  /** The key of the tenant at the login. A later tenant of that name needs a new login. */
+  tenant: Schema.optional(Schema.String),
+  /** The last confirmation by the provider, by the broker's clock of this store, in ms. */
+  confirmed_at: Schema.Finite,
+  /** The same by the system clock, in ms since 1970. Only other nodes use it. */
+  confirmed_at_system: Schema.Finite,
+  /** The age of the login at that time. */
+  age_millis: Schema.Finite
+})
+type PersonLogin = typeof PersonLogin.Type
+
+export const personLoginKind = {
+  name: "person_login",
+  title: "logins by single sign-on",
+  since: "0.4.0",
+  codec: jsonCodec(PersonLogin),
+  limit: () => accountRoles.length * slotsPerRole + tenantSlotCount,
+  join: { needsConsent: () => false, kept: () => [] },
+  deletion: "permanent",
+  damage: "report",
+  backup: "whole",
+  export: "silent"
+} satisfies RecordKind<PersonLogin>
+
+export interface KeptTokens {
+  readonly sub: string
+  readonly refreshToken: string | undefined
+  /** The hint for a logout at the provider. */
+  readonly idToken: string | undefined
+  readonly redirectUri: string
+}
+
+/** The provider's response to a login or a recheck. */
+export interface Confirmation {
+  readonly person: Person
+  readonly sid: string | undefined
+  readonly tokens: KeptTokens
+}
+
+export interface LoginState {
+  readonly name: string
+  /** Changes with each confirmation. */
+  readonly version: string
+  readonly isDue: boolean
+  readonly isLapsed: boolean
+}
+
+const [ivBytes, tagBytes] = [12, 16]
+
+const keyOf = (secret: string) => new Uint8Array(hkdfSync("sha256", secret, "", "emqttd tokens of a login", 32))
+
+const seal = (secret: string, tokens: KeptTokens): string => {
+  const iv = randomBytes(ivBytes)
+  const cipher = createCipheriv("aes-256-gcm", keyOf(secret), iv)
+  const ciphertext = Buffer.concat([cipher.update(JSON.stringify(tokens)), cipher.final()])
+  return Buffer.concat([iv, cipher.getAuthTag(), ciphertext]).toString("base64")
+}
+
+/** Throws if the text was changed. */
+const unseal = (secret: string, sealed: string): KeptTokens => {
+  const bytes = Buffer.from(sealed, "base64")
+  const cipher = createDecipheriv("aes-256-gcm", keyOf(secret), bytes.subarray(0, ivBytes), { authTagLength: tagBytes })
+  cipher.setAuthTag(bytes.subarray(ivBytes, ivBytes + tagBytes))
+  return JSON.parse(Buffer.concat([cipher.update(bytes.subarray(ivBytes + tagBytes)), cipher.final()]).toString())
+}
+
+const clientHashOf = ({ clientId, issuer }: SsoSettings): string => hashOf(`${issuer} ${clientId}`)
+
+const openedAt = ({ age_millis, confirmed_at }: PersonLogin): number => confirmed_at - age_millis
+
+/** Each `secret` is the value of a cookie. */
+export class PersonLogins extends ReplicatedRecords<PersonLogin> {
+  readonly leases: RecheckLeases
+  private readonly settings: () => SsoSettings
+  private readonly clock: Pick<SteadyClock, "fromSystemTime" | "now" | "toSystemTime">
+
+  constructor(journal: RecordJournal, settings: () => SsoSettings, clock: PersonLogins["clock"]) {
+    super(journal, personLoginKind, personLoginKind.limit)
+    this.settings = settings
+    this.clock = clock
+    this.leases = new RecheckLeases(() => clock.now(), personLoginKind.limit())
+  }
+
+  open(confirmation: Confirmation, role: AccountRole, tenant?: TenantKey): NewLogin {
+    for (const [slot, login] of this.entries) if (this.isOver(login)) this.erase(slot)
+    const slots = tenant !== undefined
+      ? tenantSlots()
+      : Array.from({ length: slotsPerRole }, (_, index) => `${role} ${index}`)
+    const slot = chooseSlot(slots, tenant ?? confirmation.person.name, (one) => {
+      const login = this.entries.get(one)
+      return login && { name: login.tenant ?? login.name, time: login.confirmed_at }
+    })
+    const displaced = this.entries.get(slot)?.name
+    const cookie = makeCookie()
+    this.write(slot, { ...this.recordOf(cookie.secret, confirmation, undefined), tenant })
+    return { ...cookie, displaced }
+  }
+
+  /** A login that has ended in the meantime does not come back. */
+  confirm(secret: string, confirmation: Confirmation): void {
+    const [slot, former] = this.entryOf(secret) ?? []
+    if (slot !== undefined) this.write(slot, { ...this.recordOf(secret, confirmation, former), tenant: former?.tenant })
+  }
+
+  /** Replaces the tokens, and leaves the time of the last confirmation. */
+  keepTokens(secret: string, tokens: KeptTokens): void {
+    const [slot, former] = this.entryOf(secret) ?? []
+    if (slot !== undefined && former !== undefined) this.write(slot, { ...former, sealed: seal(secret, tokens) })
+  }
+
+  /** The role follows from the mappings in force. If they give another tenant now, the login does not count. */
+  holderOf(secret: string): PersonHolder | undefined {
+    const [, login] = this.entryOf(secret) ?? []
+    if (login === undefined || !this.isConfirmed(login, rechecksUntilLapse)) return undefined
+    const { role, tenant: name } = rightsOf(this.settings(), login.groups)
+    const { tenant } = login
+    if (role === undefined) return undefined
+    if (tenant === undefined) return name === undefined ? { by: "person", name: login.name, role } : undefined
+    return isTenantKey(tenant) && tenantNameOf(tenant) === name
+      ? { by: "person", name: login.name, role, tenant }
+      : undefined
+  }
+
+  stateOf(secret: string): LoginState | undefined {
+    const [, login] = this.entryOf(secret) ?? []
+    return login && {
+      name: login.name,
+      // The IV is random.
+      version: login.sealed.slice(0, ivBytes / 3 * 4),
+      isDue: !this.isConfirmed(login, 1),
+      isLapsed: !this.isConfirmed(login, rechecksUntilLapse)
+    }
+  }
+
+  tokensOf(secret: string): KeptTokens | undefined {
+    const [, login] = this.entryOf(secret) ?? []
+    return login && tryOr(() => unseal(secret, login.sealed), undefined)
+  }
+
+  end(secret: string): void {
+    const [slot] = this.entryOf(secret) ?? []
+    if (slot !== undefined) this.erase(slot)
+  }
+
+  /** Ends the logins of a session at the provider, or without `sid` all of a person. Returns their names. */
+  endAll({ sid, sub }: { readonly sid: string | undefined; readonly sub: string | undefined }): ReadonlyArray<string> {
+    const [ofSid, ofSub] = [sid && hashOf(sid), sub && hashOf(sub)]
+    const ended = [...this.entries].filter(([, { sid_sha256, sub_sha256 }]) =>
+      ofSid && sid_sha256 ? sid_sha256 === ofSid : sub_sha256 === ofSub
+    )
+    for (const [slot] of ended) this.erase(slot)
+    return ended.map(([, { name }]) => name)
+  }
+
+  /** The clock of the other node may be ahead. */
+  protected override accept(slot: string, login: PersonLogin, value: Uint8Array): boolean {
+    const confirmed_at = Math.min(this.clock.now(), this.clock.fromSystemTime(login.confirmed_at_system))
+    return super.accept(slot, { ...login, confirmed_at }, value)
+  }
+
+  private recordOf(secret: string, { person, sid, tokens }: Confirmation, former?: PersonLogin): PersonLogin {
+    const [settings, now] = [this.settings(), this.clock.now()]
+    return {
+      name: person.name,
+      cookie_sha256: hashOf(secret),
+      client_sha256: clientHashOf(settings),
+      sub_sha256: hashOf(tokens.sub),
+      sid_sha256: sid === undefined ? former?.sid_sha256 ?? null : hashOf(sid),
+      groups: mappedGroups(settings, person.groups),
+      sealed: seal(secret, tokens),
+      confirmed_at: now,
+      confirmed_at_system: this.clock.toSystemTime(now),
+      age_millis: former === undefined ? 0 : now - openedAt(former)
+    }
+  }
+
+  private isConfirmed({ confirmed_at }: PersonLogin, intervals: number): boolean {
+    const since = this.clock.now() - confirmed_at
+    return since >= 0 && since < intervals * this.settings().recheckMillis
+  }
+
+  private isOver(login: PersonLogin): boolean {
+    return this.clock.now() - openedAt(login) >= loginMillis.person
+  }
+
+  private entryOf(secret: string): readonly [slot: string, login: PersonLogin] | undefined {
+    if (this.entries.size === 0) return undefined
+    const hash = hashOf(secret)
+    for (const entry of this.entries) {
+      const [, login] = entry
+      if (login.cookie_sha256 !== hash) continue
+      return login.client_sha256 === clientHashOf(this.settings()) && !this.isOver(login) ? entry : undefined
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,20 @@
+// Asks for the lease on the recheck of a login. The first node by name decides, unless it does not respond or is of an
+// older release. If two nodes disagree about that for a moment, a person may have to log in again.
+import type { LeaseRequest, LeaseState, RecheckLeases } from "./RecheckLeases.ts"
+import { requestKind } from "../../cluster/requests/RequestKind.ts"
+import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
+
+export const recheckLease = requestKind<LeaseRequest, LeaseState>("recheck lease", { limitMillis: 2_000 })
+
+export const askForLease = async (
+  node: ClusteredNode | undefined,
+  own: RecheckLeases,
+  request: LeaseRequest
+): Promise<LeaseState> => {
+  if (node === undefined) return own.respond(request)
+  for (const peer of [...node.links.peers.keys()].filter((name) => name < node.membership.self).sort()) {
+    const result = await node.requests.ask(recheckLease, peer, request)
+    if ("response" in result) return result.response
+  }
+  return own.respond(request)
+}

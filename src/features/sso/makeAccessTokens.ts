@@ -1,0 +1,72 @@
+// Checks the access tokens of the provider of `[sso]`, which programs send to the API as `Authorization: Bearer`.
+// The broker keeps no state about a token, so it works on every node, and an open stream checks it again.
+import { Effect, Predicate } from "effect"
+import type { AccountRole } from "../../access/accounts/accountRoles.ts"
+import { personOf, personPrincipalName, severalTenants } from "./personOf.ts"
+import type { Claims } from "../../access/tokens/claims.ts"
+import { type KeysHost, roughly } from "../../access/tokens/RemoteKeys.ts"
+import { quoted } from "../../access/tokens/Token.ts"
+import { makeSsoVerifier, mismatch, type TokenVerifier } from "../../access/tokens/TokenVerifier.ts"
+import type { SsoSettings } from "./settings/sso.ts"
+import type { Settings } from "../../config/Settings.ts"
+
+export type TokenCheck =
+  /** `tenant` is a name. */
+  | { readonly _tag: "Person"; readonly name: string; readonly role: AccountRole; readonly tenant?: string }
+  /** "Unavailable": the broker has no keys to check a token with. */
+  | { readonly _tag: "Invalid" | "NoRole" | "Unavailable"; readonly reason: string }
+
+export type CheckAccessToken = (token: string) => Promise<TokenCheck>
+
+/** The keys stay fresh until the scope ends. Fails with a line for the operator. */
+export const makeAccessTokens = Effect.fnUntraced(function* (settings: Settings, host: KeysHost) {
+  const verifier = yield* makeSsoVerifier(settings, "access", host)
+  yield* Effect.forkScoped(verifier.keepFresh)
+  return (token: string) => Effect.runPromise(check(verifier, settings.sso, token))
+})
+
+const check = (verifier: TokenVerifier, sso: SsoSettings, token: string): Effect.Effect<TokenCheck> =>
+  Effect.match(verifier.verify(token), {
+    onFailure: (failure) =>
+      failure._tag === "TokenRefusal"
+        ? { _tag: "Invalid", reason: failure.reason }
+        : { _tag: "Unavailable", reason: failure.message },
+    onSuccess: ({ claims }) => {
+      const reason = claimsError(claims, sso, verifier.options.systemTime())
+      return reason === undefined ? personIn(claims, sso) : { _tag: "Invalid", reason }
+    }
+  })
+
+/** In the order: OpenID Connect, RFC 9068, Microsoft Entra's version 1, and Okta. */
+const clientClaims = ["azp", "client_id", "appid", "cid"]
+
+const claimsError = (claims: Claims, { apiClients, ctlClientId }: SsoSettings, now: number): string | undefined => {
+  // The end of a token has no leeway.
+  const overdueMillis = now - Number(claims["exp"]) * 1_000
+  if (overdueMillis >= 0) return `expired ${roughly(overdueMillis)} ago`
+  const allowed = [ctlClientId, ...apiClients].filter((one) => one !== "")
+  const claim = clientClaims.find((name) => claims[name] !== undefined) ?? "azp"
+  const client = claims[claim]
+  if (!allowed.some((one) => one === client)) {
+    return `${mismatch(claim, allowed, client)}. sso.api_clients lists the clients of the API`
+  }
+  // The audience of an ID token is its client. Some providers mark it in no other way.
+  const isMarked = claims["typ"] === "Bearer" || "scope" in claims || "scp" in claims
+  if (!isMarked && [claims["aud"]].flat().includes(client)) {
+    return "it looks like an ID token, because it is meant for its own client and has no scope"
+  }
+  return "cnf" in claims ? "it is bound to a key (claim cnf), and the API cannot check that" : undefined
+}
+
+const personIn = (claims: Claims, sso: SsoSettings): TokenCheck => {
+  const { groups, isAmbiguous, name, role, tenant } = personOf(sso, claims)
+  if (name === "") return { _tag: "Invalid", reason: "it names nobody (claim sub)" }
+  if (role !== undefined) return { _tag: "Person", name: personPrincipalName(name), role, ...tenant && { tenant } }
+  if (isAmbiguous) return { _tag: "NoRole", reason: `${quoted(name)} has no role: ${severalTenants}` }
+  // Microsoft Entra does this above 200 groups.
+  const advice = Predicate.hasProperty(claims["_claim_names"], "groups")
+    ? "The provider has left out the groups, because they are too many. Use roles of the application"
+    : "sso.administrators and sso.viewers give the roles"
+  const found = `the claims ${quoted(sso.claimRoles)} have ${quoted(groups)}`
+  return { _tag: "NoRole", reason: `${quoted(name)} has no role: ${found}. ${advice}` }
+}

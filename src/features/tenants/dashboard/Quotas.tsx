@@ -1,0 +1,108 @@
+// The quotas of a tenant, how much of them it uses, and the form that sets them.
+import type { TenantQuota } from "../../../access/tenants/Tenant.ts"
+import type { Owners } from "../../../manage/owners/api.ts"
+import type { ShownTenant } from "../api.ts"
+import { quotaUnits } from "../quotaUnits.ts"
+import { bytesText, numberText } from "../../../dashboard/format/numbers.ts"
+import { inPath, withQuery } from "../../../dashboard/state/api.ts"
+import { change, useLive } from "../../../dashboard/state/live.ts"
+import { texts } from "../../../dashboard/texts.ts"
+import { Card } from "../../../dashboard/widgets/Card.tsx"
+import { ctl } from "../../../dashboard/widgets/Copy.tsx"
+import { Action } from "../../../dashboard/widgets/Dialog.tsx"
+import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
+import { Badge } from "../../../dashboard/widgets/notices.tsx"
+import { Table } from "../../../dashboard/widgets/Table.tsx"
+import { quotaTexts as t } from "./texts.ts"
+
+const quotas = Object.keys(quotaUnits) as ReadonlyArray<TenantQuota>
+const units = ["B", "KiB", "MiB", "GiB"]
+
+const amountText = (quota: TenantQuota, value: number): string =>
+  quotaUnits[quota] === "bytes" ? bytesText(value) : numberText(value)
+
+const limitText = (quota: TenantQuota, value = 0): string => value === 0 ? t.none : amountText(quota, value)
+
+/** A size has the largest unit in which it is whole, so the form rounds nothing. */
+const QuotaField = ({ of, quota }: { readonly of: ShownTenant; readonly quota: TenantQuota }) => {
+  const value = of.quotas[quota]
+  const isSize = quotaUnits[quota] === "bytes"
+  const power = !isSize ? 0 : value ? units.findLastIndex((_, at) => value % 1024 ** at === 0) : units.indexOf("MiB")
+  return (
+    <>
+      <Field
+        label={t.names[quota]}
+        name={quota}
+        type="number"
+        defaultValue={value === undefined ? "" : String(value / 1024 ** power)}
+        placeholder={limitText(quota, of.default_quotas[quota])}
+      />
+      {isSize && (
+        <Field label={t.unit(t.names[quota])} name={`${quota} unit`} options={units} defaultValue={units[power]} />
+      )}
+    </>
+  )
+}
+
+/** Sends only what was edited, so it does not undo the change of another administrator. */
+const setQuotas = ({ name, quotas: before }: ShownTenant, field: Fields) => {
+  const entered = (quota: TenantQuota) =>
+    field(quota) === "" ? null : Number(field(quota)) * 1024 ** units.indexOf(field(`${quota} unit`) || "B")
+  const changed = quotas.filter((quota) => entered(quota) !== (before[quota] ?? null))
+  return change("PATCH", `tenants/${inPath(name)}`, {
+    quotas: Object.fromEntries(changed.map((quota) => [quota, entered(quota)]))
+  })
+}
+
+/** In the form, each size is beside its unit. */
+const inForm = quotas.toSorted((one, other) => quotaUnits[one].localeCompare(quotaUnits[other]))
+
+export const Quotas = ({ of: tenant }: { readonly of: ShownTenant }) => {
+  const owner = `tenant ${tenant.name}`
+  const response = useLive<Owners>(withQuery("owners", { owner }))
+  const held: Partial<Record<string, unknown>> = response.value?.owners[0] ?? {}
+  const rows = quotas.map((quota) => ({
+    quota,
+    limit: tenant.quotas[quota] ?? tenant.default_quotas[quota] ?? 0,
+    // The ledger does not hold these two.
+    used: quota === "message_rate" || quota === "history_bytes" ? undefined : Number(held[quota] ?? 0)
+  }))
+  const editing = (
+    <Action
+      words={t.change}
+      subject={tenant.name}
+      manual="docs/reference/tenants.md#quotas"
+      run={(field) => setQuotas(tenant, field)}
+    >
+      <div class="wide pairs">{inForm.map((quota) => <QuotaField key={quota} of={tenant} quota={quota} />)}</div>
+    </Action>
+  )
+  return (
+    <Card title={t.title} command={ctl("owners", owner)} tools={editing}>
+      <Table
+        response={response}
+        rows={response.value && rows}
+        keyOf={(row) => row.quota}
+        columns={[
+          { title: texts.columns.name, cell: ({ quota }) => t.names[quota] },
+          {
+            title: t.used,
+            kind: "number",
+            cell: ({ limit, quota, used }) =>
+              used === undefined
+                ? "–"
+                : limit > 0 && used >= limit
+                ? <Badge tone="warn">{amountText(quota, used)}</Badge>
+                : amountText(quota, used)
+          },
+          {
+            title: t.quota,
+            kind: "number",
+            cell: ({ limit, quota }) =>
+              limitText(quota, limit) + (tenant.quotas[quota] === undefined ? ` (${t.default})` : "")
+          }
+        ]}
+      />
+    </Card>
+  )
+}

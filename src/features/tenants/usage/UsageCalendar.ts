@@ -1,0 +1,28 @@
+// Says to which day usage belongs. It follows a step of the system clock only when that has lasted for an hour, so a
+// short error moves nothing. While the system clock is unset, the broker's own clock gives the day.
+import type { SteadyClock } from "../../../base/otp/SteadyClock.ts"
+import { type Day, dayOf } from "./UsageRecord.ts"
+
+const trustMillis = 60 * 60_000
+
+export class UsageCalendar {
+  private readonly clock: Pick<SteadyClock, "behind" | "isSystemSet" | "now">
+  /** The trusted distance between the two clocks. Undefined until the system clock was set. */
+  private behind: number | undefined
+  private differsSince: number | undefined
+
+  constructor(clock: UsageCalendar["clock"]) {
+    this.clock = clock
+  }
+
+  today(): Day {
+    const { behind, isSystemSet } = this.clock
+    const now = this.clock.now()
+    if (!isSystemSet || behind === this.behind) this.differsSince = undefined
+    else if (this.behind === undefined || now - (this.differsSince ??= now) >= trustMillis) {
+      this.behind = behind
+      this.differsSince = undefined
+    }
+    return dayOf(now + (this.behind ?? 0))
+  }
+}

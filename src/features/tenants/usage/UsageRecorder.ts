@@ -1,0 +1,155 @@
+// Books the traffic of tenants and what they hold to the present day, and adds the traffic up for the metrics.
+// It has no timer. It writes at most once a minute, and only the records that have changed.
+import { Effect, FiberSet, type Scope } from "effect"
+import type { TenantKey } from "../../../config/tenantNames.ts"
+import { type Owner, tenantOfOwner, tenantOwner } from "../../../metrics/ledger/Owner.ts"
+import type { TrafficRecorder } from "../../../metrics/ledger/TenantTraffic.ts"
+import type { Family } from "../../../metrics/Family.ts"
+import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
+import { getOrInsert, increment } from "../../../base/std/collections.ts"
+import type { Signal } from "../../../base/std/hooks.ts"
+import { monitorOf } from "../../../manage/health/AlertMonitor.ts"
+import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import { type Holdings, TenantMetrics } from "./TenantMetrics.ts"
+import { UsageCalendar } from "./UsageCalendar.ts"
+import { randomId, type UsageLog, usageLogOf } from "./UsageLog.ts"
+import { addTraffic, type Day, emptyRecord, type UsageRecord } from "./UsageRecord.ts"
+
+/** The monitor's rounds come every 10 s while there is traffic, and can be a little early. */
+const saveMillis = 55_000
+/** A sample visits all tenants. So with 10,000 of them, requests cause one in a second at most. */
+const tenantsPerMillisecond = 10
+
+/** `onStop` comes before the clients are disconnected. */
+export const recordUsage = Effect.fnUntraced(function* (
+  node: ManagedNode,
+  onStop: Signal
+): Effect.fn.Return<void, never, Scope.Scope> {
+  const { journal, ledger, log, scheduler } = node.services
+  const usageLog = usageLogOf(node)
+  const warn = ({ message: reason }: { readonly message: string }) =>
+    Effect.sync(() => log.warning("store: the usage of tenants cannot be read", { reason }, upkeepFailed))
+  const store = yield* Effect.catch(usageLog.storeId, (failure) => Effect.as(warn(failure), randomId()))
+  const recorder = new UsageRecorder(node, store)
+  const fork = yield* FiberSet.makeRuntime()
+  let savedAt = scheduler.now
+  let prunedOn = ""
+  monitorOf(node).afterRound.listen(() => {
+    recorder.collect()
+    if (scheduler.now - savedAt < saveMillis) return
+    savedAt = scheduler.now
+    recorder.sample()
+    usageLog.save()
+    if (prunedOn !== recorder.day) fork(Effect.catch(usageLog.prune(prunedOn = recorder.day), warn))
+  })
+  let readableAt = 0
+  usageLog.beforeRead.listen(() => {
+    if (scheduler.now < readableAt) return recorder.collect()
+    readableAt = scheduler.now + Math.floor(node.builtIn.tenants.size / tenantsPerMillisecond)
+    recorder.sample()
+  })
+  usageLog.beforeMove.listen(() => recorder.closeRecords())
+  onStop.listen(() => recorder.sample())
+  journal.beforeBatch((needsAll) => {
+    if (!needsAll) return false
+    recorder.collect()
+    usageLog.save()
+    return false
+  })
+  ledger.traffic.recorder.set(recorder)
+})
+
+class UsageRecorder implements TrafficRecorder {
+  day: Day
+  private run = randomId()
+  private readonly open = new Map<TenantKey, UsageRecord>()
+  private readonly node: ManagedNode
+  private readonly store: string
+  private readonly log: UsageLog
+  private readonly calendar: UsageCalendar
+  private readonly totals: TenantMetrics
+
+  constructor(node: ManagedNode, store: string) {
+    this.node = node
+    this.store = store
+    this.log = usageLogOf(node)
+    this.calendar = new UsageCalendar(node.services.scheduler.clock)
+    this.day = this.calendar.today()
+    this.totals = new TenantMetrics(node)
+  }
+
+  connectionsOf(tenant: TenantKey): number {
+    const { services: { tallies }, sessions: { admission: { remote } } } = this.node
+    const owner = tenantOwner(tenant)
+    return tallies.tallyOf("connections").of(owner) + (remote.value?.countOf("connections", owner) ?? 0)
+  }
+
+  metrics(): ReadonlyArray<Family> {
+    this.collect()
+    return this.totals.families(this.holdings())
+  }
+
+  /** Takes the traffic since the last call. It counts for the day of that call. */
+  collect(): void {
+    for (const [tenant, traffic] of this.node.services.ledger.traffic.take()) {
+      addTraffic(this.change(tenant), traffic)
+      this.totals.add(tenant, traffic)
+    }
+    const today = this.calendar.today()
+    if (today === this.day) return
+    this.day = today
+    this.closeRecords()
+  }
+
+  /** Notes what each tenant holds now. The state of a node that leaves counts on the members that take it. */
+  sample(): void {
+    this.collect()
+    if ((this.node.clusteredNode?.state ?? "member") !== "member") return
+    const { connections, held, retained } = this.holdings()
+    for (const tenant of new Set([...this.open.keys(), ...connections.keys(), ...held.keys(), ...retained.keys()])) {
+      const known = this.open.get(tenant)
+      const peak_connections = Math.max(known?.peak_connections ?? 0, this.connectionsOf(tenant))
+      const [held_bytes, retained_bytes] = [held.get(tenant) ?? 0, retained.get(tenant) ?? 0]
+      const isSame = known?.peak_connections === peak_connections && known.held_bytes === held_bytes &&
+        known.retained_bytes === retained_bytes
+      if (!isSame) Object.assign(this.change(tenant), { peak_connections, held_bytes, retained_bytes })
+    }
+  }
+
+  /** Later usage goes into new records. */
+  closeRecords(): void {
+    this.collect()
+    this.open.clear()
+    this.run = randomId()
+  }
+
+  private change(tenant: TenantKey): UsageRecord {
+    const record = getOrInsert(this.open, tenant, () => emptyRecord(`${this.day} ${tenant} ${this.run}`, this.store))
+    record.at = Math.max(record.at + 1, this.node.services.scheduler.now)
+    this.log.put(record)
+    return record
+  }
+
+  private holdings(): Holdings {
+    const { ledger: { hasTenants, held }, streams, tallies } = this.node.services
+    const history = new Map(
+      Array.from(streams.ofTenants.keys(), (key) => [tenantOwner(key), streams.ofTenants.bytesOf(key)])
+    )
+    return {
+      connections: ofTenants(...hasTenants ? [tallies.tallyOf("connections").byOwner] : []),
+      held: ofTenants(held.queued_bytes.byOwner, held.delayed_bytes.byOwner, history),
+      retained: ofTenants(held.retained_bytes.byOwner)
+    }
+  }
+}
+
+const ofTenants = (...all: ReadonlyArray<ReadonlyMap<Owner, number>>): ReadonlyMap<TenantKey, number> => {
+  const sums = new Map<TenantKey, number>()
+  for (const byOwner of all) {
+    for (const [owner, amount] of byOwner) {
+      const tenant = tenantOfOwner(owner)
+      if (tenant !== undefined && amount > 0) increment(sums, tenant, amount)
+    }
+  }
+  return sums
+}

@@ -1,0 +1,63 @@
+// Turns the alerts of this node into rows.
+import { shownClient, shownId, shownTenant } from "../../config/sessionIds.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { type AlertRow, othersInRow } from "../../metrics/AlertRow.ts"
+import { type Alert, otherSubjects, thisNode } from "../../metrics/Alerts.ts"
+import type { Scope } from "../Scope.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { systemTimesOf } from "../../features/alerts/alertRecord.ts"
+import { isInForce, silenceKind, silenceName } from "./Silence.ts"
+
+const subjectOf = (node: ManagedNode, { subject }: Alert): string =>
+  subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : subject
+
+/** In ms since 1970. */
+export const systemNow = ({ services: { scheduler: { clock } } }: ManagedNode): number =>
+  clock.toSystemTime(clock.now())
+
+/** The name of a node with workers stands for all of them. */
+const isSilenced = (node: ManagedNode, alert: Alert): boolean => {
+  const silences = node.builtIn.records.of(silenceKind)
+  if (silences.size === 0) return false
+  const subject = subjectOf(node, alert)
+  const subjects = [null, subject, alert.subject === thisNode ? nodeOfWorker(subject) : null]
+  return subjects.flatMap((one) => [silenceName(alert.kind.name, one), silenceName(null, one)]).some((name) => {
+    const silence = silences.find(name)
+    return silence !== undefined && isInForce(silence, systemNow(node))
+  })
+}
+
+export const alertRow = (node: ManagedNode, alert: Alert): AlertRow => {
+  const { count, detail, kind } = alert
+  return {
+    id: alert.id,
+    node: alert.node ?? nodeName(node),
+    kind: kind.name,
+    subject: subjectOf(node, alert),
+    severity: kind.severity,
+    title: kind.title,
+    message: kind.describe?.(count, detail) ?? detail,
+    advice: kind.advice,
+    manual: kind.manual,
+    ...systemTimesOf(alert, node.services.scheduler.clock),
+    count,
+    needs_acknowledgement: kind.ends === "acknowledgement",
+    acknowledged_by: alert.acknowledgedBy ?? null,
+    silenced: isSilenced(node, alert),
+    ...alert.clientId === undefined ? {} : { client_id: shownId(alert.clientId), ...shownTenant(alert.clientId) }
+  }
+}
+
+export const activeRows = (node: ManagedNode): ReadonlyArray<AlertRow> =>
+  node.services.log.alerts.active.map((alert) => alertRow(node, alert))
+
+/** A tenant gets the alerts whose subject is one of its clients. Those about several clients may name others. */
+export const rowsIn = (node: ManagedNode, scope: Scope, alerts: ReadonlyArray<Alert>): ReadonlyArray<AlertRow> =>
+  alerts.flatMap((alert) => {
+    const { clientId = "", subject } = alert
+    if (!scope.has(clientId)) return []
+    if (!scope.isConfined) return alertRow(node, alert)
+    if (subject !== shownClient(clientId)) return []
+    const { tenant: _, ...row } = alertRow(node, alert)
+    return { ...row, subject: shownId(clientId), acknowledged_by: row.acknowledged_by && "the operator" }
+  })

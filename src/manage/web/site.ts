@@ -1,0 +1,104 @@
+// Responds to the requests to the HTTP listener. Each part of the site responds to the paths that it knows. This file
+// is loaded at the first request, so a broker without requests spends no memory on it.
+// Only these need no credentials: the description of the API, the files and the login of the dashboard, the manual, and
+// the metrics if `http.open_metrics` allows it. Health checks do not come here.
+import type { HttpHandler } from "../../broker/http/HttpServer.ts"
+import { upgradeOf } from "../../broker/http/Upgrade.ts"
+import { type ApiHandler, closedToTenants, type Principal } from "../Principal.ts"
+import { allNodes } from "../server/allNodes.ts"
+import { lazyApi } from "../server/lazyApi.ts"
+import { showsPayloads } from "../server/ManagedNode.ts"
+import { lockAdvice, lockReason } from "../../store/Losses.ts"
+import { ctlLoginPart } from "../../features/sso/ctlLoginPart.ts"
+import { dashboardPart } from "./dashboard/dashboardPart.ts"
+import { docsPart } from "./docsPage.ts"
+import { emqxPart } from "../../features/compat/emqxApi/emqxPart.ts"
+import { type IdentifyParts, type IdentifyPrincipal, identifyPrincipal } from "./identifyPrincipal.ts"
+import { tokenHeader } from "./loginCookie.ts"
+import { manualPart } from "./manual/manualPart.ts"
+import { metricsPart } from "./metrics/metricsPart.ts"
+import { refusePage, withOrigin } from "./pageGuard.ts"
+import { publishPart } from "./publish/publishPart.ts"
+import { reportRefusedPage } from "./reportRefusedPage.ts"
+import { errorResponse } from "./responses.ts"
+import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
+import { recheckLogins } from "../../features/sso/recheckLogins.ts"
+import { whileAllowed } from "./whileAllowed.ts"
+
+export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api">): HttpHandler => {
+  const { clientHooks } = parts.node.services
+  const [recheck, identifyAtOnce] = [recheckLogins(parts), identifyPrincipal({ ...parts, clientHooks })]
+  const identify: IdentifyPrincipal = async (request, ...rest) => {
+    await recheck(request)
+    return identifyAtOnce(request, ...rest)
+  }
+  const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
+  const siteParts: ReadonlyArray<SitePart> = [
+    metricsPart(parts.node, parts.settings),
+    docsPart(() => parts.settings().http),
+    dashboardPart({ ...parts, api }),
+    ctlLoginPart(parts.settings),
+    manualPart(parts),
+    publishPart({ ...parts, api }),
+    apiPart(api),
+    // This part comes last, because it responds to all paths below /api/v5.
+    emqxPart({ ...parts, api, identify })
+  ]
+  /** A stream ends when one of these changes. */
+  const rightsOf = ({ mountpoint, name, role, subject, tenant }: Principal): string =>
+    `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${tenant} ${mountpoint}`
+  return async (request, remote) => {
+    if (parts.node.losses.isLocked) {
+      return errorResponse(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
+    }
+    const { closedBecause } = parts.node.catchUp
+    if (closedBecause !== undefined) {
+      return errorResponse(503, "NotReady", `Requests are refused, because ${closedBecause}.`, { "retry-after": "1" })
+    }
+    const rules = parts.settings().http
+    const refused = refusePage(request, rules, (reason) => reportRefusedPage(parts, { remote, request }, reason))
+    if (refused !== undefined) return refused
+    const url = new URL(request.url)
+    const began = performance.now()
+    let rights: string | undefined
+    const principalOfAnyTenant = async () => {
+      const found = await identify(request, remote)
+      if (!(found instanceof Response)) rights = rightsOf(found)
+      // The dashboard has its own form. With this header the browser would ask for a password too.
+      else if (request.headers.has(tokenHeader)) found.headers.delete("www-authenticate")
+      return found
+    }
+    const principal = async () => {
+      const found = await principalOfAnyTenant()
+      return found instanceof Response || found.tenant === undefined
+        ? found
+        : errorResponse(403, "Forbidden", closedToTenants)
+    }
+    const isStillAllowed = async () => {
+      const found = await identify(request, remote, { ageMillis: performance.now() - began })
+      return !(found instanceof Response) && rightsOf(found) === rights
+    }
+    const asked: SiteRequest = { request, url, remote, principal, principalOfAnyTenant, isStillAllowed }
+    for (const part of siteParts) {
+      const pending = part(asked)
+      if (pending === undefined) continue
+      const ofPart = await pending
+      if (upgradeOf(ofPart) !== undefined) return ofPart
+      const response = withOrigin(request, ofPart, rules)
+      return rights === undefined ? response : whileAllowed(response, isStillAllowed)
+    }
+    return withOrigin(request, notFound(url.pathname), rules)
+  }
+}
+
+/** The paths below /api/v2 to /api/v4 are those of EMQ and EMQX. */
+const notFound = (path: string): Response => {
+  const text = /^\/api\/v[234]\//.test(path) ? `This broker does not support ${path}.` : `There is nothing at ${path}.`
+  return errorResponse(404, "NotFound", `${text} /docs describes the API, which is below /api/v1/.`)
+}
+
+/** The management API, which `emqttd ctl` uses too. In a cluster the responses are those of all nodes. */
+const apiPart = (api: ApiHandler): SitePart => ({ principalOfAnyTenant, request, url }) =>
+  url.pathname.startsWith("/api/v1/")
+    ? principalOfAnyTenant().then((found) => found instanceof Response ? found : api(request, found))
+    : undefined

@@ -1,9 +1,0 @@
-// The sink for InfluxDB.
-import { serverFields, sinkType, webFields } from "../../../config/sections/sinkType.ts"
-
-export const declaration = sinkType({
-  note: "also other databases that read its line protocol",
-  fields: { ...webFields, password: serverFields.password },
-  form: { usual: { url: "", password: "" } },
-  database: "influx"
-})

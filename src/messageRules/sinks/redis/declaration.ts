@@ -1,8 +1,0 @@
-// The sink for Redis and Valkey.
-import { databaseFields, sinkType } from "../../../config/sections/sinkType.ts"
-
-export const declaration = sinkType({
-  fields: databaseFields,
-  form: { usual: { url: "redis://host", password: "" }, schemes: ["redis", "rediss"] },
-  database: "redis"
-})
