@@ -47,6 +47,7 @@ import { type Backups, makeBackups } from "../features/backups/schedule/makeBack
 import { meetPeers } from "./cluster/meetPeers.ts"
 import { AwaitWorkers, meetWorkers } from "./cluster/meetWorkers.ts"
 import { type Extensions, listExtensions, startExtensions } from "./extensions.ts"
+import { features } from "./features.ts"
 import { startHomeAssistant } from "../features/homeAssistant/startHomeAssistant.ts"
 import { HttpListeners, lazySite } from "./http/HttpListeners.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
@@ -112,6 +113,7 @@ const startFailed = ({ exitCode = 74, message }: { readonly message: string; rea
   new BrokerStartFailed({ message, exitCode })
 
 export class Broker {
+  readonly features = features
   readonly services: ConnectionServices
   readonly sessions: Sessions
   readonly devices: Devices

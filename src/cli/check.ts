@@ -79,4 +79,5 @@ const responseTopicWarnings = ({ originOf, settings: { bridges, listeners } }: L
 const pluginWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
   settings.plugins.directory === ""
     ? Effect.succeed([])
-    : Effect.flatMap(Effect.promise(() => import("../features/plugins/checkPlugins.ts")), (code) => code.checkPlugins(settings))
+    : Effect.flatMap(Effect.promise(() => import("../features/plugins/checkPlugins.ts")), (code) =>
+      code.checkPlugins(settings))

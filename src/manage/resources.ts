@@ -43,7 +43,10 @@ export const resources = [
   resource(() => import("../features/tenants/usage/api.ts"), () => import("../features/tenants/usage/handlers.ts")),
   resource(() => import("./users/api.ts"), () => import("./users/handlers.ts")),
   resource(() => import("./removal/api.ts"), () => import("./removal/handlers.ts")),
-  resource(() => import("../features/devices/onboarding/api.ts"), () => import("../features/devices/onboarding/handlers.ts")),
+  resource(
+    () => import("../features/devices/onboarding/api.ts"),
+    () => import("../features/devices/onboarding/handlers.ts")
+  ),
   resource(() => import("./accessRules/api.ts"), () => import("./accessRules/handlers.ts")),
   resource(() => import("./activation/api.ts"), () => import("./activation/handlers.ts")),
   resource(() => import("./keys/api.ts"), () => import("./keys/handlers.ts")),

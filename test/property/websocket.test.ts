@@ -9,7 +9,12 @@ import {
   maskedControl,
   putMasked
 } from "../../src/base/platform/outbound/openWebSocket.ts"
-import { closeFrame, longestFrameHeader, pongFrame, putHeaderBefore } from "../../src/base/platform/websocket/encodeFrame.ts"
+import {
+  closeFrame,
+  longestFrameHeader,
+  pongFrame,
+  putHeaderBefore
+} from "../../src/base/platform/websocket/encodeFrame.ts"
 import { FrameDecoder } from "../../src/base/platform/websocket/FrameDecoder.ts"
 import { Random } from "../mqtt/generators.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"

@@ -1,4 +1,4 @@
-// The test files that run on Deno. They reach code that differs between Bun and Deno: `src/base/platform/`, and the `node:`
+// The test files that run on Deno. They reach code that differs between Bun and Deno: `src/platform/`, and the `node:`
 // modules, which each runtime implements itself. `make test-deno-all` runs all files.
 
 /** `make test-deno`: each part of the runtime, with its own tests. */

@@ -35,7 +35,7 @@ const groups = {
     "access/authentication/databaseAuthenticators",
     "{connection,e2e,tenants}/databases",
     "bridge/{cloud,loopsMosquitto,remoteBrokers}",
-    "features/kafka/source/*",
+    "bridge/kafka/*",
     "kafka/{builds,client,logins,sink*}",
     "library/crash",
     "listener/tlsErrors",

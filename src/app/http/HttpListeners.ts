@@ -16,7 +16,12 @@ import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { givesWay, httpDefaults } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import type { HttpError } from "../../broker/http/HttpConnection.ts"
-import { type HttpHandler, HttpServer, type HttpServerOptions, type HttpServerRules } from "../../broker/http/HttpServer.ts"
+import {
+  type HttpHandler,
+  HttpServer,
+  type HttpServerOptions,
+  type HttpServerRules
+} from "../../broker/http/HttpServer.ts"
 import { proxyLoginOf } from "../../broker/http/proxyLogin.ts"
 import { bind } from "../../broker/listener/bind.ts"
 import { encryptedTransport, type ListenerFailed, plainTransport } from "../../broker/listener/transport.ts"

@@ -3,7 +3,12 @@
 // Invariant: only one change runs at a time. A change of one listener does not affect clients of another, and a failed
 // change leaves the listener as it was.
 import { Effect, Exit, Latch, Scope, Semaphore } from "effect"
-import { defaultListener, defaultWebSocketListener, type ListenerSettings, type Settings } from "../../config/Settings.ts"
+import {
+  defaultListener,
+  defaultWebSocketListener,
+  type ListenerSettings,
+  type Settings
+} from "../../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { raisedBeside, setupProblem } from "../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"

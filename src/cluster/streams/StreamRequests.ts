@@ -4,7 +4,13 @@ import { Effect } from "effect"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import type { LocalSource } from "../../broker/stream/reading/LocalSource.ts"
-import type { Absence, LogRequestName, LogRequests, LogSource, Responses } from "../../broker/stream/reading/LogSource.ts"
+import type {
+  Absence,
+  LogRequestName,
+  LogRequests,
+  LogSource,
+  Responses
+} from "../../broker/stream/reading/LogSource.ts"
 import { FrameKind } from "../Bus.ts"
 import type { PeerRequests } from "../requests/PeerRequests.ts"
 import { longFrames, requestKind } from "../requests/RequestKind.ts"

@@ -19,11 +19,19 @@ import { plainText } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { AcmeConcerns, AcmeFields, AcmeHelp, hasDomains, useAcmeConcerns } from "../../features/certificates/dashboard/Acme.tsx"
+import {
+  AcmeConcerns,
+  AcmeFields,
+  AcmeHelp,
+  hasDomains,
+  useAcmeConcerns
+} from "../../features/certificates/dashboard/Acme.tsx"
 import { CaButton, Files } from "./Files.tsx"
 
 const Cas = onDemand(async () => (await import("../../features/certificates/dashboard/Cas.tsx")).Cas)
-const ClientCertificates = onDemand(async () => (await import("../../features/certificates/dashboard/ClientCertificates.tsx")).ClientCertificates)
+const ClientCertificates = onDemand(async () =>
+  (await import("../../features/certificates/dashboard/ClientCertificates.tsx")).ClientCertificates
+)
 
 const t = texts.listeners
 const manual = "docs/reference/listeners.md"

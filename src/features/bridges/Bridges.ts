@@ -15,7 +15,11 @@ import {
   remoteClientId
 } from "../../config/sessionIds.ts"
 import type { BridgeSettings, Settings } from "../../config/Settings.ts"
-import { type ConnectionServices, publishLimitsOf, zonedConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import {
+  type ConnectionServices,
+  publishLimitsOf,
+  zonedConnectionServices
+} from "../../broker/connection/ConnectionServices.ts"
 import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
 import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
 import type { Extension, ExtensionHost } from "../../manage/feature/Extension.ts"

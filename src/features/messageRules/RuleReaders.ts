@@ -5,7 +5,13 @@ import { Effect } from "effect"
 import { ruleClientId } from "../../config/sessionIds.ts"
 import type { MessageRuleSettings } from "../../config/Settings.ts"
 import { outletFor } from "../../broker/connection/ConnectionServices.ts"
-import { type ConsumerParts, nowhere, type RefusedFilter, retired, SessionClient } from "../../broker/consumer/SessionClient.ts"
+import {
+  type ConsumerParts,
+  nowhere,
+  type RefusedFilter,
+  retired,
+  SessionClient
+} from "../../broker/consumer/SessionClient.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"

@@ -2,7 +2,14 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
-import { listFlags, namedArgument, optionalArgument, sortFlag, tenantOfClient, textFlag } from "../../base/terminal/flags.ts"
+import {
+  listFlags,
+  namedArgument,
+  optionalArgument,
+  sortFlag,
+  tenantOfClient,
+  textFlag
+} from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
 import { payloadLines } from "../retained/ctl.ts"

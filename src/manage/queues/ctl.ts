@@ -3,7 +3,14 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { counted } from "../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
-import { listFlags, numberFlag, optionalArgument, switchFlag, tenantOfClient, textFlag } from "../../base/terminal/flags.ts"
+import {
+  listFlags,
+  numberFlag,
+  optionalArgument,
+  switchFlag,
+  tenantOfClient,
+  textFlag
+} from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { QueueDeletion, QueueDeletionQuery, QueuedMessage, QueuePage, QueueQuery } from "./api.ts"

@@ -3,7 +3,12 @@
 // saved channel and a token are tested as they are, because these tests have to show what would really happen.
 import { Effect } from "effect"
 import { adviceFor, certificateText, stepText } from "../../features/bridges/dryRun/stepText.ts"
-import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "../../features/bridges/dryRun/tryRemote.ts"
+import {
+  type AddressDryRun,
+  dryRunClientId,
+  type StepFailed,
+  tryAddress
+} from "../../features/bridges/dryRun/tryRemote.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { BridgeSettings, Settings, SinkSettings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
@@ -32,7 +37,12 @@ import type {
   TrialsApi
 } from "./api.ts"
 import { tryChannel } from "../../features/alerts/channels/tryChannel.ts"
-import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } from "../../features/messageRules/tryDraftRule.ts"
+import {
+  proposeDraftTable,
+  requireTableName,
+  tableDialectOf,
+  tryDraftRule
+} from "../../features/messageRules/tryDraftRule.ts"
 import { trySso } from "../../features/sso/trySso.ts"
 
 const maxDryRuns = 16

@@ -12,7 +12,12 @@ import {
   credentialsKey
 } from "../../access/authentication/Authentication.ts"
 import { withToken } from "../../access/rules/clientClaims.ts"
-import { type Allow, checkedUserName, type Credentials, type Verdict } from "../../access/authentication/Authenticator.ts"
+import {
+  type Allow,
+  checkedUserName,
+  type Credentials,
+  type Verdict
+} from "../../access/authentication/Authenticator.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
 import type { ApiKey } from "../../access/keys/ApiKey.ts"
 import { nobodyKnown, type RuleFile, type Subject } from "../../access/rules/Rule.ts"

@@ -15,7 +15,11 @@ import {
   tlsMisconfigured,
   tlsUnusable
 } from "../../../src/broker/listener/alerts.ts"
-import { type CertifiedKey, makeCa, makeCertificate } from "../../../src/broker/listener/certificates/makeCertificate.ts"
+import {
+  type CertifiedKey,
+  makeCa,
+  makeCertificate
+} from "../../../src/broker/listener/certificates/makeCertificate.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"

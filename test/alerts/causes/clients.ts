@@ -7,7 +7,12 @@ import { onTestFinished } from "vitest"
 import { accessDenied, authenticatorFailing, clientsLockedOut, strangersRefused } from "../../../src/access/alerts.ts"
 import { exportTelemetry } from "../../../src/features/telemetry/exportTelemetry.ts"
 import { openTelemetrySettings } from "../../../src/features/telemetry/openTelemetry.ts"
-import { clientLoop, clientsReconnecting, clientStuck, controlCharacter } from "../../../src/broker/connection/alerts.ts"
+import {
+  clientLoop,
+  clientsReconnecting,
+  clientStuck,
+  controlCharacter
+} from "../../../src/broker/connection/alerts.ts"
 import { addressLimit } from "../../../src/broker/listener/alerts.ts"
 import { settingsWarning } from "../../../src/manage/config/alerts.ts"
 import { deviceListFull } from "../../../src/features/devices/alerts.ts"

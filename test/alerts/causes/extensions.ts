@@ -6,7 +6,12 @@ import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/features/bridg
 import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
 import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
 import type { MessageRuleSettings } from "../../../src/config/Settings.ts"
-import { deadLetters, messageRuleFaulty, messageRuleNotice, sinkFailing } from "../../../src/features/messageRules/alerts.ts"
+import {
+  deadLetters,
+  messageRuleFaulty,
+  messageRuleNotice,
+  sinkFailing
+} from "../../../src/features/messageRules/alerts.ts"
 import { pluginDown } from "../../../src/features/plugins/alerts.ts"
 import { openInbox } from "../../notify/Inbox.ts"
 import { adminCall } from "../../support/adminCall.ts"

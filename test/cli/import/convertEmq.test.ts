@@ -1,7 +1,12 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Conversion } from "../../../src/features/compat/import/Conversion.ts"
 import { convertEmq } from "../../../src/features/compat/import/convertEmq.ts"
-import { type FlatSetting, flattenHocon, flattenLines, flattenTerms } from "../../../src/features/compat/import/flatSettings.ts"
+import {
+  type FlatSetting,
+  flattenHocon,
+  flattenLines,
+  flattenTerms
+} from "../../../src/features/compat/import/flatSettings.ts"
 import { hocon, read } from "./converted.ts"
 
 const releases = new Map([["emqttd.config", 1], ["emq.conf", 2], ["emqx.conf", 5]])

@@ -58,11 +58,11 @@ const imports = `import { Effect } from "effect"; import { simulated } from ${JS
 
 /** The new source of each module, by its path below src. */
 const replacements: Record<string, (source: string) => string> = {
-  "platform/runtimeTcp.ts": () =>
+  "base/platform/runtimeTcp.ts": () =>
     `${imports} export const tcp = { listen: ({ address, port }, handlers) =>
       Effect.acquireRelease(Effect.sync(() => simulated.network.listen(port, handlers, address)), ({ stop }) => Effect.sync(stop))
         .pipe(Effect.map(({ port, stop }) => ({ address, port, stop: Effect.sync(stop) }))) }`,
-  "platform/outbound/connect.ts": (source) =>
+  "base/platform/outbound/connect.ts": (source) =>
     `${imports} ${source.replace("export const connect =", "const realConnect =")}
     export const connect = (...given) => simulated.network.connect(...given)`,
   "cluster/routes/ClientPacer.ts": (source) =>
@@ -78,8 +78,8 @@ const replacements: Record<string, (source: string) => string> = {
   // Names of one letter keep the trace short.
   "config/sections/node.ts": (source) => source.replace("value.length <= 255", "value.length === 1 || $&"),
   "app/store/spaceWarnings.ts": (source) => source.replace(/^const reachableBytes = .*/m, "$& return Infinity"),
-  "platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40, isMemorySmall = () => false",
-  "platform/openFileLimit.ts": () => "export const openFileLimit = () => Infinity",
+  "base/platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40, isMemorySmall = () => false",
+  "base/platform/openFileLimit.ts": () => "export const openFileLimit = () => Infinity",
   "store/aliveFile.ts": () =>
     `${imports} export const aliveAt = () => Effect.succeed(0), markingAlive = () => Effect.never`,
   "cluster/links/localSecret.ts": (source) =>

@@ -21,12 +21,12 @@ const batches = {
   "cluster/sessions/reconcile/WillBackup.ts": { willsPerTick: 1 },
   "cluster/sessions/reconcile/WillCopies.ts": { frameBytes: 50, sessionsPerTick: 2 },
   "cluster/streams/LogHandOver.ts": { blocksAtOnce: 1 },
-  "session/groups/GiveBack.ts": { pageSize: 3 },
-  "session/groups/GroupQueue.ts": { messagesPerTurn: 3 },
-  "session/move/DedupWindow.ts": { endedAtOnce: 2 },
-  "session/move/SessionReadout.ts": { smallPage: 4 },
-  "session/outgoing/Backlog.ts": { smallPage: 8, absentPage: 2, freshAtMost: 8 },
-  "session/streams/StreamReaders.ts": { messagesPerTurn: 4 },
+  "broker/session/groups/GiveBack.ts": { pageSize: 3 },
+  "broker/session/groups/GroupQueue.ts": { messagesPerTurn: 3 },
+  "broker/session/move/DedupWindow.ts": { endedAtOnce: 2 },
+  "broker/session/move/SessionReadout.ts": { smallPage: 4 },
+  "broker/session/outgoing/Backlog.ts": { smallPage: 8, absentPage: 2, freshAtMost: 8 },
+  "broker/session/streams/StreamReaders.ts": { messagesPerTurn: 4 },
   "store/eachRecord.ts": { rowsPerPage: 3 }
 }
 

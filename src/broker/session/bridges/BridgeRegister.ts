@@ -2,7 +2,12 @@
 // name under which remote brokers know this cluster. Each entry is a record of the store, and the cluster copies it to
 // all nodes. Owned by Sessions.
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
-import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "../../../features/bridges/settings/madeBridges.ts"
+import {
+  decodeMade,
+  encodeMade,
+  type MadeBridge,
+  madeBridgeName
+} from "../../../features/bridges/settings/madeBridges.ts"
 import { bridgeZone } from "../../../config/sessionIds.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import type { RecordKind } from "../../../store/RecordKind.ts"

@@ -7,7 +7,13 @@ import { type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
 import { clientLimit } from "../../../metrics/generalAlerts.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest, Unsubscribe } from "../../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
-import { hasMoreBytes, hasMoreLevels, hasWildcard, parseSharedFilter, validateTopicFilter } from "../../../mqtt/Topic.ts"
+import {
+  hasMoreBytes,
+  hasMoreLevels,
+  hasWildcard,
+  parseSharedFilter,
+  validateTopicFilter
+} from "../../../mqtt/Topic.ts"
 import { isShared, type Subscription } from "../../router/Subscription.ts"
 import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"

@@ -3,13 +3,7 @@
 import { Console, Effect } from "effect"
 import { savedIdentity } from "../../../broker/session/bridges/bridgeIdentity.ts"
 import { adviceFor, certificateJson, certificateText, stepJson, stepText } from "../dryRun/stepText.ts"
-import {
-  type AddressDryRun,
-  dryRunClientId,
-  type StepFailed,
-  type StepName,
-  tryAddress
-} from "../dryRun/tryRemote.ts"
+import { type AddressDryRun, dryRunClientId, type StepFailed, type StepName, tryAddress } from "../dryRun/tryRemote.ts"
 import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import { remoteClientId } from "../../../config/sessionIds.ts"
 import type { BridgeSettings, Settings } from "../../../config/Settings.ts"

@@ -2,7 +2,13 @@
 // loop, and values that a cloud service refuses. Pure; used by decodeSettings, and for a bridge that the management API
 // adds.
 import { Redacted } from "effect"
-import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../../mqtt/Topic.ts"
+import {
+  hasWildcard,
+  isSystemTopic,
+  parseSharedFilter,
+  validateTopicFilter,
+  validateTopicName
+} from "../../../mqtt/Topic.ts"
 import { intersection, overlaps } from "../../../mqtt/topicRelations.ts"
 import { type DialAddress, dialAddress } from "../../../base/platform/outbound/dialAddress.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"

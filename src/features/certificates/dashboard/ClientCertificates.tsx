@@ -1,10 +1,6 @@
 // The certificates that the broker has issued to clients. The key of a new one can be downloaded until the card closes.
 import { useState } from "preact/hooks"
-import type {
-  ClientCertificateIssued,
-  ClientCertificatesPage,
-  ClientCertificatesRevoked
-} from "../api.ts"
+import type { ClientCertificateIssued, ClientCertificatesPage, ClientCertificatesRevoked } from "../api.ts"
 import { withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { texts } from "../../../dashboard/texts.ts"

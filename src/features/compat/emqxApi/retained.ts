@@ -5,7 +5,12 @@ import { createHash } from "node:crypto"
 import type { Invalid, Refused } from "../../../manage/errors.ts"
 import { withoutPayloads } from "../../../manage/Principal.ts"
 import type { ListedRetained } from "../../../manage/retained/api.ts"
-import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } from "../../../manage/retained/handlers.ts"
+import {
+  firstRetainedTopic,
+  removeAllRetained,
+  removeRetained,
+  showRetained
+} from "../../../manage/retained/handlers.ts"
 import { type ManagedNode, showsPayloads } from "../../../manage/server/ManagedNode.ts"
 import { hasWildcard, validateTopicFilter } from "../../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"

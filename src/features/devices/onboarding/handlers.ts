@@ -1,7 +1,11 @@
 // Plans and imports devices. The plan and the import judge a device with the same function.
 // Invariant: a batch is checked and written in one turn, so it is imported completely or not at all.
 import { Effect } from "effect"
-import { hasGeneratedForm, randomPassword, takeBack } from "../../../access/authentication/passwords/generatePassword.ts"
+import {
+  hasGeneratedForm,
+  randomPassword,
+  takeBack
+} from "../../../access/authentication/passwords/generatePassword.ts"
 import { readRuleTable } from "../../../access/rules/parseTomlRules.ts"
 import { userError } from "../../../access/users/makeUser.ts"
 import { nameError } from "../../../access/users/nameError.ts"

@@ -1,13 +1,7 @@
 // Reads the batches of a fetch as a consumer with `read_committed` sees them. Pure.
 // Each fetch lists all aborted transactions that reach into it, so no state lasts from one fetch to the next.
 import type { KafkaFailed } from "../client/KafkaFailed.ts"
-import {
-  batchesIn,
-  type FetchedBatch,
-  type FetchedRecord,
-  isAbortMarker,
-  recordsOf
-} from "../client/recordBatch.ts"
+import { batchesIn, type FetchedBatch, type FetchedRecord, isAbortMarker, recordsOf } from "../client/recordBatch.ts"
 import type { FetchedPartition } from "../client/wire.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 

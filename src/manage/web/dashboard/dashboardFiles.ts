@@ -1,5 +1,5 @@
 // The files of the dashboard. The executable contains them. A broker that runs from the source makes them from
-// src/dashboard/ and src/manage/ when a browser asks for the first time.
+// src/dashboard/ and src/features/ when a browser asks for the first time.
 import { Buffer } from "node:buffer"
 import { readdir, readFile } from "node:fs/promises"
 import { createRequire } from "node:module"
@@ -15,16 +15,16 @@ export type PackedFiles = Readonly<Record<string, string>>
 declare const EMQTTD_DASHBOARD: PackedFiles
 declare const EMQTTD_BUILD_DATE: number | undefined
 
-const source = (name: string): string => fileURLToPath(new URL(`../../dashboard/${name}`, import.meta.url))
+const source = (name: string): string => fileURLToPath(new URL(`../../../dashboard/${name}`, import.meta.url))
 
 const packed = async (content: string | Buffer<ArrayBuffer>): Promise<string> =>
   Buffer.from(await gzipTightly(content)).toString("base64")
 
-/** The dashboard's own files, and then those of the resources. */
+/** The dashboard's own files, and then those of the features. */
 const sourcesWith = async (ending: string): Promise<ReadonlyArray<string>> => {
   const inFolder = async (folder: string) =>
     (await readdir(source(folder), { recursive: true })).sort().map((name) => join(source(folder), name))
-  return [...await inFolder(""), ...await inFolder("../manage")].filter((file) => file.endsWith(ending))
+  return [...await inFolder(""), ...await inFolder("../features")].filter((file) => file.endsWith(ending))
 }
 
 /** Each part adds itself, so main.tsx runs last. */

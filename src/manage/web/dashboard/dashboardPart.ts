@@ -70,7 +70,8 @@ export const dashboardPart = (parts: SiteServices): SitePart => {
     // The cookie counts below the parent of the path that sets it.
     ["/sso", { POST: (asked) => finishLogin(parts, asked) }],
     ["/sso/logout", {
-      POST: async (asked) => (await import("../../../features/sso/backChannelLogout.ts")).backChannelLogout(parts, asked)
+      POST: async (asked) =>
+        (await import("../../../features/sso/backChannelLogout.ts")).backChannelLogout(parts, asked)
     }],
     ["/dashboard/methods", { GET: () => loginMethods(parts) }],
     ["/dashboard/login", { GET: only(readers, (asked, principal) => describeLogin(parts, asked, principal)) }],

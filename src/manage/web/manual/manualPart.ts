@@ -42,7 +42,7 @@ export const manualPart = ({ log, settings }: Pick<SiteServices, "log" | "settin
 
 /** In the executable and in the npm package, the pack stands beside the modules. */
 const readFiles = (): Promise<Files> => {
-  const folder = new URL(import.meta.url).pathname.endsWith(".ts") ? "../../../../dist/" : "././"
+  const folder = new URL(import.meta.url).pathname.endsWith(".ts") ? "../../../../dist/" : "./"
   return readFile(new URL(folder + packName, import.meta.url)).then(unpackManual)
 }
 

@@ -1,0 +1,33 @@
+// The list of all features.
+import { alerts } from "../features/alerts/feature.ts"
+import { backups } from "../features/backups/feature.ts"
+import { bridges } from "../features/bridges/feature.ts"
+import { certificates } from "../features/certificates/feature.ts"
+import { compat } from "../features/compat/feature.ts"
+import { devices } from "../features/devices/feature.ts"
+import { homeAssistant } from "../features/homeAssistant/feature.ts"
+import { kafka } from "../features/kafka/feature.ts"
+import { messageRules } from "../features/messageRules/feature.ts"
+import { plugins } from "../features/plugins/feature.ts"
+import { sso } from "../features/sso/feature.ts"
+import { telemetry } from "../features/telemetry/feature.ts"
+import { tenants } from "../features/tenants/feature.ts"
+import { trace } from "../features/trace/feature.ts"
+import type { Feature } from "../manage/feature/Feature.ts"
+
+export const features: ReadonlyArray<Feature> = [
+  plugins,
+  alerts,
+  messageRules,
+  bridges,
+  kafka,
+  devices,
+  tenants,
+  sso,
+  certificates,
+  backups,
+  homeAssistant,
+  telemetry,
+  trace,
+  compat
+]

@@ -1,0 +1,3 @@
+import type { Management } from "../../manage/feature/Management.ts"
+
+export const management: Management = {}

@@ -1,0 +1,4 @@
+import type { Feature } from "../../manage/feature/Feature.ts"
+import { settings } from "./settings/index.ts"
+
+export const homeAssistant: Feature = { name: "homeAssistant", settings }

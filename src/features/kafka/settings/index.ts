@@ -1,0 +1,3 @@
+import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
+
+export const settings: SettingsDeclaration = {}

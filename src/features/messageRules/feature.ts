@@ -1,0 +1,5 @@
+import type { Feature } from "../../manage/feature/Feature.ts"
+import { management } from "./management.ts"
+import { settings } from "./settings/index.ts"
+
+export const messageRules: Feature = { name: "messageRules", settings, management }

@@ -1,0 +1,4 @@
+import type { Feature } from "../../manage/feature/Feature.ts"
+import { management } from "./management.ts"
+
+export const trace: Feature = { name: "trace", management }

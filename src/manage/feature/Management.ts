@@ -1,0 +1,2 @@
+// What a feature adds to the API, the site and the command line.
+export interface Management {}
