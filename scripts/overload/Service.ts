@@ -39,7 +39,7 @@ export class Service {
   private readonly latencies: Array<number> = []
   private sent = 0
   private turn = 0
-  private owedAcks = 0
+  private pendingAcks = 0
   private broken = 0
   private readonly seen = new Set<string>()
   private readonly publishers: Array<Socket> = []
@@ -50,7 +50,7 @@ export class Service {
   static async start(port: number, pairs: number): Promise<Service> {
     const service = new Service()
     for (let pair = 0; pair < pairs; pair++) await service.addPair(port, pair)
-    await service.until(() => service.owedAcks === 0)
+    await service.until(() => service.pendingAcks === 0)
     return service
   }
 
@@ -67,7 +67,7 @@ export class Service {
     )
     const publisher = await client(port, `service-publisher-${pair}`, (packet, socket) => this.onPacket(packet, socket))
     for (const socket of [subscriber, publisher]) socket.on("close", () => this.broken++)
-    this.owedAcks++
+    this.pendingAcks++
     subscriber.write(
       generate({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: `service/${pair}`, qos: 1 }] }, {
         protocolVersion: 5
@@ -91,7 +91,7 @@ export class Service {
       case "puback":
       case "pingresp":
       case "suback":
-        this.owedAcks--
+        this.pendingAcks--
         break
       default:
         this.broken++
@@ -105,7 +105,7 @@ export class Service {
       const turn = ++this.turn
       for (const [pair, publisher] of this.publishers.entries()) {
         this.sent++
-        this.owedAcks++
+        this.pendingAcks++
         publisher.write(
           generate({
             cmd: "publish",
@@ -118,7 +118,7 @@ export class Service {
           }, { protocolVersion: 5 })
         )
         if (turn % perSecond > 0) continue
-        this.owedAcks++
+        this.pendingAcks++
         publisher.write(generate({ cmd: "pingreq" }))
       }
     }, 1_000 / perSecond)
@@ -130,7 +130,7 @@ export class Service {
   }
 
   async end(): Promise<ServiceReport> {
-    await this.until(() => this.owedAcks === 0 && this.seen.size === this.sent)
+    await this.until(() => this.pendingAcks === 0 && this.seen.size === this.sent)
     const { broken } = this
     for (const socket of [...this.publishers, ...this.subscribers]) socket.destroy()
     const sorted = this.latencies.toSorted((left, right) => left - right)
@@ -139,7 +139,7 @@ export class Service {
       sent: this.sent,
       received: this.seen.size,
       lost: this.sent - this.seen.size,
-      pending: this.owedAcks,
+      pending: this.pendingAcks,
       broken,
       p50: at(0.5),
       p99: at(0.99),

@@ -6,7 +6,7 @@ import { enabledHttpListeners, httpConnections } from "../config/httpListeners.t
 import type { Settings } from "../config/Settings.ts"
 import { Listeners, sameSettings } from "../broker/listener/Listeners.ts"
 import { type ClusteredNode, isInMinority, isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
-import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../base/platform/openFileLimit.ts"
 import { lockReason } from "../store/Losses.ts"
 import { ProgramParts } from "./ProgramParts.ts"
@@ -27,8 +27,8 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
   { live, overload, root, services, sessions }: Core,
   shutdown: Shutdown
 ): Effect.fn.Return<Listeners, never, Scope.Scope> {
-  const unavailable = (reason: string): Refusal => ({ reasonCode: ReasonCode.ServerUnavailable, reason })
-  const closedBecause = (): Refusal | undefined => {
+  const unavailable = (reason: string): MqttRefusal => ({ reasonCode: ReasonCode.ServerUnavailable, reason })
+  const closedBecause = (): MqttRefusal | undefined => {
     if (shutdown.hasBegun) return unavailable("the server is shutting down")
     if (losses.isLocked) return unavailable(lockReason)
     if (clusteredNode === undefined) return undefined

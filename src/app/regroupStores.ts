@@ -228,7 +228,7 @@ const unfinishedPairs = (all: ReadonlyArray<Member>): number =>
       sumOf(all, ({ name }) =>
         name === one.name
           ? 0
-          : Number(!one.node.links.peers.has(name)) + one.node.routes.forwarder.owedTo(name).messages)
+          : Number(!one.node.links.peers.has(name)) + one.node.routes.forwarder.pendingFor(name).messages)
   )
 
 /** The renamed members leave and keep their sessions. Otherwise the next start would wait for their former names. */

@@ -1,6 +1,6 @@
 // Finds the certificate files of all outbound connections in the settings. Pure.
 import { databasesIn } from "./database/databasesIn.ts"
-import { type Entry, tablesOf, textsOf } from "./guard/tablesOf.ts"
+import { type TableEntry, tablesOf, textsOf } from "./guard/tablesOf.ts"
 import type { Settings } from "./Settings.ts"
 
 export interface NamedFile {
@@ -16,7 +16,7 @@ export interface OutboundFiles {
   readonly certificate: NamedFile
 }
 
-const ofTable = (entries: ReadonlyArray<Entry>): OutboundFiles => {
+const ofTable = (entries: ReadonlyArray<TableEntry>): OutboundFiles => {
   const fileOf = (...keys: ReadonlyArray<string>): NamedFile => {
     const entry = entries.find(({ setting }) => setting.codec.use?.kind === "pem" && keys.includes(setting.key))
     return { setting: entry?.key ?? "", file: textsOf(entry?.value)[0] ?? "" }

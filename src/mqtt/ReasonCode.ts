@@ -96,7 +96,7 @@ export const connackReturnCode = (reasonCode: number): 0 | 1 | 2 | 3 | 4 | 5 => 
  */
 export type Blame = "broker" | "client" | "nobody"
 
-export interface Refusal {
+export interface MqttRefusal {
   /** Set if the reason code does not show it. */
   readonly blame?: Blame | undefined
   readonly cause?: RefusalCause | undefined

@@ -159,10 +159,10 @@ export interface StoredSession {
   readonly subscriptions: ReadonlyArray<SubscriptionRow>
   readonly awaitingPubrel: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>
   /** The number of stored deliveries, and the highest sequence among them (0 = none). */
-  readonly owed: number
+  readonly pending: number
   readonly lastSequence: number
   /** The sum of `deliveryBytes` (records/rows.ts) over these deliveries. */
-  readonly owedBytes: number
+  readonly pendingBytes: number
 }
 
 export interface StoredDelivery extends DeliveryRow {

@@ -1,5 +1,5 @@
 // Group commit: collects the changes of durable sessions and the retainer until the store has committed them. It is
-// plain code on the packet path. Each change joins the current batch. When the writer is idle, the batch goes to it at
+// plain code on the packet path. Each change joins the open batch. When the writer is idle, the batch goes to it at
 // the end of the scheduler's turn. So batches grow under load, and a single message does not wait for a timer.
 // CommitPolicy.ts decides how long the changes wait that nobody awaits.
 // Invariants: batches are committed in the order of their numbers, each as a whole. A batch has only the last change of
@@ -20,7 +20,7 @@ import {
   type StoreFailure,
   type SubscriptionRow
 } from "./Engine.ts"
-import { FormingBatch, GatheredRetained } from "./FormingBatch.ts"
+import { GatheredRetained, OpenBatch } from "./OpenBatch.ts"
 import type { RecordedWithId } from "./messageId.ts"
 import { Outage, tickMillis } from "./Outage.ts"
 
@@ -43,7 +43,7 @@ export interface JournalOptions {
   readonly counters: Counters
   /** If false, nothing is recorded and nobody waits. */
   readonly enabled: boolean
-  /** Size of the current batch in bytes above which publishers have to wait. Default: Infinity. */
+  /** Size of the open batch in bytes above which publishers have to wait. Default: Infinity. */
   readonly maxPendingBytes?: number
   /** Default: 0. */
   readonly gather?: Gather
@@ -99,16 +99,16 @@ export class Journal implements Task {
   private readonly maxPendingBytes: number
   private readonly policy: CommitPolicy
   private readonly gathered = new GatheredRetained()
-  private forming = new FormingBatch()
+  private openBatch = new OpenBatch()
   private lingering: ReturnType<typeof setTimeout> | undefined
   /** Collects the deliveries until the next call of `defer`. */
   private deferral: Deferral | null = null
-  /** The deferred writes of the current batch and of the writer's batch. Null: that batch has none. */
+  /** The deferred writes of the open batch and of the batch in flight. Null: that batch has none. */
   private deferrals: Deferrals | null = null
   private deferralsBefore: Deferrals | null = null
   /** Until this batch is committed, a crash may bring back a delivery that has ended. */
   private endedIn = 0
-  /** The same without the deferred deliveries of the writer's batch. A crash brings back all of these or none. */
+  /** The same without the deferred deliveries of the batch in flight. A crash brings back all of these or none. */
   private olderEndedIn = 0
   private flushing = false
   /** True if the next flush also commits a batch that nobody awaits. */
@@ -119,12 +119,12 @@ export class Journal implements Task {
   private timerAt = Infinity
   private tickedAt = -Infinity
   /** True if the batch is committed even if it is empty. */
-  private beating = false
+  private isCommitForced = false
   private lastSession: number
   private lastMessage: number
   private waiters = new Set<Waiter>()
   /** The batch that the writer has and has not committed yet. */
-  private handed: { readonly batch: number; changes: Changes } | null = null
+  private batchInFlight: { readonly batch: number; changes: Changes } | null = null
   /** Messages of that batch whose publisher has got an error in the meantime. */
   private withdrawn = new Set<number>()
   /**
@@ -169,13 +169,13 @@ export class Journal implements Task {
   }
 
   session(row: SessionRow): number {
-    this.forming.session(row)
+    this.openBatch.session(row)
     return this.changed()
   }
 
   /** Like `session`, but nobody waits for it. */
   sessionLazily(row: SessionRow): void {
-    this.forming.session(row)
+    this.openBatch.session(row)
     this.changedLazily()
   }
 
@@ -184,16 +184,16 @@ export class Journal implements Task {
    * batch is still being collected, the row is never written.
    */
   sessionLeft(session: number, batch: number): void {
-    if (batch === this.batch) this.forming.forget(session)
-    else if (this.forming.endings < endingsAtOnce) {
-      this.forming.end(session)
+    if (batch === this.batch) this.openBatch.forget(session)
+    else if (this.openBatch.endings < endingsAtOnce) {
+      this.openBatch.end(session)
       this.changedLazily()
     } else this.ending.push(session)
   }
 
   /** Deletes the session with everything that belongs to it. Do not record changes of this session after this. */
   sessionEnded(session: number): number {
-    this.forming.end(session)
+    this.openBatch.end(session)
     return this.changed()
   }
 
@@ -202,7 +202,7 @@ export class Journal implements Task {
    * batches.
    */
   sessionExpired(session: number): void {
-    if (this.forming.endings < endingsAtOnce) this.sessionEnded(session)
+    if (this.openBatch.endings < endingsAtOnce) this.sessionEnded(session)
     else this.ending.push(session)
   }
 
@@ -212,12 +212,12 @@ export class Journal implements Task {
   }
 
   subscription(row: SubscriptionRow): number {
-    this.forming.subscribe(row)
+    this.openBatch.subscribe(row)
     return this.changed()
   }
 
   unsubscription(session: number, topicFilter: string): number {
-    this.forming.unsubscribe(session, topicFilter)
+    this.openBatch.unsubscribe(session, topicFilter)
     return this.changed()
   }
 
@@ -237,7 +237,7 @@ export class Journal implements Task {
       message.detach()
       recorded = { batch: this.batch, number: ++this.lastMessage, users: 0, withdrawn: false, id: recorded?.id }
       message.recorded = recorded
-      this.forming.message(recorded, message)
+      this.openBatch.message(recorded, message)
     }
     recorded.users++
     const delivery = new DurableDelivery(
@@ -250,7 +250,7 @@ export class Journal implements Task {
       subscriptionIdentifiers,
       this.batch
     )
-    this.forming.deliver(delivery)
+    this.openBatch.deliver(delivery)
     this.counters.store_deliveries_total++
     this.changed()
     return delivery
@@ -275,14 +275,14 @@ export class Journal implements Task {
     this.deferrals ??= new Deferrals(this.scheduler, () => this.changed())
     this.deferrals.add(deferral)
     // Only a commit makes room in a full batch.
-    if (millis === 0 || this.forming.bytes * 2 >= this.batchBytes) return deferral
+    if (millis === 0 || this.openBatch.bytes * 2 >= this.batchBytes) return deferral
     this.policy.defer(deferral.unacknowledged)
     this.commitWithin(millis, deferral)
     this.tickAt(this.scheduler.now)
     return deferral
   }
 
-  /** Shortens the wait of a deferral of the current batch. Returns false if it was short enough. */
+  /** Shortens the wait of a deferral of the open batch. Returns false if it was short enough. */
   commitWithin(millis: number, deferral: Deferral): boolean {
     const dueAt = this.scheduler.idleMillis + millis
     if (deferral.dueAt <= dueAt) return false
@@ -300,7 +300,7 @@ export class Journal implements Task {
     delivery.packetIdentifier = packetIdentifier
     if (delivery.batch !== this.batch && delivery.notedIn !== this.batch) {
       delivery.notedIn = this.batch
-      this.forming.exchange(delivery)
+      this.openBatch.exchange(delivery)
     }
     return delivery.qos === 2 ? this.changed() : this.changedLazily(this.receiptOf(delivery.deferral))
   }
@@ -321,13 +321,13 @@ export class Journal implements Task {
     if (!isDeferred) this.endedIn = this.olderEndedIn = this.batch
     else if (isPuback && this.scheduler.now - deferral.madeAt <= promptMillis) deferral.notPrompt--
     if (delivery.batch !== this.batch) return this.finish(delivery, deferral)
-    this.forming.cancel(delivery)
+    this.openBatch.cancel(delivery)
     this.counters.store_deliveries_struck_total++
     if (isDeferred) this.deferrals?.ended(!counts)
   }
 
   private finish(delivery: Pick<DurableDelivery, "sequence" | "session">, deferral: Deferral | null): void {
-    this.forming.finish(delivery)
+    this.openBatch.finish(delivery)
     this.endedIn = this.changedLazily(this.receiptOf(deferral))
   }
 
@@ -344,12 +344,12 @@ export class Journal implements Task {
   withdraw(recorded: Recorded): void {
     if (recorded.withdrawn || recorded.batch <= this.committed) return
     recorded.withdrawn = true
-    if (recorded.batch === this.handed?.batch) this.withdrawn.add(recorded.number)
+    if (recorded.batch === this.batchInFlight?.batch) this.withdrawn.add(recorded.number)
   }
 
   /** `since` 0 = the PUBREL has arrived. */
   awaitingPubrel(session: number, packetIdentifier: number, since: number): number {
-    this.forming.awaiting(session, packetIdentifier, since)
+    this.openBatch.awaiting(session, packetIdentifier, since)
     return this.changed()
   }
 
@@ -358,20 +358,20 @@ export class Journal implements Task {
     if (!this.enabled) return 0
     message?.detach()
     if (!this.gathered.isEmpty) this.release(topic)
-    this.forming.retain(topic, message)
+    this.openBatch.retain(topic, message)
     return this.changed()
   }
 
   /** Like `retain`, but nobody waits for it, so it may gather with others. `known` has the earlier retained messages. */
   retainLazily(topic: string, message: Message | null, known: { get(topic: string): unknown }): void {
-    const { forming, gathered, policy } = this
+    const { openBatch, gathered, policy } = this
     if (policy.gatherMillis === 0 || !this.enabled) return void this.retain(topic, message)
     message?.detach()
     const gathers = policy.gathersTopics ||
-      (message !== null && (gathered.has(topic) || (!forming.hasRetained(topic) && known.get(topic) !== undefined)))
+      (message !== null && (gathered.has(topic) || (!openBatch.hasRetained(topic) && known.get(topic) !== undefined)))
     if (!gathers) {
       this.release(topic)
-      forming.retain(topic, message)
+      openBatch.retain(topic, message)
       return void this.changedLazily("topic")
     }
     if (gathered.isEmpty) {
@@ -390,18 +390,18 @@ export class Journal implements Task {
   /** Stores a record that must be committed together with the last change of this retained topic. */
   putRecordOfRetained(kind: string, topic: string, value: Uint8Array): void {
     if (this.gathered.timestamp({ kind, key: topic, value })) return
-    if (this.forming.hasRetained(topic)) this.record(kind, topic, value)
+    if (this.openBatch.hasRetained(topic)) this.record(kind, topic, value)
     else this.putRecord(kind, topic, value)
   }
 
   private release(topic: string): boolean {
-    const wasGathered = this.gathered.release(topic, this.forming)
+    const wasGathered = this.gathered.release(topic, this.openBatch)
     if (this.gathered.isEmpty) this.policy.endGathering()
     return wasGathered
   }
 
   private releaseAll(): void {
-    this.gathered.releaseAll(this.forming)
+    this.gathered.releaseAll(this.openBatch)
     this.policy.endGathering()
   }
 
@@ -446,7 +446,7 @@ export class Journal implements Task {
 
   private record(kind: string, key: string, value: Uint8Array | null): boolean {
     for (const listener of this.recordListeners) listener(kind, key, value)
-    if (this.enabled) this.forming.record(kind, key, value)
+    if (this.enabled) this.openBatch.record(kind, key, value)
     return this.enabled
   }
 
@@ -510,7 +510,7 @@ export class Journal implements Task {
   // --- waiting -----------------------------------------------------------------------------------------------------
 
   get isFull(): boolean {
-    return this.forming.bytes >= this.batchBytes
+    return this.openBatch.bytes >= this.batchBytes
   }
 
   private get batchBytes(): number {
@@ -532,12 +532,12 @@ export class Journal implements Task {
 
   /** Approximate size in bytes of the changes that the writer has not got yet. */
   get pendingBytes(): number {
-    return this.forming.bytes
+    return this.openBatch.bytes
   }
 
   /** How long the oldest batch waits for its commit, in ms. 0 if none waits. */
   get oldestBatchMillis(): number {
-    return this.handed === null ? 0 : Math.max(0, this.scheduler.refresh() - this.policy.beganAt)
+    return this.batchInFlight === null ? 0 : Math.max(0, this.scheduler.refresh() - this.policy.beganAt)
   }
 
   /** Returns a batch whose commit includes all changes so far. It is committed soon, even if it is empty. */
@@ -547,9 +547,9 @@ export class Journal implements Task {
   }
 
   /** Makes the engine commit soon, even without a change. */
-  beat(): void {
+  forceCommit(): void {
     if (!this.enabled) return
-    this.beating = true
+    this.isCommitForced = true
     this.changed()
   }
 
@@ -570,7 +570,7 @@ export class Journal implements Task {
   tick(): void {
     const now = this.tickedAt = this.scheduler.refresh()
     this.followLease()
-    if (this.handed !== null && this.failing === null) {
+    if (this.batchInFlight !== null && this.failing === null) {
       const { isStalled } = this
       this.outage.tick()
       this.checkOutage()
@@ -582,7 +582,7 @@ export class Journal implements Task {
 
   private planTick(): void {
     const { now } = this.scheduler
-    const needsEachTick = this.handed !== null || this.deferrals?.isInFlight === true ||
+    const needsEachTick = this.batchInFlight !== null || this.deferrals?.isInFlight === true ||
       this.options.leaseMillis !== undefined
     this.tickAt(needsEachTick ? now : this.policy.dueAt(now))
   }
@@ -590,7 +590,7 @@ export class Journal implements Task {
   /** Ticks are on beats, and at least half a period apart. */
   private tickAt(dueAt: number): void {
     if (this.onDue === null || dueAt >= this.timerAt) return
-    const period = this.handed === null ? this.options.quietTickMillis ?? tickMillis : tickMillis
+    const period = this.batchInFlight === null ? this.options.quietTickMillis ?? tickMillis : tickMillis
     const from = Math.max(dueAt, this.scheduler.now, this.tickedAt + period / 2)
     const at = from + untilBeat(from, period)
     if (at >= this.timerAt) return
@@ -601,7 +601,7 @@ export class Journal implements Task {
 
   /** Calls back when all changes so far are committed. */
   whenIdle(callback: () => void): void {
-    if (this.handed === null && this.policy.isEmpty) return callback()
+    if (this.batchInFlight === null && this.policy.isEmpty) return callback()
     this.onIdle.push(callback)
     this.flushAll()
   }
@@ -612,19 +612,19 @@ export class Journal implements Task {
    * The writer is idle and wants the next batch through `take`. If the writer crashed, it gets the same batch again.
    */
   park(take: (changes: Changes) => void): void {
-    if (this.handed !== null) return take(this.underWay)
+    if (this.batchInFlight !== null) return take(this.underWay)
     this.takeBatch = take
     if (this.policy.isReady) this.flushSoon()
   }
 
-  /** The changes for the next attempt: the writer's batch without messages that were withdrawn in the meantime. */
+  /** The changes for the next attempt: the batch in flight without messages that were withdrawn in the meantime. */
   get underWay(): Changes {
-    const { handed, withdrawn } = this
-    if (handed === null) return noChanges
+    const { batchInFlight, withdrawn } = this
+    if (batchInFlight === null) return noChanges
     if (withdrawn.size > 0) {
-      const { deliveries, deliveriesDone, messages } = handed.changes
-      handed.changes = {
-        ...handed.changes,
+      const { deliveries, deliveriesDone, messages } = batchInFlight.changes
+      batchInFlight.changes = {
+        ...batchInFlight.changes,
         messages: messages.filter(({ message }) => !withdrawn.has(message)),
         deliveries: deliveries.filter(({ message }) => !withdrawn.has(message)),
         // The failed attempt may have succeeded without a response, so these deliveries are also deleted.
@@ -632,7 +632,7 @@ export class Journal implements Task {
       }
       this.withdrawn = new Set()
     }
-    return handed.changes
+    return batchInFlight.changes
   }
 
   unpark(): void {
@@ -640,17 +640,17 @@ export class Journal implements Task {
   }
 
   batchCommitted(): void {
-    const handed = this.handed
-    if (handed === null) return
+    const batchInFlight = this.batchInFlight
+    if (batchInFlight === null) return
     // These messages were withdrawn while the commit ran. The store has them now, so the next batch deletes their
     // deliveries.
-    for (const delivery of this.withdrawn.size === 0 ? [] : handed.changes.deliveries) {
+    for (const delivery of this.withdrawn.size === 0 ? [] : batchInFlight.changes.deliveries) {
       if (this.withdrawn.has(delivery.message)) this.finish(delivery, null)
     }
     this.withdrawn.clear()
-    this.handed = null
+    this.batchInFlight = null
     if (this.policy.linger()) this.lingering = setTimeout(this.endLingering, lingerMillis)
-    this.advance(handed.batch)
+    this.advance(batchInFlight.batch)
     const wasReported = this.failing !== null || this.outage.failure !== null
     this.outage.end()
     this.failing = null
@@ -689,15 +689,15 @@ export class Journal implements Task {
     const isDue = policy.isAwaited || (this.flushesLazy && !policy.isEmpty)
     this.flushing = this.flushesLazy = false
     if (take === null || !isDue) return
-    invariant(this.handed === null, "the writer gets a batch only when it has committed the one before")
+    invariant(this.batchInFlight === null, "the writer gets a batch only when it has committed the one before")
     const needsAll = this.onIdle.length > 0
     let isHeldBack = false
     for (const listener of this.batchListeners) if (listener(needsAll)) isHeldBack = true
     if (policy.take(now) || needsAll) this.releaseAll()
     const batch = this.batch++
-    const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
-    this.beating = false
-    this.forming = new FormingBatch()
+    const changes = this.openBatch.take(this.onUnstorable) ?? (this.isCommitForced ? noChanges : undefined)
+    this.isCommitForced = false
+    this.openBatch = new OpenBatch()
     this.deferrals?.stopTimer()
     this.olderEndedIn = this.endedIn
     this.deferralsBefore = this.deferrals
@@ -705,11 +705,11 @@ export class Journal implements Task {
     clearTimeout(this.lingering)
     if (changes !== undefined) {
       policy.beganAt = now
-      this.handed = { batch, changes }
+      this.batchInFlight = { batch, changes }
       this.takeBatch = null
     }
     if (isHeldBack || this.ending.length > 0) policy.addLazy("record")
-    for (const session of this.ending.splice(0, endingsAtOnce)) this.forming.end(session)
+    for (const session of this.ending.splice(0, endingsAtOnce)) this.openBatch.end(session)
     this.planTick()
     // If all changes of this batch were cancelled, there is nothing to write.
     if (changes === undefined) this.advance(batch)
@@ -753,7 +753,7 @@ export class Journal implements Task {
     const { policy } = this
     if (policy.addLazy(change)) this.planTick()
     // Only a commit makes room in a full batch.
-    if (this.forming.bytes * 2 >= this.batchBytes) {
+    if (this.openBatch.bytes * 2 >= this.batchBytes) {
       policy.addAwaited()
       this.flushSoon()
     } else if (policy.hasManyLazy && this.takeBatch !== null) this.flushAll()

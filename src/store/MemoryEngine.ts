@@ -46,8 +46,8 @@ class MemoryEngine implements Engine {
           packetIdentifier,
           since
         })),
-        owed: held.deliveries.size,
-        owedBytes: sumOf(held.deliveries.values(), (row) => {
+        pending: held.deliveries.size,
+        pendingBytes: sumOf(held.deliveries.values(), (row) => {
           const stored = this.messages.get(row.message)?.row
           return stored === undefined ? 0 : deliveryBytes({ ...row, stored })
         }),

@@ -132,13 +132,13 @@ export const partsOf = (changes: Changes): ReadonlyArray<Part> => {
 }
 
 const messagesOf = ({ deliveries, messages }: Changes): ReadonlyArray<Part> => {
-  const owed = Map.groupBy(deliveries, ({ message }) => message)
+  const pending = Map.groupBy(deliveries, ({ message }) => message)
   const parts = messages.map((row): Part => {
-    const own: ReadonlyArray<DeliveryRow> = owed.get(row.message) ?? []
-    owed.delete(row.message)
+    const own: ReadonlyArray<DeliveryRow> = pending.get(row.message) ?? []
+    pending.delete(row.message)
     return { changes: { messages: [row], deliveries: own }, kind: "messages", row }
   })
-  const rest = [...owed.values()].flat().map((row): Part => ({
+  const rest = [...pending.values()].flat().map((row): Part => ({
     changes: { deliveries: [row] },
     kind: "deliveries",
     row

@@ -30,7 +30,7 @@ it("a moving queue waits while the store of the next node has no room", async ()
   for (const { client } of publishers) client?.drop()
 
   // The disk of the next node stops as soon as that node has messages.
-  const taken = () => next.sessions.get("bridge:far")?.owed ?? 0
+  const taken = () => next.sessions.get("bridge:far")?.pending ?? 0
   const { journal } = next.services
   const commit = journal.run.bind(journal)
   const stopped = vi.spyOn(journal, "run").mockImplementation(() => taken() === 0 ? commit() : undefined)

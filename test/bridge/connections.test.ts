@@ -80,8 +80,8 @@ class Bridged {
 
   /** All that was acknowledged has come to the remote broker once, in the order of each publisher. */
   async whole(): Promise<void> {
-    const owed = this.publishers.flatMap(({ acknowledged }) => [...acknowledged])
-    assert.isTrue(await this.subscriber.seen(owed, 20_000))
+    const pending = this.publishers.flatMap(({ acknowledged }) => [...acknowledged])
+    assert.isTrue(await this.subscriber.seen(pending, 20_000))
     const { name, order: payloads } = this.subscriber
     assert.deepStrictEqual(check(this.publishers, [{ name, payloads, grantedQoS: 2 }]), nothing)
   }
@@ -207,13 +207,13 @@ describe("a bridge that is not in the settings any more", () => {
         "a session that expires",
         () => session()?.expiryMillis === days && session()?.connected === false
       )
-      const owed = session()?.owed
+      const pending = session()?.pending
       const missed = new Publisher("missed", 1)
       await missed.connect(bridged.here.broker.addresses[0]?.port ?? 0)
       missed.one()
       await missed.idle()
       missed.client?.drop()
-      assert.strictEqual(session()?.owed, owed)
+      assert.strictEqual(session()?.pending, pending)
       // A further start does not begin the seven days anew.
       const expiresAt = session()?.details.expiresAt ?? 0
       assert.isAtLeast(expiresAt, bridged.here.broker.services.scheduler.now + days - 60_000)

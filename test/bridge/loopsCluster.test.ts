@@ -50,7 +50,7 @@ describe("two bridges of a cluster", () => {
       "no message is on its way",
       () =>
         all.every(({ broker: { sessions } }) =>
-          [...sessions.all()].every(({ inbox, owed }) => owed === 0 && inbox.messageCount === 0)
+          [...sessions.all()].every(({ inbox, pending }) => pending === 0 && inbox.messageCount === 0)
         )
     )
     assert.isTrue(runs(0, "one") && runs(1, "two"), "each on its node")

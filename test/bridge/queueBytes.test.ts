@@ -24,14 +24,14 @@ it.each(
     const client = await at.connect(5, { clientId: "p" })
     for (let left = count; left > 0; left--) await client.publish("t", "x".repeat(bytes), { qos: 1 })
   }
-  const owed = () => at.broker.sessions.get("bridge:far")?.owed ?? NaN
+  const pending = () => at.broker.sessions.get("bridge:far")?.pending ?? NaN
   try {
     await publish(700, 1_000)
     await at.restart()
     await publish(5, 100_000)
-    await eventually("the queue is within its limit", () => owed() <= most)
-    expect(owed()).toBeGreaterThanOrEqual(fewest)
-    expect(at.broker.services.zoneDrops.of("bridge:far")).toEqual({ queue_full: 705 - owed() })
+    await eventually("the queue is within its limit", () => pending() <= most)
+    expect(pending()).toBeGreaterThanOrEqual(fewest)
+    expect(at.broker.services.zoneDrops.of("bridge:far")).toEqual({ queue_full: 705 - pending() })
   } finally {
     await at.stop()
   }

@@ -44,7 +44,7 @@ const start = async (prepare: (link: Link) => void = () => {}) => {
     filtersAfter: async (n: number) => {
       await eventually(`connection ${n}`, () => count("bridge connected") >= n)
       await (await here.connect(5)).publish("out", "", { qos: 1 })
-      await eventually("the acknowledgement of the remote broker", () => here.session("bridge:b").owed === 0)
+      await eventually("the acknowledgement of the remote broker", () => here.session("bridge:b").pending === 0)
       return remote.session("bridge").subscriptions?.topicFilters() ?? []
     }
   }

@@ -25,7 +25,7 @@ it("a reload raises queue_messages of a bridge and of a rule", async () => {
     await Effect.runPromise(inner.broker.reload(limited(services.settings, 50)))
     const client = await inner.connect(5)
     for (let n = 0; n < 30; n++) await client.publish("t", "x", { qos: 1 })
-    assert.deepEqual([sessions.get("bridge:b")?.owed, messageRules.current?.list()[0]?.stored], [30, 30])
+    assert.deepEqual([sessions.get("bridge:b")?.pending, messageRules.current?.list()[0]?.stored], [30, 30])
   } finally {
     await inner.stop()
   }

@@ -142,7 +142,7 @@ describe("a will", () => {
 describe("somebody else's client id", () => {
   const kept = { clientId: "pump", clean: false, properties: { sessionExpiryInterval: 60 } }
 
-  it("gives neither its subscriptions nor what it is owed, and the owner's will is still the owner's", async () => {
+  it("gives neither its subscriptions nor its pending messages, and the owner's will is still the owner's", async () => {
     await start(withRules(rules))
     const boss = await broker.connect(5, owner)
     await boss.subscribe("secret/last")

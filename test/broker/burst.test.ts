@@ -78,7 +78,7 @@ describe("a connected subscriber", () => {
     const image = publishBytes(4, 0x30, "t", { payload: Buffer.alloc(3 * MIB) })
     publisher.send(...Array.from({ length: 6 }, () => image))
     await publishBurst(publisher, 0, burst)
-    assert.isAtLeast(node.broker.sessions.get("stalled")?.owed ?? 0, burst)
+    assert.isAtLeast(node.broker.sessions.get("stalled")?.pending ?? 0, burst)
     const numbers = Array.from({ length: burst }, (_, index) => publishBytes(4, 0x30, "t", { payload: `${index}` }))
     const expected = Buffer.concat(numbers)
     const chunks: Array<Buffer> = []
@@ -113,8 +113,8 @@ describe("a subscriber that stalls", () => {
       await receiveBurst(reader, 1_000, sent)
     }
     assert.isAbove(dropped(node), 10_000)
-    const owed = sessions.get("stalled")?.owed ?? 0
-    assert.strictEqual(counters.messages_sent_qos0_total + owed + dropped(node), images + 20_000)
+    const pending = sessions.get("stalled")?.pending ?? 0
+    assert.strictEqual(counters.messages_sent_qos0_total + pending + dropped(node), images + 20_000)
   })
 
   it.each(["t", "$share/g/t"])("does not fill the store: %s", async (filter) => {

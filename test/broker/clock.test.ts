@@ -41,14 +41,14 @@ describe("the system's clock is set", () => {
     await there.ping()
     await there.publish("x", "2", { qos: 1, messageId: 2 })
     assert.strictEqual(broker.broker.counters.wills_published_total, 0)
-    assert.strictEqual(broker.broker.sessions.get("asleep")?.owed, 2)
+    assert.strictEqual(broker.broker.sessions.get("asleep")?.pending, 2)
 
     // The next start finds the clock as it was set, and the one after that finds it set back.
     for (const ahead of [3 * hour, 0]) {
       await broker.restart()
-      assert.strictEqual(broker.broker.sessions.get("asleep")?.owed, 2)
+      assert.strictEqual(broker.broker.sessions.get("asleep")?.pending, 2)
       await setClock(ahead)
-      assert.strictEqual(broker.broker.sessions.get("asleep")?.owed, 2)
+      assert.strictEqual(broker.broker.sessions.get("asleep")?.pending, 2)
     }
     const awake = await broker.durable(5, "asleep")
     assert.isTrue(awake.connack.sessionPresent)

@@ -23,7 +23,7 @@ const start = async (broker: DurableBroker) => {
   }
   const expectAfterCrash = async (payloads: ReadonlyArray<Buffer>) => {
     await broker.crash()
-    expect(broker.broker.sessions.get("s")?.owed).toBe(payloads.length)
+    expect(broker.broker.sessions.get("s")?.pending).toBe(payloads.length)
     const again = await broker.durable(5, "s")
     for (const sent of payloads) expect(sent.equals(Buffer.from((await again.receive("publish")).payload))).toBe(true)
     await again.expectNothing()

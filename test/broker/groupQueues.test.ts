@@ -295,7 +295,7 @@ describe("a member that goes away", () => {
     one.drop()
     await isAway("one")
     expect(await take(await join("two"), 4_500)).toEqual(all.filter((payload) => !isOwn(payload)))
-    expect(broker.broker.sessions.get("one")?.owed).toBe(500)
+    expect(broker.broker.sessions.get("one")?.pending).toBe(500)
     const again = await member("one")
     expect(await take(again, 500)).toEqual(all.filter(isOwn))
     await again.expectNothing()

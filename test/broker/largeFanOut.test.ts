@@ -48,7 +48,7 @@ describe("a firmware of 12 MiB for ten devices that do not read at once", () => 
     if (qos === 1) await publisher.receive("puback", { messageId: 1 })
     const heldBy = (client: number) => inner.connection(`device-${client}`).bufferedBytes
     // Each session has sent the message or keeps it.
-    while (sockets.some((_, client) => heldBy(client) === 0 && inner.session(`device-${client}`).owed === 0)) {
+    while (sockets.some((_, client) => heldBy(client) === 0 && inner.session(`device-${client}`).pending === 0)) {
       await publisher.ping()
     }
     const held = sockets.map((_, client) => heldBy(client))

@@ -31,11 +31,11 @@ it("the limits of its listener's zone hold after a restart, and those of the nod
   }
   await broker.restart()
   await publishThree(1)
-  expect(broker.broker.sessions.get("s")?.owed).toBe(2)
+  expect(broker.broker.sessions.get("s")?.pending).toBe(2)
   zones = []
   await broker.restart()
   await publishThree(4)
-  expect(broker.broker.sessions.get("s")?.owed).toBe(5)
+  expect(broker.broker.sessions.get("s")?.pending).toBe(5)
 })
 
 it("a will is checked after a crash as the will of who it is, under its mount point", async () => {

@@ -74,7 +74,7 @@ describe("a slow consumer with explicit limits", () => {
     assert.isBelow(most, services.settings.connection.writeHighWatermarkBytes + 2 * 256 * 1024)
   })
 
-  it("with QoS 1 keeps its window and its queue, oldest dropped first, each one counted; then it gets what it is owed", async () => {
+  it("with QoS 1 keeps its window and its queue, oldest dropped first, each one counted; then it gets its pending messages", async () => {
     const { session, queue } = inner.broker.services.settings
     const slow = await inner.connect(4)
     await slow.subscribe("s/#", 1)
@@ -82,7 +82,7 @@ describe("a slow consumer with explicit limits", () => {
     const many = session.maxInflight + queue.capacity + 500
     for (let i = 0; i < many; i++) await publisher.publish("s/1", `${i}`, { qos: 1 })
     assert.strictEqual(inner.broker.counters.deliveries_dropped_queue_full_total, 500)
-    assert.strictEqual(inner.session(slow.clientId).outgoing.owed, session.maxInflight + queue.capacity)
+    assert.strictEqual(inner.session(slow.clientId).outgoing.pending, session.maxInflight + queue.capacity)
     const got: Array<number> = []
     for (let i = 0; i < session.maxInflight + queue.capacity; i++) {
       const packet = await slow.receive("publish")
@@ -95,7 +95,7 @@ describe("a slow consumer with explicit limits", () => {
   })
 })
 
-describe("retained messages that a subscription is owed", () => {
+describe("retained messages that are pending for a subscription", () => {
   it("[MQTT-3.10.4-2] [MQTT5-3.10.4-2] stop with UNSUBSCRIBE; subscribing again begins anew", async () => {
     const inner = await startInnerBroker()
     const publisher = await inner.connect(4)

@@ -84,7 +84,7 @@ describe("while the store is full", () => {
     await back.acknowledge(await back.receive("publish", { payload: "again", qos: 1, dup: false }))
     await back.expectNothing()
     expect(counters.deliveries_withdrawn_total).toBe(2)
-    expect([sessions.get("a")?.owed, sessions.get("s")?.owed]).toEqual([0, 0])
+    expect([sessions.get("a")?.pending, sessions.get("s")?.pending]).toEqual([0, 0])
   })
 
   it("a PUBCOMP that waits for the store holds no refusal up", async () => {

@@ -162,7 +162,7 @@ describe("abandoned sessions", () => {
     await flood(publisher, count, size, atOnce)
     expect(node.broker.counters.store_quota_reached_total).toBe(0)
     expect(dropsOf(node).storeFull).toBeGreaterThan(0)
-    expect(node.broker.sessions.get("historian")?.owed).toBe(1_200)
+    expect(node.broker.sessions.get("historian")?.pending).toBe(1_200)
     await (await resume(node, "device")).receive("publish", { payload: "open" })
   }
 
@@ -206,7 +206,7 @@ describe("abandoned sessions", () => {
       onTestFinished(() => ends.mockRestore())
       await node.restart()
       await eventually("the space is free", () => node.broker.services.budget.usedBytes < usedBytes / 2)
-      expect(node.broker.sessions.get("historian")?.owed).toBe(1_500)
+      expect(node.broker.sessions.get("historian")?.pending).toBe(1_500)
       expect(dropsOf(node)).toEqual(noDrops)
     }
   )
@@ -227,7 +227,7 @@ describe("abandoned sessions", () => {
     const { budget, journal } = node.broker.services
     budget.check(journal.committed)
     await eventually("the space is free", () => budget.usedBytes < usedBytes * 0.7)
-    expect(node.broker.sessions.get("historian")?.owed).toBe(3_000)
+    expect(node.broker.sessions.get("historian")?.pending).toBe(3_000)
     expect(dropsOf(node)).toEqual(noDrops)
   })
 
@@ -237,7 +237,7 @@ describe("abandoned sessions", () => {
     await flood(await node.connect(5), 10_000, 500)
     const { budget, streams } = node.broker.services
     expect(streams.bytes / budget.limitBytes).toBeGreaterThan(0.45)
-    expect(node.broker.sessions.get("app")?.owed).toBeGreaterThan(1_500)
+    expect(node.broker.sessions.get("app")?.pending).toBeGreaterThan(1_500)
   })
 
   it("with drop_newest stop growing before their oldest messages would give way", async () => {
@@ -264,16 +264,16 @@ describe("a store that cannot see its disk", () => {
   }
 
   it("drops the oldest message of a queue with a million", async () => {
-    const node = await startWith({ owed: storedCapacity - 5 })
+    const node = await startWith({ pending: storedCapacity - 5 })
     await publishBurst(await node.connect(4), 1, 15, 3_000)
     expect(dropsOf(node)).toEqual({ queueFull: 10, storeFull: 0 })
     await receiveBurst(await resume(node, "reader"), 3_005, 10)
   })
 
   it("keeps the queues within a fixed budget", async () => {
-    const node = await startWith({ owedBytes: 2 ** 40 })
+    const node = await startWith({ pendingBytes: 2 ** 40 })
     await (await node.connect(4)).publish("state", "on", { qos: 1, retain: true })
-    await eventually("the queue has given way", () => node.broker.sessions.get("reader")?.owed === 1_000)
+    await eventually("the queue has given way", () => node.broker.sessions.get("reader")?.pending === 1_000)
     expect(dropsOf(node)).toEqual({ queueFull: 0, storeFull: 2_000 })
     await receiveBurst(await resume(node, "reader"), 1_000, 2_000)
   })

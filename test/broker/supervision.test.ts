@@ -46,7 +46,7 @@ describe("a defect", () => {
     assert.strictEqual(inner.broker.counters.connections_crashed_total, 1)
   })
 
-  it("in a session closes its connection; the session lives on with subscriptions and what it is owed", async () => {
+  it("in a session closes its connection; the session lives on with subscriptions and its pending messages", async () => {
     const unharmed = await bystanders()
     const victim = await inner.connect(5, {
       clientId: "victim",
@@ -70,8 +70,8 @@ describe("a defect", () => {
       properties: { sessionExpiryInterval: 60 }
     })
     assert.strictEqual(inner.session("victim"), session)
-    const owed = await again.receivePublishes(2)
-    assert.deepStrictEqual(owed.map((packet) => packet.topic), ["a/1", "a/3"])
+    const pending = await again.receivePublishes(2)
+    assert.deepStrictEqual(pending.map((packet) => packet.topic), ["a/1", "a/3"])
     assert.strictEqual(inner.broker.counters.sessions_crashed_total, 1)
     await unharmed()
   })

@@ -87,7 +87,7 @@ describe.skipIf(missingPostgres)("a session that leaves a node which has just re
     await publishAll(publisher, () => "t", ["newer"])
     await until("the move is over", () => takeoverOf(b).moving === 0)
     letIn()
-    await until("c has all", () => a.remote.forwarder.owedTo("c").messages === 0)
+    await until("c has all", () => a.remote.forwarder.pendingFor("c").messages === 0)
     await until("the copy has ended", () => c.broker.sessions.departingCount + takeoverOf(c).departures.relaying === 0)
     await publishAll(publisher, () => "t", ["end"])
     const got = await takeUntil(device, "end")

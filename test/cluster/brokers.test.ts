@@ -168,7 +168,7 @@ describe("messages between nodes", () => {
     for (const qos of [1, 2] as const) {
       await publisher.publish("t", String(qos), { qos })
       assert.strictEqual(a.remote.forwarder.stream("b").size, 0)
-      assert.strictEqual(b.broker.sessions.get("s")?.owed, qos)
+      assert.strictEqual(b.broker.sessions.get("s")?.pending, qos)
     }
     await cluster.kill("b")
     const again = await cluster.startOne("b")
@@ -206,7 +206,7 @@ describe("messages between nodes", () => {
     const keeper = cluster.nodes.get("a")
     await until(
       "an empty outbox",
-      () => keeper?.remote.forwarder.owedTo("b").messages === 0
+      () => keeper?.remote.forwarder.pendingFor("b").messages === 0
     )
   })
 
@@ -233,12 +233,12 @@ describe("messages between nodes", () => {
         retain: false
       })
     }
-    await until("all kept", () => a.remote.forwarder.owedTo("b").messages === count)
+    await until("all kept", () => a.remote.forwarder.pendingFor("b").messages === count)
     const back = await cluster.startOne("b")
-    await until("all taken", () => a.remote.forwarder.owedTo("b").messages === 0)
+    await until("all taken", () => a.remote.forwarder.pendingFor("b").messages === 0)
     assert.strictEqual(counters.forward_dropped_full_total, 0)
     assert.strictEqual(back.broker.counters.deliveries_dropped_mailbox_full_total, 0)
-    assert.strictEqual(back.broker.sessions.get("s")?.owed, count)
+    assert.strictEqual(back.broker.sessions.get("s")?.pending, count)
   })
 
   it("a session moves to a node that a publisher's node has no link to: what is published there follows by way of the old node", async () => {
@@ -299,13 +299,13 @@ describe("messages between nodes", () => {
         retain: false
       })
     }
-    await until("all kept", () => c.remote.forwarder.owedTo("b").messages === count)
+    await until("all kept", () => c.remote.forwarder.pendingFor("b").messages === count)
     await takeUntil(first, `${count - 1}`)
     await first.disconnect()
     const back = await cluster.startOne("b")
     const again = await back.durable("s")
     assert.isTrue(again.connack.sessionPresent)
-    await until("all taken", () => c.remote.forwarder.owedTo("b").messages === 0)
+    await until("all taken", () => c.remote.forwarder.pendingFor("b").messages === 0)
     publisher.send({
       cmd: "publish",
       topic: "t",
@@ -316,7 +316,7 @@ describe("messages between nodes", () => {
       retain: false
     })
     assert.deepStrictEqual(await takeUntil(again, "end"), ["end"])
-    assert.strictEqual(back.broker.sessions.get("other")?.owed, count + 1)
+    assert.strictEqual(back.broker.sessions.get("other")?.pending, count + 1)
   })
 
   for (const victim of ["b", "a"] as const) {
@@ -401,7 +401,7 @@ describe("shared groups across nodes", () => {
     for (const member of [...members, normal]) await member.expectNothing()
   })
 
-  it("members that have gone are passed over, wherever the counts say otherwise; a dead node's share goes to others", async () => {
+  it("members that have gone are skipped, wherever the counts say otherwise; a dead node's share goes to others", async () => {
     const [a, b, c] = await nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) return
     const [, second, third] = await group(a, b, c)

@@ -212,7 +212,7 @@ class Three {
       node.journal.tick()
       node.turn()
       for (const name of names) {
-        assert.strictEqual(node.cluster.forwarder.owedTo(name).messages, 0, `${node.name} ${name}`)
+        assert.strictEqual(node.cluster.forwarder.pendingFor(name).messages, 0, `${node.name} ${name}`)
       }
       assert.strictEqual(node.rows(outboxKind).size, 0, node.name)
       assert.strictEqual(node.rows(gapKind).size, 0, node.name)
@@ -310,7 +310,7 @@ describe("a session that moves out of a node's sight", () => {
     network.advance(5)
     assert.deepStrictEqual(a.sessions.get("s")?.got, numbers(1, 3))
     network.split(["p"], ["a", "b"])
-    assert.strictEqual(p.cluster.forwarder.owedTo("a").messages, 3)
+    assert.strictEqual(p.cluster.forwarder.pendingFor("a").messages, 3)
     for (const number of numbers(4, 6)) p.publish(2, number)
     three.move("s", a, b)
     network.connect("p", "b")

@@ -60,7 +60,7 @@ describe("the queue of a shared group in a cluster", () => {
     expect((await take(fast, 299)).toSorted()).toEqual(range(2, 300).toSorted())
   })
 
-  it.each(["round_robin", "local"] as const)("passes over the node of a member that hangs (%s)", async (strategy) => {
+  it.each(["round_robin", "local"] as const)("skips the node of a member that hangs (%s)", async (strategy) => {
     const [a, b, c] = await start(strategy)
     const [stuck, worker] = [await member(a, "stuck", 1), await b.connect(5)]
     for (const client of [stuck, worker]) await client.subscribe(jobs, 1)

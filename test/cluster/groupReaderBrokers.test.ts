@@ -107,7 +107,7 @@ it(
     const known = () => b.remote.otherMembers.count(jobs)
     await until("b knows that the member is away", () => known().all === 1 && known().connected === 0)
     await publishJobs(await a.connect(5, { username: "worker" }), range(1, 5))
-    await until("all are parked", () => a.broker.services.router.queues.get(jobs)?.lines.parked?.size === 5)
+    await until("all are parked", () => a.broker.services.router.queues.get(jobs)?.subQueues.parked?.size === 5)
     // The queue gets no turn between the two changes.
     const queue = a.broker.services.router.queues.get(jobs)
     const { wake } = queue

@@ -42,7 +42,7 @@ describe("messages over HTTP in a cluster", () => {
     const body = { topic: "q", payload: "x", qos: 1 }
     const { body: response, status } = await http.call("POST", "/api/v1/publish", { body })
     assert.deepStrictEqual([status, response.receivers], [200, 1])
-    assert.strictEqual(b.broker.sessions.get("s")?.owed, 1)
+    assert.strictEqual(b.broker.sessions.get("s")?.pending, 1)
     await subscriber.acknowledge(await subscriber.receive("publish", { payload: "x" }))
   })
 })

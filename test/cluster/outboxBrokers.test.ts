@@ -39,7 +39,7 @@ describe("messages for a dead node", () => {
     const publisher = await a.connect(5)
     const topics = ["moves/x", "local", "ends", "deaf", "both/x", "sleeps"]
     for (const topic of topics) await publisher.publish(topic, "kept", { qos: 1 })
-    assert.strictEqual(a.remote.forwarder.owedTo("c").messages, 3)
+    assert.strictEqual(a.remote.forwarder.pendingFor("c").messages, 3)
 
     const [back] = await cluster.start("c")
     await until("the sessions are merged", () => back.broker.sessions.size + back.broker.sessions.departingCount === 2)
@@ -102,7 +102,7 @@ describe("messages for a dead node", () => {
       for (const node of nodes) {
         await (await node.connect(5)).publish("t/x", node.name, { qos: 1 })
         assert.deepStrictEqual(await takeUntil(reader, node.name), [node.name])
-        assert.strictEqual(node.remote.forwarder.owedTo(name).messages, 1)
+        assert.strictEqual(node.remote.forwarder.pendingFor(name).messages, 1)
       }
     } finally {
       await far.stop()
@@ -136,13 +136,13 @@ describe("a flood in a full outbox", () => {
     await command(a, "between")
     await publishAll(await a.connect(5), (index) => `device/${index}/telemetry`, flood)
 
-    const { bytes, messages } = a.remote.forwarder.owedTo("c")
+    const { bytes, messages } = a.remote.forwarder.pendingFor("c")
     assert.isAtMost({ bytes, messages }[limit], Object.values(limits)[0])
     // The jobs wait in the queue of their group. After its start, a node does not know that only a group wants one.
     const commands = restarts ? 3 : 2
     assert.strictEqual(a.broker.counters.forward_dropped_full_total, 600 + commands - messages)
     const [back] = await cluster.start("c")
-    await until("c has all", () => a.remote.forwarder.owedTo("c").messages === 0)
+    await until("c has all", () => a.remote.forwarder.pendingFor("c").messages === 0)
     await command(a, "end")
     for (const clientId of ["device", "worker"]) {
       assert.deepStrictEqual(await takeUntil(await back.durable(clientId), "end"), ["before", "between", "end"])

@@ -33,7 +33,7 @@ describe("a client with the name of a bridge or a rule", () => {
   it("takes only its own session from node to node", () =>
     withNodes(withQueues, async (a, b, cluster) => {
       const sessionsOf = (id: string) => [a, b].flatMap(({ broker }) => broker.sessions.get(id) ?? [])
-      const owed = () => ["bridge:cloud", "rule:history:a"].map((id) => sessionsOf(id).map((one) => one.owed))
+      const pending = () => ["bridge:cloud", "rule:history:a"].map((id) => sessionsOf(id).map((one) => one.pending))
       await until("the bridge runs", () => sessionsOf("bridge:cloud").some((one) => one.subscriptions !== null))
       await cluster.settled()
       const meter = await a.connect(5, { clientId: "meter" })
@@ -46,7 +46,7 @@ describe("a client with the name of a bridge or a rule", () => {
         await meter.publish(clientId, "mail", { qos: 1 })
         await (await b.durable(clientId)).receive("publish", { topic: clientId })
       }
-      await until("each queue has its message", () => JSON.stringify(owed()) === "[[1],[1]]")
+      await until("each queue has its message", () => JSON.stringify(pending()) === "[[1],[1]]")
     }))
 })
 
@@ -65,6 +65,6 @@ describe("a bridge that all nodes take out of their settings at the same time", 
       await until("the queue expires", () => queues().length === 1 && queues()[0]?.expiresAt !== Infinity)
       await cluster.settled()
       await meter.publish("plant/a", "after", { qos: 1 })
-      expect(queues().map(({ owed }) => owed)).toEqual([1])
+      expect(queues().map(({ pending }) => pending)).toEqual([1])
     }))
 })

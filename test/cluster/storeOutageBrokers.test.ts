@@ -69,9 +69,9 @@ describe("while a store of a cluster is down", () => {
     if (state === "refuses") await until("the stores count as down", () => locked.every(isDown))
     for (const publisher of publishers) await expectFlow(publisher, subscriber)
     // Without room in the outbox, the clean messages would push the durable one out.
-    await until("only the durable message is kept", () => a.remote.forwarder.owedTo("b").messages === 1)
+    await until("only the durable message is kept", () => a.remote.forwarder.pendingFor("b").messages === 1)
     await unlock()
-    await until("the stream is empty", () => a.remote.forwarder.owedTo("b").messages === 0)
+    await until("the stream is empty", () => a.remote.forwarder.pendingFor("b").messages === 0)
     await subscriber.expectNothing()
     await expectKept(b, "durable")
   })

@@ -77,7 +77,7 @@ describe("same_user", () => {
 })
 
 describe("same_user, after a restart", () => {
-  it("what is owed to a user is delivered to that user alone", async () => {
+  it("what is pending for a user is delivered to that user alone", async () => {
     const broker = new DurableBroker(byUser)
     await broker.start()
     const owner = await broker.connect(5, { clientId: "c", username: "ann", clean: false, properties: kept })

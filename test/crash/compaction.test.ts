@@ -57,8 +57,8 @@ interface Batch {
 
 /** Of each three others, one ends, one acknowledges everything, and one acknowledges all but each tenth message. */
 const leaving = others.map((number, at): Batch => {
-  const owed = stored.deliveries.filter((row) => row.session === number)
-  const done = owed.filter((_, index) => at % 3 === 1 || index % 10 !== 0)
+  const pending = stored.deliveries.filter((row) => row.session === number)
+  const done = pending.filter((_, index) => at % 3 === 1 || index % 10 !== 0)
   const deliveriesDone = done.map(({ sequence }) => ({ session: number, sequence }))
   return { now: 2 + at, changes: changes(at % 3 === 0 ? { sessionsEnded: [number] } : { deliveriesDone }) }
 })

@@ -99,7 +99,7 @@ const fromRemote: Way = observed((site, { ready, text, times, topic }) => {
     await repeat(times, () => inject(remote, topic, text))
     await eventually(
       "the remote broker has nothing left, or the bridge reads slowly",
-      () => (left() >= before.left + times && remote.session(name).owed === 0) || slowed() > before.slowed
+      () => (left() >= before.left + times && remote.session(name).pending === 0) || slowed() > before.slowed
     )
   })
 })

@@ -100,7 +100,7 @@ describe.each(Object.keys(stores))("with the store %s", (store) => {
         add,
         () => store === "memory" || (store === "sqlite" ? node.crash() : node.restart()),
         () => node.broker.engine && Effect.runPromise(node.broker.engine.tidy),
-        () => node.broker.sessions.get("c")?.lazyOutgoing?.rest(),
+        () => node.broker.sessions.get("c")?.lazyOutgoing?.spillToDisk(),
         () => {
           const topic = topicOf(`${random(5)}`)
           return deleted({ filter: topic }, (payload) => topicOf(payload) === topic)
@@ -168,7 +168,7 @@ it.each(["memory", "no store", "disk", "crash"])(
     await again.receive("pubrel", { messageId })
     again.send({ cmd: "pubcomp", messageId })
     await again.expectNothing()
-    await eventually("nothing is left", () => node.broker.sessions.get("c")?.owed === 0)
+    await eventually("nothing is left", () => node.broker.sessions.get("c")?.pending === 0)
   }
 )
 

@@ -201,10 +201,10 @@ describe("a message rule", () => {
       rules = []
       await broker.restart()
       const session = [...broker.broker.sessions.all()].find(({ clientId }) => clientId.startsWith("rule:r:"))
-      assert.deepInclude(session, { expiryMillis: 7 * 24 * 3_600_000, owed: 1 })
+      assert.deepInclude(session, { expiryMillis: 7 * 24 * 3_600_000, pending: 1 })
       const other = await broker.connect(5)
       await other.publish("t/a", `{"n": 2}`, { qos: 1 })
-      assert.strictEqual(session?.owed, 1)
+      assert.strictEqual(session?.pending, 1)
       const { messageRules, services: { settings } } = broker.broker
       await Effect.runPromise(messageRules.apply({ ...settings, message_rules: [rule({ sink: "f" })], sinks: [file] }))
       await other.publish("t/a", `{"n": 3}`, { qos: 1 })

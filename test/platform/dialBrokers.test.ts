@@ -51,7 +51,7 @@ class Packets {
     this.dialed = dialed
   }
 
-  /** The next packet of this type. Others are passed over. */
+  /** The next packet of this type. Others are skipped. */
   async next(type: number): Promise<Buffer> {
     for (;;) {
       while (this.reader.next()) {

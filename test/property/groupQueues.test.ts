@@ -92,7 +92,7 @@ it.each(seeds)(
       await eventually("nothing waits", async () => {
         for (const [name, client] of clients) while (await read(name, client) > 0);
         const { services, sessions } = broker.broker
-        return services.groups.waiting === 0 && [...sessions.all()].every(({ owed }) => owed === 0)
+        return services.groups.waiting === 0 && [...sessions.all()].every(({ pending }) => pending === 0)
       })
       const wrong = [...receivers].filter(([payload, { size }]) => size === 0 || (size > 1 && payload.endsWith("2")))
       expect(wrong).toEqual([])

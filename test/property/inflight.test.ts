@@ -53,7 +53,7 @@ describe("InflightWindow against a model", () => {
     }
   })
 
-  it("identifiers wrap from 65,535 to 1 and pass over one that stays open", () => {
+  it("identifiers wrap from 65,535 to 1 and skip one that stays open", () => {
     const window = new InflightWindow(4)
     const stuck = window.open(message, null, 1, false, 0)
     let wrapped = 0

@@ -136,8 +136,8 @@ describe("Outgoing against a client", () => {
       for (const packet of client.turn()) checker.take(packet, `seed ${seed}, before the end`)
       client.connect()
       checker.connected()
-      for (let round = 0; outgoing.owed > 0; round++) {
-        assert.isBelow(round, 100, `seed ${seed}: ${outgoing.owed} messages are stuck`)
+      for (let round = 0; outgoing.pending > 0; round++) {
+        assert.isBelow(round, 100, `seed ${seed}: ${outgoing.pending} messages are stuck`)
         for (const packet of client.turn()) checker.take(packet, `seed ${seed}, at the end`)
         for (const [identifier, exchange] of [...checker.exchanges]) {
           const type = checker.acknowledge(identifier, exchange)

@@ -1,7 +1,14 @@
 import { describe, it } from "@effect/vitest"
 import { ClientMatcher } from "../../src/access/rules/ClientMatcher.ts"
 import type { Permissions } from "../../src/access/rules/Permissions.ts"
-import { anyQoS, type Entry, packetsOf, publishBit, type Subject, subscribeBit } from "../../src/access/rules/Rule.ts"
+import {
+  anyQoS,
+  packetsOf,
+  publishBit,
+  type RuleEntry,
+  type Subject,
+  subscribeBit
+} from "../../src/access/rules/Rule.ts"
 import { RuleSet } from "../../src/access/rules/RuleSet.ts"
 import { isPersonal } from "../../src/access/rules/substitute.ts"
 import { TopicIndex } from "../../src/access/rules/TopicIndex.ts"
@@ -26,7 +33,7 @@ const filterBy = (random: Random, levels: ReadonlyArray<string>): string => {
   return parts.join("/") || "a"
 }
 
-const entryBy = (random: Random, order: number): Entry => {
+const entryBy = (random: Random, order: number): RuleEntry => {
   const placeholders = pick(random, ["none", "levels", "anywhere"] as const)
   const filter = filterBy(random, placeholders === "none" ? ["a", "b", "", "$"] : ["a", "b", "$", "%u", "%c", "x%u"])
   const exact = placeholders === "none" && random(2) === 0
@@ -60,7 +67,7 @@ describe("rules that are found by topic", () => {
       }
       const subject = subjectBy(random)
       const client = new ClientMatcher(subject)
-      const same = (found: Entry | undefined, expected: Entry | undefined, what: () => string) => {
+      const same = (found: RuleEntry | undefined, expected: RuleEntry | undefined, what: () => string) => {
         if (expected !== undefined) decided++
         holds(
           found === expected,

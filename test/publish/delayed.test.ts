@@ -313,7 +313,7 @@ describe.concurrent("a delayed message", () => {
       while (await ackCodeOf(source, "$delayed/600/bulk", "x".repeat(100_000)) === 0) accepted++
       assert.isTrue(at.broker.services.journal.isOverQuota)
       passTime(at.broker, 600)
-      await eventually("all are queued", () => delayed.size === 0 && sessions.get("reader")?.owed === accepted)
+      await eventually("all are queued", () => delayed.size === 0 && sessions.get("reader")?.pending === accepted)
       assert.isDefined(retainer.get("state"))
     }))
 

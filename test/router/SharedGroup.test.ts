@@ -96,7 +96,7 @@ describe("SharedGroup", () => {
     }
   })
 
-  it("a disconnected member is passed over while another is connected, and the queue gets the message when none is", () => {
+  it("a disconnected member is skipped while another is connected, and the queue gets the message when none is", () => {
     for (const strategy of strategies) {
       const { group, members } = groupOf(strategy, 4)
       const [, , connected] = members

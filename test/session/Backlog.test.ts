@@ -1,4 +1,4 @@
-// What a session is owed in the store and in memory at once: pages that are read while new deliveries come in.
+// The pending messages of a session in the store and in memory at once: pages are read while new deliveries come in.
 import { assert, describe, it } from "@effect/vitest"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"

@@ -131,7 +131,7 @@ describe("the pages of a backlog", () => {
     expect(backlog.rest?.map(({ record }) => record.sequence)).toEqual([258])
   })
 
-  it("what is counted and not there is not owed", () => {
+  it("what is counted and not there is not pending", () => {
     const { asked, backlog } = setup(5)
     backlog.readOn(0, true)
     asked[0]?.reply(rows(1, 3))

@@ -156,7 +156,7 @@ describe("MovedMessages", () => {
     arrive(["a"])
     move.release()
     assert.isTrue(move.isHolding)
-    assert.strictEqual(session.outgoing.owed, 0)
+    assert.strictEqual(session.outgoing.pending, 0)
     session.awaitsConnack = false
     assert.deepStrictEqual(turn(), ["a"])
     assert.isFalse(move.isHolding)

@@ -9,19 +9,19 @@ describe("Outgoing: exchanges", () => {
     client.deliver("a", 0)
     assert.deepStrictEqual(described(client.turn()), ["a qos0"])
     assert.deepStrictEqual(client.turn(), [])
-    assert.strictEqual(client.outgoing.owed, 0)
+    assert.strictEqual(client.outgoing.pending, 0)
   })
 
-  it("[MQTT-4.3.2-1] QoS 1 is owed until PUBACK; its identifier is free after it", () => {
+  it("[MQTT-4.3.2-1] QoS 1 is pending until PUBACK; its identifier is free after it", () => {
     const client = receivingClient()
     client.deliver("a", 1)
     client.deliver("b", 1)
     assert.deepStrictEqual(described(client.turn()), ["a qos1 #1", "b qos1 #2"])
     client.acknowledge("puback", 1)
-    assert.strictEqual(client.outgoing.owed, 1)
+    assert.strictEqual(client.outgoing.pending, 1)
     assert.isUndefined(client.outgoing.inflight.get(1))
     client.acknowledge("puback", 2)
-    assert.strictEqual(client.outgoing.owed, 0)
+    assert.strictEqual(client.outgoing.pending, 0)
     assert.strictEqual(client.memory.used, 0)
   })
 
@@ -30,14 +30,14 @@ describe("Outgoing: exchanges", () => {
     client.deliver("a", 2)
     assert.deepStrictEqual(described(client.turn()), ["a qos2 #1"])
     client.acknowledge("pubcomp", 1)
-    assert.strictEqual(client.outgoing.owed, 1, "PUBCOMP without PUBREC ends nothing")
+    assert.strictEqual(client.outgoing.pending, 1, "PUBCOMP without PUBREC ends nothing")
     client.acknowledge("pubrec", 1)
     assert.deepStrictEqual(described(client.turn()), ["pubrel #1"])
     assert.strictEqual(client.memory.used, 0, "after PUBREC only the identifier is kept")
     client.acknowledge("pubrec", 1)
     assert.deepStrictEqual(described(client.turn()), ["pubrel #1"], "a client that asks again gets PUBREL again")
     client.acknowledge("pubcomp", 1)
-    assert.strictEqual(client.outgoing.owed, 0)
+    assert.strictEqual(client.outgoing.pending, 0)
   })
 
   it("[MQTT5-4.4.0-2] a PUBREC with an error ends the exchange, without PUBREL", () => {
@@ -46,7 +46,7 @@ describe("Outgoing: exchanges", () => {
     client.turn()
     client.acknowledge("pubrec", 1, 0x97)
     assert.deepStrictEqual(client.turn(), [])
-    assert.strictEqual(client.outgoing.owed, 0)
+    assert.strictEqual(client.outgoing.pending, 0)
   })
 
   it("acknowledgements of what was never sent change nothing; PUBREC gets PUBREL with 0x92", () => {
@@ -56,7 +56,7 @@ describe("Outgoing: exchanges", () => {
     client.turn()
     client.acknowledge("puback", 2)
     client.acknowledge("pubcomp", 1)
-    assert.strictEqual(client.outgoing.owed, 2)
+    assert.strictEqual(client.outgoing.pending, 2)
     client.acknowledge("pubrec", 7)
     const [ack] = client.turn()
     assert.deepInclude(ack, { cmd: "pubrel", messageId: 7, reasonCode: 0x92 })
@@ -92,7 +92,7 @@ describe("Outgoing: the window", () => {
     assert.strictEqual(client.memory.largeWindows.size, 1)
     for (let identifier = 1; identifier <= 100; identifier++) client.acknowledge("puback", identifier)
     client.memory.tick(60_000)
-    assert.deepStrictEqual([client.memory.largeWindows.size, client.outgoing.owed], [0, 0])
+    assert.deepStrictEqual([client.memory.largeWindows.size, client.outgoing.pending], [0, 0])
     client.deliver("b", 1)
     assert.deepStrictEqual(described(client.turn()), ["b qos1 #101"])
   })
@@ -251,7 +251,7 @@ describe("Outgoing: messages that do not go", () => {
     const packets = client.turn()
     assert.deepStrictEqual(described(packets).map((text) => text.slice(0, 6)), ["a qos1"])
     assert.strictEqual(client.counters.deliveries_dropped_too_large_total, 3)
-    assert.strictEqual(client.outgoing.owed, 1)
+    assert.strictEqual(client.outgoing.pending, 1)
   })
 
   it("[MQTT5-3.3.2-5] [MQTT-3.3.2-6] a message that expires in the queue is dropped; others say how long they have left", () => {

@@ -95,8 +95,8 @@ describe("a session that is offered again by the node that it was taken from", (
     new Promise<void>((resolve) =>
       durable.broker.sessions.transfers.with("s", (session) => (session?.release(), resolve()))
     )
-  const owed = () => durable.broker.sessions.get("s")?.owed
-  /** Its client takes what it is owed, to the end. */
+  const pending = () => durable.broker.sessions.get("s")?.pending
+  /** Its client takes its pending messages, to the end. */
   const received = async (count: number) => {
     const client = await durable.durable(5, "s")
     expect(client.connack.sessionPresent).toBe(true)
@@ -116,12 +116,12 @@ describe("a session that is offered again by the node that it was taken from", (
     expect(await received(3)).toEqual(["1", "2", "3"])
     await durable.restart()
     await take(state(1, 5))
-    expect(owed()).toBe(2)
+    expect(pending()).toBe(2)
     // Known from the node that it came from; another session of that node is not.
     await take({ ...state(1, 2), from: { node: "c", session: 4 } })
-    expect(owed()).toBe(2)
+    expect(pending()).toBe(2)
     await take({ ...state(1, 2), from: { node: "c", session: 5 } })
-    expect(owed()).toBe(4)
+    expect(pending()).toBe(4)
     expect(await received(4)).toEqual(["4", "5", "1", "2"])
   })
 

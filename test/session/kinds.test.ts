@@ -44,7 +44,7 @@ const open = async (at: InnerBroker, clientId: string, sessionPresent: boolean, 
   return client
 }
 
-const waiting = (at: InnerBroker) => ownIds.map((id) => at.session(id).owed)
+const waiting = (at: InnerBroker) => ownIds.map((id) => at.session(id).pending)
 const get = async (at: InnerBroker, path: string) => (await adminCall(at, "GET", `/api/v1/${path}`)).body
 
 describe("a client with the name of a bridge or a rule", () => {

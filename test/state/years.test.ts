@@ -87,7 +87,7 @@ class Home {
   now = Date.now()
   private serial = 0
   /** The acknowledged events that the historian has not got yet. */
-  private owed: Array<string> = []
+  private pending: Array<string> = []
 
   async liveMonth(node: Node, { apps, eventBytes, events, filterBytes }: typeof real): Promise<Figures> {
     const eventPrefix = `home/${"x".repeat(filterBytes)}`
@@ -110,7 +110,7 @@ class Home {
       for (let left = events; left > 0; left -= eventsAtOnce) {
         const payloads = Array.from({ length: Math.min(left, eventsAtOnce) }, () => this.payload(eventBytes))
         expect(await publishMany(sender, `${eventPrefix}/${round}/event`, payloads), node.log()).toEqual(payloads)
-        this.owed.push(...payloads)
+        this.pending.push(...payloads)
       }
       // So messages wait for it during each power cut.
       if (round % 5 === 2) await this.returnOfHistorian(node)
@@ -121,7 +121,7 @@ class Home {
   async returnOfHistorian(node: Node): Promise<void> {
     const client = await node.connect(5, historian)
     if (this.serial === 0) await client.subscribe("home/+/+/event", 1)
-    await receiveAll(client, this.owed.splice(0))
+    await receiveAll(client, this.pending.splice(0))
     await client.disconnect()
   }
 

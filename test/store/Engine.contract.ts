@@ -115,8 +115,8 @@ export const engineContract = (
       (engine) =>
         Effect.gen(function* () {
           assert.deepStrictEqual(yield* engine.readSessions(0, 10), [
-            { row: whole, subscriptions, awaitingPubrel: [], owed: 0, owedBytes: 0, lastSequence: 0 },
-            { row: plain, subscriptions: [], awaitingPubrel: [], owed: 0, owedBytes: 0, lastSequence: 0 }
+            { row: whole, subscriptions, awaitingPubrel: [], pending: 0, pendingBytes: 0, lastSequence: 0 },
+            { row: plain, subscriptions: [], awaitingPubrel: [], pending: 0, pendingBytes: 0, lastSequence: 0 }
           ])
         })
     )
@@ -130,7 +130,7 @@ export const engineContract = (
       expiresAt: 1_800_000_000_321
     })
     const small = message(2 ** 40 + 2, { packet: new Uint8Array(0), publisher: "" })
-    const owed = [
+    const pending = [
       delivery(1, 5, odd.message, {
         qos: 2,
         retain: true,
@@ -143,17 +143,17 @@ export const engineContract = (
     ]
     reopening(
       "every field of a message and of a delivery comes back, bytes of any kind and size too",
-      [changes({ sessions: [session(1)], messages: [odd, small], deliveries: owed })],
+      [changes({ sessions: [session(1)], messages: [odd, small], deliveries: pending })],
       (engine) =>
         Effect.gen(function* () {
           assert.deepStrictEqual(
             yield* engine.readDeliveries(1, 0, 10),
-            owed.map((row, index) => ({ ...row, stored: index === 0 ? odd : small }))
+            pending.map((row, index) => ({ ...row, stored: index === 0 ? odd : small }))
           )
           const [stored] = yield* engine.readSessions(0, 10)
-          assert.strictEqual(stored?.owed, 2)
+          assert.strictEqual(stored?.pending, 2)
           const rows = yield* engine.readDeliveries(1, 0, 10)
-          assert.strictEqual(stored?.owedBytes, rows.reduce((sum, row) => sum + deliveryBytes(row), 0))
+          assert.strictEqual(stored?.pendingBytes, rows.reduce((sum, row) => sum + deliveryBytes(row), 0))
           assert.strictEqual(stored?.lastSequence, 2 ** 40)
         })
     )
@@ -213,8 +213,8 @@ export const engineContract = (
             row: session(1, { clientId: "again" }),
             subscriptions: [],
             awaitingPubrel: [],
-            owed: 0,
-            owedBytes: 0,
+            pending: 0,
+            pendingBytes: 0,
             lastSequence: 0
           })
           assert.deepStrictEqual(second?.subscriptions, [subscription(2, "kept")])
@@ -261,8 +261,8 @@ export const engineContract = (
             row: session(1, { connected: false }),
             subscriptions: [subscription(1, "a", { qos: 2 })],
             awaitingPubrel: [{ packetIdentifier: 9, since: 2 }],
-            owed: 1,
-            owedBytes: "second".length + "packet 1".length + "publisher".length,
+            pending: 1,
+            pendingBytes: "second".length + "packet 1".length + "publisher".length,
             lastSequence: 1
           }])
           assert.deepStrictEqual(yield* engine.readDeliveries(1, 0, 10), [{
@@ -301,8 +301,8 @@ export const engineContract = (
           row: session(1),
           subscriptions: [],
           awaitingPubrel: [],
-          owed: 0,
-          owedBytes: 0,
+          pending: 0,
+          pendingBytes: 0,
           lastSequence: 0
         })
       }))
@@ -427,10 +427,10 @@ export const engineContract = (
         )
         const read = yield* allSessions(engine, 64)
         assert.deepStrictEqual(read.map(({ row }) => row.session), numbers)
-        for (const { awaitingPubrel, lastSequence, owed, row, subscriptions } of read) {
+        for (const { awaitingPubrel, lastSequence, pending, row, subscriptions } of read) {
           assert.deepStrictEqual(subscriptions, [subscription(row.session, `s/${row.session}`)])
           assert.deepStrictEqual(awaitingPubrel, [{ packetIdentifier: row.session, since: 5 }])
-          assert.deepStrictEqual([owed, lastSequence], row.session % 3 === 0 ? [2, 6] : [0, 0])
+          assert.deepStrictEqual([pending, lastSequence], row.session % 3 === 0 ? [2, 6] : [0, 0])
         }
       }))
 

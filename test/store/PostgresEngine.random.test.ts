@@ -12,9 +12,9 @@ import { bytes, changes, delivery, message, session, subscription } from "./rows
 
 const contentOf = Effect.fnUntraced(function* (engine) {
   const [sessions, deliveries] = [[], []]
-  for (const { awaitingPubrel, owed, row, subscriptions } of yield* engine.readSessions(0, 1_000)) {
+  for (const { awaitingPubrel, pending, row, subscriptions } of yield* engine.readSessions(0, 1_000)) {
     const filters = subscriptions.map(({ qos, topicFilter }) => `${topicFilter} ${qos}`).sort()
-    sessions.push({ session: row.session, owed, filters, awaitingPubrel })
+    sessions.push({ session: row.session, pending, filters, awaitingPubrel })
     for (const { stored, ...rest } of yield* engine.readDeliveries(row.session, 0, 1_000)) {
       deliveries.push({ ...rest, packet: [...stored.packet] })
     }

@@ -89,9 +89,9 @@ describe("the lease of a schema", () => {
       assert.strictEqual((yield* Effect.flip(owner.commit(traffic(61), 3))).kind, "locked")
 
       const reader = yield* openPostgresReader(url)
-      const owed = yield* reader.readDeliveries(1, 0, 100)
-      assert.deepStrictEqual(owed.map(({ sequence }) => sequence), numbers(19, 2).map((number) => 3 * number))
-      assert.deepStrictEqual((yield* reader.readSessions(0, 1)).map(({ owed }) => owed), [19])
+      const pending = yield* reader.readDeliveries(1, 0, 100)
+      assert.deepStrictEqual(pending.map(({ sequence }) => sequence), numbers(19, 2).map((number) => 3 * number))
+      assert.deepStrictEqual((yield* reader.readSessions(0, 1)).map(({ pending }) => pending), [19])
       assert.deepStrictEqual([server.query("SELECT count(*) FROM fenced.log"), reader.damaged.size], ["1", 0])
     }))
 

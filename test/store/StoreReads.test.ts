@@ -1,4 +1,4 @@
-// What sessions want to read back, while a page fails: others go on, it is tried again, and a row that cannot be read is passed over.
+// What sessions want to read back, while a page fails: others go on, it is tried again, and a row that cannot be read is skipped.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"

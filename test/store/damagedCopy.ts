@@ -97,7 +97,7 @@ export const readAll = ({ file }: SqliteFolder, sync = false) => {
     const highest = store.highest()
     const content = Effect.runSync(storeContent(Object.assign(reader, { description: file, highest }), 7))
     const rows: ReadonlyArray<Row> = [
-      ...content.sessions.flatMap(({ awaitingPubrel, deliveries, lastSequence, owed, row, subscriptions }) => [
+      ...content.sessions.flatMap(({ awaitingPubrel, deliveries, lastSequence, pending, row, subscriptions }) => [
         { table: "session", key: [row.session], value: row },
         ...subscriptions.map((value) => ({ table: "subscription", key: [row.session, value.topicFilter], value })),
         ...awaitingPubrel.map((value) => ({
@@ -106,7 +106,7 @@ export const readAll = ({ file }: SqliteFolder, sync = false) => {
           value
         })),
         // A session reads no more than its sums promise.
-        ...deliveries.slice(0, owed).filter(({ sequence }) => sequence <= lastSequence)
+        ...deliveries.slice(0, pending).filter(({ sequence }) => sequence <= lastSequence)
           .map((value) => ({ table: "delivery", key: [row.session, value.sequence], value }))
       ]),
       ...content.retained.map((value) => ({ table: "retained", key: [value.topic], value })),

@@ -103,7 +103,7 @@ inBoth("a start and a session with 10 messages read no chunk of other sessions",
   // The log would name any of these chunks that is read.
   store.sql("UPDATE queue SET body = substr(body, 2) WHERE session <> 2")
   const engine = yield* store.open()
-  assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ owed }) => owed), [2_490, 10, 2_500])
+  assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ pending }) => pending), [2_490, 10, 2_500])
   assert.deepStrictEqual(yield* sequencesOf(engine, 2), numbers(10).map((number) => 500 * number))
   assert.isEmpty(store.damaged)
   yield* engine.readDeliveries(1, 0, 1)
@@ -158,7 +158,10 @@ describe("damage", () => {
     )
     store.spoil("log", "client-2")
     const engine = yield* store.open()
-    assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ owed, row }) => [row.session, owed]), [[1, 1], [
+    assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ pending, row }) => [row.session, pending]), [[
+      1,
+      1
+    ], [
       3,
       1
     ]])

@@ -107,7 +107,7 @@ export class BridgedBrokers {
       "no message is on its way",
       () =>
         this.brokers.every(({ broker: { sessions } }) =>
-          [...sessions.all()].every(({ inbox, owed }) => owed === 0 && inbox.messageCount === 0)
+          [...sessions.all()].every(({ inbox, pending }) => pending === 0 && inbox.messageCount === 0)
         )
     )
   }

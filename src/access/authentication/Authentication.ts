@@ -13,7 +13,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Histogram } from "../../metrics/Histogram.ts"
 import { timed } from "../../metrics/timed.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Applicant } from "../../base/otp/AdmissionQueue.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { TtlCache } from "../../base/std/TtlCache.ts"
@@ -476,7 +476,9 @@ export interface AuthenticationInForce {
   /** The chains of listeners that have authenticators of their own, by the listener's name. */
   byListener?: ReadonlyMap<string, Authentication>
   /** Refuses a disabled or bound user. It follows the chain, so it holds for each authenticator and cached result. */
-  refusalOfUser?: (client: Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">) => Refusal | undefined
+  refusalOfUser?: (
+    client: Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">
+  ) => MqttRefusal | undefined
   /** Gives the clients of these chains their tenants. */
   tenantGate?: TenantGate
 }

@@ -2,7 +2,7 @@
 // The results are cached, because thousands of conditions may be checked for each new topic. The cache is bounded.
 import { filterFor } from "./claimTopics.ts"
 import { type ClaimValues, claimValues } from "./clientClaims.ts"
-import { concerns, type Entry, type Subject, type TopicSpec, type Who } from "./Rule.ts"
+import { concerns, type RuleEntry, type Subject, type TopicSpec, type Who } from "./Rule.ts"
 import { hasPlainNames, putLevel, substitute } from "./substitute.ts"
 
 const rememberedAtMost = 1_024
@@ -20,7 +20,7 @@ export class ClientMatcher {
     this.hasPlainNames = hasPlainNames(subject)
   }
 
-  meets({ decision, who }: Entry): boolean {
+  meets({ decision, who }: RuleEntry): boolean {
     return who === undefined || this.meetsCondition(who, !decision.allowed)
   }
 

@@ -206,7 +206,7 @@ export const showValue = (value: unknown): string =>
  * One topic of one access rule, in the form that is looked up. RuleSet makes entries, TopicList and TopicIndex find
  * them. Of two matching entries, the one with the lower order decides.
  */
-export interface Entry {
+export interface RuleEntry {
   readonly decision: Decision
   /** Undefined means every topic. */
   readonly topic: TopicSpec | undefined
@@ -234,5 +234,5 @@ export const packetsOf = ({ action, qos, retain }: Pick<Rule, "action" | "qos" |
 export const everyPacket = packetsOf({ action: "pubsub", qos: anyQoS, retain: undefined })
 
 /** Says whether QoS or RETAIN of a PUBLISH matter. */
-export const isConditional = ({ packets }: Entry): boolean =>
+export const isConditional = ({ packets }: RuleEntry): boolean =>
   (packets & everyPublish) !== 0 && (packets & everyPublish) !== everyPublish

@@ -8,12 +8,12 @@ import { addressBytes } from "./AddressRange.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
 import {
   type Decision,
-  type Entry,
   everyPacket,
   nobodyKnown,
   packetsOf,
   publishBit,
   type Rule,
+  type RuleEntry,
   type RuleFile,
   type Subject,
   subscribeBit,
@@ -72,11 +72,11 @@ export class RuleSet {
     return this.isMosquitto ? { allowed: true, file: this.file, line: 0, by, filtered: true } : undefined
   }
 
-  private get last(): Entry | undefined {
+  private get last(): RuleEntry | undefined {
     return this.isMosquitto ? this.denial("no rule grants it", Infinity) : undefined
   }
 
-  private denial(by: string, order: number): Entry {
+  private denial(by: string, order: number): RuleEntry {
     const decision = { allowed: false, file: this.file, line: 0, by: `${this.file}: ${by}` }
     return { decision, topic: undefined, isPersonal: false, who: undefined, packets: everyPacket, order }
   }
@@ -123,7 +123,7 @@ export class RuleSet {
   }
 }
 
-const withEntry = (table: RuleTable, entry: Entry): RuleTable => {
+const withEntry = (table: RuleTable, entry: RuleEntry): RuleTable => {
   let target = table
   if (table instanceof TopicList && table.size >= listedAtMost) {
     target = new TopicIndex()
@@ -164,7 +164,7 @@ export class ClientRules {
   private readonly tables: ReadonlyArray<RuleTable>
   private readonly client: ClientMatcher
   /** Decides if no earlier entry does. */
-  private readonly last: Entry | undefined
+  private readonly last: RuleEntry | undefined
   /**
    * For Mosquitto's file: the decision about a filter that is wider than what the client may read. Undefined means that
    * it is denied.
@@ -174,7 +174,7 @@ export class ClientRules {
   constructor(
     tables: ReadonlyArray<RuleTable>,
     client: ClientMatcher,
-    last: Entry | undefined,
+    last: RuleEntry | undefined,
     wider: Decision | undefined
   ) {
     this.tables = tables

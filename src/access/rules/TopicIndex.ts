@@ -4,7 +4,7 @@
 // so far.
 import { getOrInsert } from "../../base/std/collections.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
-import { type Entry, isConditional, type TopicSpec } from "./Rule.ts"
+import { isConditional, type RuleEntry, type TopicSpec } from "./Rule.ts"
 import { isPersonal, isPersonalLevel } from "./substitute.ts"
 import { insert, type RuleTable, takeOut, TopicList } from "./TopicList.ts"
 
@@ -14,9 +14,9 @@ const denials = 2
 
 class Level {
   /** Entries whose filter ends at this level. */
-  ends: Array<Entry> | undefined = undefined
+  ends: Array<RuleEntry> | undefined = undefined
   /** Entries whose filter continues with "#". */
-  rest: Array<Entry> | undefined = undefined
+  rest: Array<RuleEntry> | undefined = undefined
   plus: Level | undefined = undefined
   /** The levels below, by their text. For `{eq, "…"}` the text can also be "+" or "#", which no topic name contains. */
   levels: Map<string, Level> | undefined = undefined
@@ -50,8 +50,8 @@ export class TopicIndex implements RuleTable {
   differs = false
   private readonly root = new Level()
   /** Entries about every topic. */
-  private readonly everywhere: Array<Entry> = []
-  private readonly conditions: Array<Entry> = []
+  private readonly everywhere: Array<RuleEntry> = []
+  private readonly conditions: Array<RuleEntry> = []
   /** Denials whose number of levels changes if a client has a slash or wildcard in its name. */
   private readonly stretching = new TopicList()
   /** Entries whose topic has a claim. They are not in the trie. */
@@ -62,10 +62,10 @@ export class TopicIndex implements RuleTable {
   private client: ClientMatcher | undefined = undefined
   private packet = 0
   private asked: ReadonlyArray<string> = []
-  private best: Entry | undefined = undefined
+  private best: RuleEntry | undefined = undefined
   private before = Infinity
 
-  add(entry: Entry): void {
+  add(entry: RuleEntry): void {
     this.size++
     this.cache.clear()
     this.differs ||= entry.who !== undefined
@@ -104,7 +104,7 @@ export class TopicIndex implements RuleTable {
     }
   }
 
-  publish(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): Entry | undefined {
+  publish(topic: string, packet: number, client: ClientMatcher, best: RuleEntry | undefined): RuleEntry | undefined {
     if (this.differs || this.conditions.length > 0) return this.findPublish(topic, packet, client, best)
     const found = this.cache.get(topic, () => this.findPublish(topic, packet, client, undefined))
     return found !== undefined && (best === undefined || found.order < best.order) ? found : best
@@ -115,8 +115,8 @@ export class TopicIndex implements RuleTable {
     packet: number,
     denyCovers: boolean,
     client: ClientMatcher,
-    best: Entry | undefined
-  ): Entry | undefined {
+    best: RuleEntry | undefined
+  ): RuleEntry | undefined {
     this.ask(filter, packet, client, this.withClaims.subscribe(filter, packet, denyCovers, client, best))
     this.filter(this.root, 0, denyCovers ? allows | denials : allows)
     if (!denyCovers) this.name(this.root, 0, denials)
@@ -131,8 +131,8 @@ export class TopicIndex implements RuleTable {
     topic: string,
     packet: number,
     client: ClientMatcher,
-    best: Entry | undefined
-  ): Entry | undefined {
+    best: RuleEntry | undefined
+  ): RuleEntry | undefined {
     this.ask(topic, packet, client, this.withClaims.publish(topic, packet, client, best))
     this.name(this.root, 0, allows | denials)
     return client.hasPlainNames ? this.best : this.stretching.publish(topic, packet, client, this.best)
@@ -151,7 +151,7 @@ export class TopicIndex implements RuleTable {
     return path
   }
 
-  private ask(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): void {
+  private ask(topic: string, packet: number, client: ClientMatcher, best: RuleEntry | undefined): void {
     this.asked = topic.split("/")
     this.packet = packet
     this.client = client
@@ -161,7 +161,7 @@ export class TopicIndex implements RuleTable {
   }
 
   /** `entries` are in ascending order, so the first one that matches is the best. */
-  private take(entries: ReadonlyArray<Entry> | undefined, kinds: number): void {
+  private take(entries: ReadonlyArray<RuleEntry> | undefined, kinds: number): void {
     if (entries === undefined) return
     for (const entry of entries) {
       if (entry.order >= this.before) return
@@ -279,14 +279,14 @@ const rememberedTopics = 2_048
 
 /** A generational cache. When the younger generation is full, the older one is dropped. */
 class TopicCache {
-  private young = new Map<string, Entry | undefined>()
+  private young = new Map<string, RuleEntry | undefined>()
   private old = this.young
 
   clear(): void {
     if (this.young.size > 0) this.old = this.young = new Map()
   }
 
-  get(topic: string, find: () => Entry | undefined): Entry | undefined {
+  get(topic: string, find: () => RuleEntry | undefined): RuleEntry | undefined {
     const young = this.young.get(topic)
     if (young !== undefined || this.young.has(topic)) return young
     const known = this.old.get(topic)

@@ -2,50 +2,50 @@
 // rule as TopicIndex.
 import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
-import { type Entry, isConditional, type TopicSpec } from "./Rule.ts"
+import { isConditional, type RuleEntry, type TopicSpec } from "./Rule.ts"
 
 /** Entries that are evaluated in their order. */
 export interface RuleTable {
   /** False if the result is the same for all clients. */
   readonly differs: boolean
   readonly size: number
-  add(entry: Entry): void
+  add(entry: RuleEntry): void
   /** Removes the entry with this order. `topic` must be the topic of that entry. */
   remove(topic: TopicSpec | undefined, order: number): void
-  /** Returns the first matching entry, or `best` if that comes earlier. For `packet` see Entry.packets. */
-  publish(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): Entry | undefined
+  /** Returns the first matching entry, or `best` if that comes earlier. For `packet` see RuleEntry.packets. */
+  publish(topic: string, packet: number, client: ClientMatcher, best: RuleEntry | undefined): RuleEntry | undefined
   /** `filter` comes without `$share/…` and the like. */
   subscribe(
     filter: string,
     packet: number,
     denyCovers: boolean,
     client: ClientMatcher,
-    best: Entry | undefined
-  ): Entry | undefined
+    best: RuleEntry | undefined
+  ): RuleEntry | undefined
   /** Says whether QoS or RETAIN of a PUBLISH matter for this client. */
   conditional(client: ClientMatcher): boolean
 }
 
 /** Keeps the entries in ascending order. */
-export const insert = (entries: Array<Entry>, entry: Entry): void => {
+export const insert = (entries: Array<RuleEntry>, entry: RuleEntry): void => {
   const before = entries.findLastIndex(({ order }) => order < entry.order)
   entries.splice(before + 1, 0, entry)
 }
 
-export const takeOut = (entries: Array<Entry> | undefined, order: number): void => {
+export const takeOut = (entries: Array<RuleEntry> | undefined, order: number): void => {
   const at = entries?.findIndex((entry) => entry.order === order) ?? -1
   if (at >= 0) entries?.splice(at, 1)
 }
 
 export class TopicList implements RuleTable {
-  readonly entries: Array<Entry> = []
+  readonly entries: Array<RuleEntry> = []
   differs = false
 
   get size(): number {
     return this.entries.length
   }
 
-  add(entry: Entry): void {
+  add(entry: RuleEntry): void {
     insert(this.entries, entry)
     this.differs ||= entry.who !== undefined || entry.isPersonal
   }
@@ -54,7 +54,7 @@ export class TopicList implements RuleTable {
     takeOut(this.entries, order)
   }
 
-  publish(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): Entry | undefined {
+  publish(topic: string, packet: number, client: ClientMatcher, best: RuleEntry | undefined): RuleEntry | undefined {
     for (const entry of this.entries) {
       if (best !== undefined && best.order < entry.order) break
       const own = filterOf(entry, packet, client, topic)
@@ -71,8 +71,8 @@ export class TopicList implements RuleTable {
     packet: number,
     denyCovers: boolean,
     client: ClientMatcher,
-    best: Entry | undefined
-  ): Entry | undefined {
+    best: RuleEntry | undefined
+  ): RuleEntry | undefined {
     for (const entry of this.entries) {
       if (best !== undefined && best.order < entry.order) break
       const own = filterOf(entry, packet, client, filter)
@@ -88,7 +88,12 @@ export class TopicList implements RuleTable {
 }
 
 /** The filter of the entry for this client. Undefined: every topic. Null: the entry is not about this packet. */
-const filterOf = (entry: Entry, packet: number, client: ClientMatcher, asked: string): string | null | undefined => {
+const filterOf = (
+  entry: RuleEntry,
+  packet: number,
+  client: ClientMatcher,
+  asked: string
+): string | null | undefined => {
   const { decision, isPersonal, packets, topic } = entry
   if ((packets & packet) === 0) return null
   return isPersonal && topic !== undefined ? client.filter(topic, decision.allowed, asked) : topic?.filter
@@ -99,7 +104,7 @@ const filterOf = (entry: Entry, packet: number, client: ClientMatcher, asked: st
  * match a denied topic. Without `denyCovers`, the requested filter is treated as a topic name and matched against the
  * rule, as in the original emqttd.
  */
-export const concernsFilter = (entry: Entry, own: string, filter: string, denyCovers: boolean): boolean => {
+export const concernsFilter = (entry: RuleEntry, own: string, filter: string, denyCovers: boolean): boolean => {
   const exact = entry.topic?.exact === true
   if (entry.decision.allowed) return exact ? own === filter : covers(own, filter)
   if (exact) return own === filter || (denyCovers && covers(filter, own))

@@ -4,7 +4,7 @@
 import type { Settings } from "../../config/Settings.ts"
 import { isTenantName, qualifiedUserName, type TenantKey, tenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { PeerNames } from "../../base/platform/Tcp.ts"
 import { tenantNotCreated, tenantsCreated } from "../alerts.ts"
 import type { Allow } from "../authentication/Authenticator.ts"
@@ -42,15 +42,19 @@ interface Named {
 }
 
 /** The client has proved who it is, so it may know why it is refused. */
-export const suspended: Refusal = { reasonCode: ReasonCode.Banned, reason: "the tenant is suspended", blame: "nobody" }
+export const suspended: MqttRefusal = {
+  reasonCode: ReasonCode.Banned,
+  reason: "the tenant is suspended",
+  blame: "nobody"
+}
 
-const refuse = (reason: string, reasonCode: number = ReasonCode.NotAuthorized): Refusal => ({
+const refuse = (reason: string, reasonCode: number = ReasonCode.NotAuthorized): MqttRefusal => ({
   reasonCode,
   reason,
   reasonForClient: "the login names no valid tenant"
 })
 
-const removed: Refusal = { ...refuse("its tenant was removed"), blame: "nobody" }
+const removed: MqttRefusal = { ...refuse("its tenant was removed"), blame: "nobody" }
 
 const pluginSource = "plugin"
 
@@ -69,7 +73,7 @@ export class TenantGate {
     return this.sourcesIn.areSet || this.parts.tenants.wereUsed
   }
 
-  identify(login: Login): Identity | Refusal {
+  identify(login: Login): Identity | MqttRefusal {
     const { by, certificate, listener, tenant: name, tenantKey: key, tenantSource, userName } = login
     if (name === undefined && certificate?.tenantGeneration === undefined && !this.isInUse) return { userName }
     const certified = this.tenantOfCertificate(listener, certificate)
@@ -92,7 +96,7 @@ export class TenantGate {
   }
 
   /** `name` is the tenant that `onConnect` has returned. */
-  afterPlugins(subject: Subject, name: string | undefined): Identity | Refusal {
+  afterPlugins(subject: Subject, name: string | undefined): Identity | MqttRefusal {
     const { by = "", listener = "", tenant, userName } = subject
     if (this.needsPlugin(subject)) {
       if (name === undefined) return refuse("no plugin has named its tenant (tenants.from_plugins)")
@@ -108,7 +112,7 @@ export class TenantGate {
   }
 
   /** Says why the clients, keys and accounts of this tenant are refused now. */
-  refusalOf(tenant: TenantKey | undefined): Refusal | undefined {
+  refusalOf(tenant: TenantKey | undefined): MqttRefusal | undefined {
     if (tenant === undefined) return undefined
     const { tenants } = this.parts
     if (!tenants.isCurrent(tenant)) return removed
@@ -116,7 +120,7 @@ export class TenantGate {
   }
 
   /** Also refuses a client without a tenant whose mount point would lead to the topics of one. */
-  refusalAt(subject: Subject, mountpoint: string): Refusal | undefined {
+  refusalAt(subject: Subject, mountpoint: string): MqttRefusal | undefined {
     if (subject.tenant !== undefined) return this.refusalOf(subject.tenant)
     return mountpoint === "" ? undefined : mountRefusal(this.parts.tenants, this.parts.settings(), subject, mountpoint)
   }
@@ -144,7 +148,7 @@ export class TenantGate {
     listener: string,
     certificate: PeerNames | undefined,
     settings = this.parts.settings()
-  ): Named | Refusal | undefined {
+  ): Named | MqttRefusal | undefined {
     if (certificate === undefined) return undefined
     const { organization, tenantGeneration, unit } = certificate
     const field = tenantGeneration === undefined ? this.fieldOf(listener, settings) : "o"
@@ -164,7 +168,7 @@ export class TenantGate {
     named: Named,
     source: string,
     tenantSource = certificateSource
-  ): Identity | Refusal {
+  ): Identity | MqttRefusal {
     // It would become the tenant's user of the same name.
     if (isStoredLogin(by)) {
       return refuse(`${source} names a tenant, but its stored user has none`)
@@ -172,7 +176,11 @@ export class TenantGate {
     return this.enter(named, userName, tenantSource)
   }
 
-  private enter({ key, name }: Named, given: string | undefined, tenantSource: string | undefined): Identity | Refusal {
+  private enter(
+    { key, name }: Named,
+    given: string | undefined,
+    tenantSource: string | undefined
+  ): Identity | MqttRefusal {
     const { tenants, users } = this.parts
     if (!isTenantName(name)) return refuse(`${JSON.stringify(name.slice(0, 100))} cannot be the name of a tenant`)
     const userName = given === undefined ? undefined : qualifiedUserName(name, given)
@@ -185,7 +193,7 @@ export class TenantGate {
     return this.refusalOf(tenant) ?? { tenant, userName, ...tenantSource !== undefined && { tenantSource } }
   }
 
-  private create(name: string): TenantKey | Refusal {
+  private create(name: string): TenantKey | MqttRefusal {
     const { log, systemTime, tenants } = this.parts
     const settings = this.parts.settings()
     if (tenants.recordOf(name) !== undefined) return removed
@@ -209,7 +217,7 @@ export class TenantGate {
   }
 
   /** Access rules and bans could not tell such a client from the tenant's user. A stored user keeps its name. */
-  private refusalOfName({ by, userName }: Login): Refusal | undefined {
+  private refusalOfName({ by, userName }: Login): MqttRefusal | undefined {
     const name = this.parts.tenants.claimedBy(userName)
     if (name === undefined || isStoredLogin(by)) return undefined
     return refuse(`its user name belongs to the tenant ${name}, but ${by} has named no tenant`)

@@ -3,7 +3,7 @@
 import type { ListenerSettings, Settings } from "../../config/Settings.ts"
 import { tenantMountpoint, tenantOfTopic, tenantsRoot } from "../../config/tenantNames.ts"
 import { TopicTemplate } from "../../config/TopicTemplate.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Subject } from "../rules/Rule.ts"
 import { hasLoggedIn } from "./fence.ts"
 import type { Tenants } from "./Tenants.ts"
@@ -25,7 +25,7 @@ export const mountRefusal = (
   { listeners }: Settings,
   subject: Subject,
   mountpoint: string
-): Refusal | undefined => {
+): MqttRefusal | undefined => {
   if (!tenants.wereUsed || !(mountpoint.startsWith(tenantsRoot) || tenantsRoot.startsWith(mountpoint))) return undefined
   const name = tenantOfTopic(mountpoint)
   const template = listeners.find((one) => one.name === subject.listener)?.mountpoint ?? ""

@@ -1,7 +1,7 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { Signal } from "../../base/std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { NamedRecords } from "../../store/ReplicatedRecords.ts"
@@ -42,7 +42,7 @@ export class UserDatabase extends NamedRecords<User> {
   refusalOf(
     client: Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">,
     key: string
-  ): Refusal | undefined {
+  ): MqttRefusal | undefined {
     if (this.restricted === 0) return undefined
     const { certificateName, clientId, tenant, userName } = client
     const certified = tenant && certificateName

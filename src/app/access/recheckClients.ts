@@ -17,7 +17,7 @@ import type { ConnectionServices } from "../../broker/connection/ConnectionServi
 import { readCertificates } from "../../broker/listener/certificateFiles.ts"
 import type { Listener } from "../../broker/listener/Listener.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { ChildSpec } from "../../base/otp/Supervisor.ts"
 import { revoked } from "../../base/platform/ClientTrust.ts"
 import { admitsBy } from "../../base/platform/network.ts"
@@ -74,7 +74,7 @@ const tenantObjection = (
   authentication: AuthenticationInForce,
   settings: Settings,
   { mountpoint, socket, subject }: Connection
-): Refusal | undefined =>
+): MqttRefusal | undefined =>
   authentication.tenantGate?.refusalAt(subject, mountpoint) ??
     (isMisplaced(authentication, subject, socket.peerCertificate, settings)
       ? { reasonCode: ReasonCode.NotAuthorized, reason: misplaced }

@@ -238,6 +238,6 @@ export const outboxState = (store: RecordSource, { membership, routes }: Prepare
         return true
       }
     }),
-    size: Effect.sync(() => forwarder.owedBytes)
+    size: Effect.sync(() => forwarder.pendingBytes)
   }
 }

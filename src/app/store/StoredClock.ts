@@ -84,8 +84,8 @@ export class StoredClock {
   }
 
   /** Starts a commit if there was none for this long, so that the next start knows when the broker last ran. */
-  beatAfter(millis: number): void {
-    if (this.clock.now() - this.committedAt >= millis) this.journal.beat()
+  forceCommitAfter(millis: number): void {
+    if (this.clock.now() - this.committedAt >= millis) this.journal.forceCommit()
   }
 
   /** Commits the changes with the present time. */
@@ -104,7 +104,7 @@ export class StoredClock {
     const offsets = this.measure()
     if (offsets === this.ticked || offsets.isAdopted) return
     this.ticked = offsets
-    this.journal.beat()
+    this.journal.forceCommit()
     const millis = offsets.behind - this.reportedBehind
     this.reportedBehind = offsets.behind
     if (Math.abs(millis) < reportedFromMillis) return

@@ -111,8 +111,8 @@ const compactionMillis = 10_000
 /** The pause between two steps of compaction, because other work needs the store too. */
 const compactionPauseMillis = 50
 /** A database server can fail at any time, and only a commit shows that. So it gets one at this interval. */
-const serverBeatMillis = 10_000
-const beatCheckMillis = 5 * 60_000
+const serverCommitMillis = 10_000
+const commitCheckMillis = 5 * 60_000
 
 /**
  * Starts the fibers between the journal and the engine: one writes, one reads, one records the time, one cleans up.
@@ -166,8 +166,11 @@ export const startStoreWorkers = (
     markingAlive(settings.node.dataDir, journal, Effect.andThen(isFailing.await, nextRound(scheduler, 1_000))),
     Effect.forever(Effect.andThen(engine.whenMeasured ?? Effect.never, Effect.sync(checkBudget))),
     settings.store.engine === "postgres"
-      ? every(serverBeatMillis / 5, () => clock.beatAfter(serverBeatMillis * 4 / 5))
-      : every(beatCheckMillis, () => hasDeadlines() && clock.beatAfter(maxSilenceMillis - 2 * beatCheckMillis))
+      ? every(serverCommitMillis / 5, () => clock.forceCommitAfter(serverCommitMillis * 4 / 5))
+      : every(
+        commitCheckMillis,
+        () => hasDeadlines() && clock.forceCommitAfter(maxSilenceMillis - 2 * commitCheckMillis)
+      )
   ]
   const children = {
     "store": writing(journal, { commit: (changes) => clock.commit(engine, changes) }, {

@@ -5,4 +5,6 @@ import { filesOf } from "../../store/sqlite/SqliteEngine.ts"
 import type { DurableStore } from "./openStore.ts"
 
 export const reportDisplacedFiles = ({ engine, journal }: DurableStore): Effect.Effect<never> =>
-  Effect.forever(Effect.andThen(filesOf(engine)?.whenDisplaced ?? Effect.never, Effect.sync(() => journal.beat())))
+  Effect.forever(
+    Effect.andThen(filesOf(engine)?.whenDisplaced ?? Effect.never, Effect.sync(() => journal.forceCommit()))
+  )

@@ -9,7 +9,7 @@ import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import { until } from "../../base/otp/until.ts"
 import { delayedKind } from "../../broker/publish/delayed/DelayedMessage.ts"
 import { bridgeKind } from "../../broker/session/bridges/BridgeRegister.ts"
-import { groupOfRow } from "../../broker/session/groups/Line.ts"
+import { groupOfRow } from "../../broker/session/groups/SubQueue.ts"
 import { sentKind } from "../../broker/session/move/SessionMove.ts"
 import { takenKind } from "../../broker/session/move/TakenDeliveries.ts"
 import { applyPersistentExpiry } from "../../broker/session/persistentExpiry.ts"
@@ -42,7 +42,7 @@ interface Recovery extends Pick<Core, "services" | "sessions"> {
   readonly store: DurableStore
   readonly found: Array<{ readonly session: Session; readonly crashed: boolean }>
   /** The rows of the group queues. They stand among those of the sessions. */
-  readonly lines: Map<string, Array<StoredSession>>
+  readonly subQueues: Map<string, Array<StoredSession>>
   readonly read: { sessions: number; messages: number; retained: number }
   readonly expired: { sessions: number; queued_messages: number; retained: number }
   /** Runs after each page. */
@@ -67,7 +67,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
     saidAt = now()
     yield* Effect.logInfo("reading the store", { sessions: read.sessions, retained: read.retained })
   })
-  const recovery: Recovery = { services, sessions, store, found: [], lines: new Map(), read, expired, progress }
+  const recovery: Recovery = { services, sessions, store, found: [], subQueues: new Map(), read, expired, progress }
   const state = stateOf(recovery, extensions)
   for (const kind of order) yield* state[kind].restore
   store.clock.reportStart(services.log, { ...expired, delayed: services.delayed.countDue(now()) })
@@ -87,13 +87,13 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
 })
 
 const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeState, (typeof order)[number]> => {
-  const { lines, services, sessions, store: { engine, losses } } = recovery
+  const { subQueues, services, sessions, store: { engine, losses } } = recovery
   const { delayed, groups, retainer, scheduler, settings, streams } = services
   const ifStored = (restore: (engine: Engine) => StoredState["restore"]) =>
     engine === undefined ? Effect.void : restore(engine)
   // The queue of a group ends when it is empty. Its losses still need its name.
-  const restoredLines = () =>
-    [...lines].flatMap(([clientId, rows]) => rows.map(({ row }) => ({ clientId, number: row.session, bytes: 0 })))
+  const restoredSubQueues = () =>
+    [...subQueues].flatMap(([clientId, rows]) => rows.map(({ row }) => ({ clientId, number: row.session, bytes: 0 })))
   return {
     sessions: {
       ...queueState(scheduler, () => queuesOfSessions(sessions, "client")),
@@ -108,8 +108,11 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
       damage: damageIn("retained")
     },
     group_queues: {
-      ...queueState(scheduler, () => [...groups.values()].flatMap(({ lines }) => lines.all).concat(restoredLines())),
-      restore: ifStored(() => Effect.map(idle(services), () => groups.restore(lines)))
+      ...queueState(
+        scheduler,
+        () => [...groups.values()].flatMap(({ subQueues }) => subQueues.all).concat(restoredSubQueues())
+      ),
+      restore: ifStored(() => Effect.map(idle(services), () => groups.restore(subQueues)))
     },
     bridge_queues: {
       ...queueState(scheduler, () => queuesOfSessions(sessions, "bridge")),
@@ -137,17 +140,17 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
 }
 
 const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine: Engine) {
-  const { expired, found, lines, progress, read, services, sessions, store } = recovery
+  const { expired, found, subQueues, progress, read, services, sessions, store } = recovery
   const now = services.scheduler.refresh()
   const { livedUntil, stoppedAt } = store.clock
   for (let after = 0;;) {
     const page = yield* readable(`sessions after number ${after}`, engine.readSessions(after, sessionsPerPage))
     for (const stored of page) {
       after = stored.row.session
-      read.messages += stored.owed
+      read.messages += stored.pending
       const group = groupOfRow(stored.row)
       if (group !== undefined) {
-        getOrInsert(lines, group, () => []).push(stored)
+        getOrInsert(subQueues, group, () => []).push(stored)
         continue
       }
       read.sessions++
@@ -155,7 +158,7 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
       const session = sessions.restore(stored, subscriptions, stored.row.connected ? livedUntil : stoppedAt)
       if (stored.row.expiryMillis > 0 && session.details.expiresAt <= now) {
         expired.sessions++
-        expired.queued_messages += stored.owed
+        expired.queued_messages += stored.pending
       }
       found.push({ session, crashed: stored.row.connected })
       // The router refuses subscriptions while its mailbox is full.

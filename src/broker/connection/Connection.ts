@@ -12,7 +12,7 @@ import { type Connack, pingresp } from "../../mqtt/encodeControl.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
 import { type Auth, type Connect, type ControlPacket, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
 import { Actor } from "../../base/otp/Actor.ts"
 import type { Timed } from "../../base/otp/TimerWheel.ts"
@@ -89,7 +89,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   /** The listener's roster sets this. */
   position = 0
   /** Set if the listener refuses this client. The client gets the reason in its CONNACK. */
-  readonly refusal: Refusal | undefined
+  readonly refusal: MqttRefusal | undefined
   private readonly listener: ListenerHandle<Connection>
   private readonly reader: FrameReader
   private readonly chunks: ChunkMailbox
@@ -118,7 +118,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   constructor(
     socket: TcpSocket,
     services: ConnectionServices,
-    refusal: Refusal | undefined,
+    refusal: MqttRefusal | undefined,
     listener: ListenerHandle<Connection>
   ) {
     const { scheduler, settings: { connection }, wheel } = services
@@ -173,7 +173,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /** Part of `ClientConnection`. */
-  get owesSuback(): boolean {
+  get hasPendingSuback(): boolean {
     return this.events.length > 0 && this.events.some(({ _tag }) => _tag === "Subscribed")
   }
 
@@ -518,7 +518,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /** Sends a CONNACK with the reason and closes the connection [MQTT-3.2.2-5] [MQTT5-3.2.2-7]. */
-  refuse(refusal: Refusal): void {
+  refuse(refusal: MqttRefusal): void {
     const blame = connectionLog.refused(this, refusal, this.attempt?.names ?? this.subject)
     this.sendConnack(refusalConnack(this.version, refusal, this.services.settings))
     this.finish({ ...endedFor(refusal.reasonCode, refusal.reason), cause: refusal.cause, blame })

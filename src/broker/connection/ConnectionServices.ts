@@ -12,7 +12,7 @@ import type { TenantKey } from "../../config/tenantNames.ts"
 import { zonedSettings } from "../../config/zonedSettings.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../mqtt/PublishDecoder.ts"
-import type { Refusal } from "../../mqtt/ReasonCode.ts"
+import type { MqttRefusal } from "../../mqtt/ReasonCode.ts"
 import type { ClientTrust } from "../../base/platform/ClientTrust.ts"
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import type { TopicRewriter } from "../publish/TopicRewriter.ts"
@@ -77,7 +77,9 @@ export interface ClientHooks {
    * Calls `done` once, now or later. The returned function takes a client out of the queue, if it still waits there.
    * `tenant` is the name that a plugin has returned. Null: no plugin has this hook.
    */
-  connecting: ((client: Subject, done: (refusal: Refusal | undefined, tenant?: string) => void) => () => void) | null
+  connecting:
+    | ((client: Subject, done: (refusal: MqttRefusal | undefined, tenant?: string) => void) => () => void)
+    | null
   /** Null: no plugin has this hook. */
   subscribing: SubscribingHook | null
   /** The list of devices sets this at the start. */

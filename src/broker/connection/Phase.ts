@@ -2,7 +2,7 @@
 import type { Settings } from "../../config/Settings.ts"
 import type { Disconnect } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
-import { ReasonCode, reasonName, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import { expiryOfInterval } from "./responses.ts"
 
@@ -28,8 +28,8 @@ export interface Ending {
   /** For the log. Undefined: the client has sent DISCONNECT. */
   readonly reason: string | undefined
   readonly reasonCode?: number
-  readonly cause?: Refusal["cause"]
-  readonly blame?: Refusal["blame"]
+  readonly cause?: MqttRefusal["cause"]
+  readonly blame?: MqttRefusal["blame"]
   /** The clause of the protocol error, if one has ended the connection. */
   readonly clause?: string | undefined
 }

@@ -8,7 +8,7 @@ import { isTenant, type Owner, ownerOf } from "../../metrics/ledger/Owner.ts"
 import type { FollowedClientInfo } from "../../metrics/EventFollower.ts"
 import { setupProblem, strangersCauseIt } from "../../metrics/generalAlerts.ts"
 import type { ProtocolError } from "../../mqtt/ProtocolError.ts"
-import { type Blame, ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type Blame, type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import type { ClientConnection } from "../session/ClientConnection.ts"
 import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
@@ -24,7 +24,7 @@ interface Logged
   readonly connectedAt: number
 }
 
-const blameOf = ({ services: { journal } }: Logged, { blame, cause, reasonCode }: Refusal): Blame => {
+const blameOf = ({ services: { journal } }: Logged, { blame, cause, reasonCode }: MqttRefusal): Blame => {
   if (blame !== undefined) return blame
   switch (reasonCode) {
     case ReasonCode.ServerBusy:
@@ -44,7 +44,7 @@ const blameOf = ({ services: { journal } }: Logged, { blame, cause, reasonCode }
 /** The names are those that the client claims, until authentication has checked them. */
 const refused = (
   connection: Logged,
-  refusal: Refusal,
+  refusal: MqttRefusal,
   { clientId, userName }: Pick<Subject, "clientId" | "userName">
 ): Blame => {
   const { cause, reason, reasonCode } = refusal

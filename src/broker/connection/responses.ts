@@ -7,7 +7,7 @@ import { type Connack, encodeConnack, encodeDisconnect } from "../../mqtt/encode
 import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import { type Connect, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import type { ProtocolError } from "../../mqtt/ProtocolError.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 
 /** The CONNACK that accepts a client. It has only values that differ from the client's request or from the defaults. */
@@ -44,7 +44,7 @@ export const acceptance = (
 
 export const refusalConnack = (
   version: ProtocolVersion,
-  { reason, reasonCode, reasonForClient }: Refusal,
+  { reason, reasonCode, reasonForClient }: MqttRefusal,
   /** With these reason codes, the broker may redirect the client to another server. */
   settings?: Settings
 ): Connack => ({
@@ -73,7 +73,7 @@ export const fittingConnack = (connack: Connack, maximumPacketSize: number): Uin
  */
 export const fittingDisconnect = (
   settings: Settings,
-  { reason, reasonCode }: Refusal,
+  { reason, reasonCode }: MqttRefusal,
   maximumPacketSize: number
 ): Uint8Array | undefined => {
   const full = encodeDisconnect(reasonCode, {

@@ -49,7 +49,11 @@ export class WaitingMessages {
   look(session: Session | undefined): Waiting {
     this.request(session)
     if (session === undefined) return { queuedMessages: 0, queuedBytes: 0, oldestMillis: undefined }
-    return { queuedMessages: session.owed, queuedBytes: queuedBytesOf(session), oldestMillis: this.oldestOf(session) }
+    return {
+      queuedMessages: session.pending,
+      queuedBytes: queuedBytesOf(session),
+      oldestMillis: this.oldestOf(session)
+    }
   }
 
   private oldestOf(session: Session): number | undefined {

@@ -7,7 +7,7 @@ import { isTlsType } from "../../config/listenerTypes.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../../config/Settings.ts"
 import { Connection } from "../connection/Connection.ts"
 import type { ConnectionServices, ListenerHandle } from "../connection/ConnectionServices.ts"
-import { type Blame, ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type Blame, type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { Roster } from "../../base/otp/Roster.ts"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import type { ClientTrust } from "../../base/platform/ClientTrust.ts"
@@ -34,7 +34,7 @@ export interface ListenerOptions {
   /** Shared by all listeners. */
   readonly overload: Overload
   /** The reason if no client may connect at present, otherwise undefined. */
-  readonly closedBecause: () => Refusal | undefined
+  readonly closedBecause: () => MqttRefusal | undefined
 }
 
 /** A disconnected client has this time to close its socket, in ms. Then the broker closes it. */
@@ -277,7 +277,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     return this.refusing + this.newcomers.size >= refusalsAtATime || refusing >= openFiles.refusals
   }
 
-  private checkLimits(network: string): Refusal | undefined {
+  private checkLimits(network: string): MqttRefusal | undefined {
     const { closedBecause, overload } = this.options
     const { name, type } = this.settings
     const now = this.services.scheduler.refresh()

@@ -4,7 +4,7 @@
 import type { LimitsSettings, Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { networkKey } from "../../base/platform/addresses.ts"
 import type { NodeOverload } from "../session/Admission.ts"
 import type { MemoryLevel } from "../session/memoryGuard.ts"
@@ -91,7 +91,7 @@ export class Overload implements NodeOverload {
   }
 
   /** Counts a connection of this network (`networkOf`), and refuses it if the network opens connections too fast. */
-  checkRate(now: number, network: string): Refusal | undefined {
+  checkRate(now: number, network: string): MqttRefusal | undefined {
     if (this.addressRates.isOff || this.addressRates.admits(network, now)) return undefined
     this.options.counters.connections_rate_exceeded_total++
     return this.refuse(now, "limits.connection_rate_per_address", ReasonCode.ConnectionRateExceeded)
@@ -100,7 +100,7 @@ export class Overload implements NodeOverload {
   /**
    * Returns the refusal if no further client can be accepted, otherwise undefined. `network` comes from `networkOf`.
    */
-  checkLimits(now: number, network: string): Refusal | undefined {
+  checkLimits(now: number, network: string): MqttRefusal | undefined {
     const { QuotaExceeded, ServerBusy } = ReasonCode
     // Below this level the registry of sessions decides, because only authentication shows who resumes a session.
     if (this.memoryLevel === "critical") return this.refuseForMemory()
@@ -136,7 +136,7 @@ export class Overload implements NodeOverload {
   }
 
   /** Refuses a client because a limit of the node or of a listener is reached. */
-  refuse(now: number, setting: string, reasonCode: number): Refusal {
+  refuse(now: number, setting: string, reasonCode: number): MqttRefusal {
     this.reached(now, setting)
     return this.refused(setting, reasonCode)
   }
@@ -176,7 +176,7 @@ export class Overload implements NodeOverload {
     return this.entered.has(memoryLimit)
   }
 
-  refuseForMemory(): Refusal {
+  refuseForMemory(): MqttRefusal {
     return this.refused(memoryLimit, ReasonCode.ServerBusy)
   }
 
@@ -193,7 +193,7 @@ export class Overload implements NodeOverload {
     return this.connections >= this.openFiles.connections
   }
 
-  private checkHandshake(now: number, network: string): Refusal | undefined {
+  private checkHandshake(now: number, network: string): MqttRefusal | undefined {
     const { maxHandshakes, maxHandshakesPerAddress } = this.settings.overload
     const { QuotaExceeded } = ReasonCode
     // This check comes before the limit for all networks. So a flood from one network does not count as an overload of
@@ -216,7 +216,7 @@ export class Overload implements NodeOverload {
     this.options.log.warning("overload: new clients are refused", { limit: setting }, limitReached)
   }
 
-  private refused(setting: string, reasonCode: number): Refusal {
+  private refused(setting: string, reasonCode: number): MqttRefusal {
     const limit = this.entered.get(setting)
     if (limit !== undefined) limit.refused++
     this.options.counters.overload_refused_total++

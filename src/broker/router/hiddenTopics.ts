@@ -25,7 +25,7 @@ interface Reading {
   next(maximumSteps?: number): Message | undefined
 }
 
-/** A turn passes over at most this many hidden messages. */
+/** A turn skips at most this many hidden messages. */
 const passedAtOnce = 100
 
 /** The retained messages of a filter, without those that are hidden from this session. */

@@ -6,7 +6,7 @@ import { limitAlertOf } from "../../metrics/ledger/limitAlertOf.ts"
 import { noOwner, type Owner, ownerOf, shownOwner } from "../../metrics/ledger/Owner.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Connect } from "../../mqtt/Packet.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import type { Session } from "./Session.ts"
@@ -61,9 +61,9 @@ export interface NodeOverload {
   /** True above the watermark. Then a client gets in only if it resumes its own session. */
   readonly isMemoryHigh: boolean
   /** Counts a refusal, and returns it. */
-  refuseForMemory(): Refusal
+  refuseForMemory(): MqttRefusal
   /** Counts a refusal at another limit, and shows that limit to the operator. */
-  refuse(now: number, setting: string, reasonCode: number): Refusal
+  refuse(now: number, setting: string, reasonCode: number): MqttRefusal
 }
 
 export class Admission {
@@ -94,7 +94,7 @@ export class Admission {
   }
 
   /** A clean start resumes nothing. So it is refused before its password check, which takes memory too. */
-  refusalBeforeLogin({ cleanStart }: Connect): Refusal | undefined {
+  refusalBeforeLogin({ cleanStart }: Connect): MqttRefusal | undefined {
     return cleanStart && this.overload.isMemoryHigh ? this.overload.refuseForMemory() : undefined
   }
 
@@ -196,9 +196,9 @@ export class Admission {
 
 const storeIsClosed = "the store takes no changes: no session can be kept"
 
-const busy: Refusal = { reasonCode: ReasonCode.ServerBusy, reason: "the registry of sessions is overloaded" }
+const busy: MqttRefusal = { reasonCode: ReasonCode.ServerBusy, reason: "the registry of sessions is overloaded" }
 
-const refuseWith = ({ connection }: OpenRequest, { reason, reasonCode }: Refusal): void =>
+const refuseWith = ({ connection }: OpenRequest, { reason, reasonCode }: MqttRefusal): void =>
   connection.post({ _tag: "Refused", reasonCode, reason })
 
 const refuse = (request: OpenRequest, reason: string): true => {

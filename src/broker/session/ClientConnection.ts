@@ -36,7 +36,7 @@ export interface ClientConnection {
   /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the ack of the last one waits for the store. */
   readonly asksMore?: boolean
   /** True while a SUBACK waits in the mailbox of the connection. */
-  readonly owesSuback?: boolean
+  readonly hasPendingSuback?: boolean
   /** True if the connection has ended, or the client has closed it. */
   readonly hasClosed?: boolean
   /** True if the client is not the cause of the end: the node stops or leaves, or an operator has kicked it. */

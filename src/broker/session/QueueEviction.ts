@@ -116,8 +116,8 @@ export class QueueEviction implements SpaceUser {
   private *candidates(): Iterable<Candidate> {
     const { groups, scheduler: { now } } = this.services
     for (const session of this.sessions.ofClients()) {
-      const { clientId, connected, durable, isLeaving, leftAt, owed, services: { settings } } = session
-      if (durable === null || owed === 0 || isLeaving || settings.queue.capacity > 0) continue
+      const { clientId, connected, durable, isLeaving, leftAt, pending, services: { settings } } = session
+      if (durable === null || pending === 0 || isLeaving || settings.queue.capacity > 0) continue
       const load = session.storedLoad
       if (load.storedMessages <= 0) continue
       const absentMillis = connected ? undefined : now - leftAt

@@ -202,8 +202,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   /** How many messages wait for the client or are in flight. */
-  get owed(): number {
-    return this.lazyOutgoing?.owed ?? this.stored
+  get pending(): number {
+    return this.lazyOutgoing?.pending ?? this.stored
   }
 
   /** The part of its queue that is in the store. */
@@ -661,7 +661,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): void {
     invariant(this.durable === null && this.connection === null, "only a new session is restored")
     const { row } = stored
-    this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.owedBytes)
+    this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.pendingBytes)
     this.userName = row.userName
     changeOwner(this, parseOwner(row.owner))
     if (hasClusterColumns(row)) this.move.restore(row)
@@ -671,7 +671,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     // A restart gives an abandoned session no new grace period. For the others, the downtime does not count.
     const leftAt = leftAtOf(row) ?? Infinity
     if (leftAt < committedAt - graceMillis) this.leftAt = leftAt
-    setStored(this, stored.owed)
+    setStored(this, stored.pending)
     if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
     for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions(this)).set(subscription)
     if (row.will === null) return
@@ -827,7 +827,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   private dropMessages(): void {
     this.durable?.leave()
     if (this.durable !== null) this.services.budget.willFree(storedSizeOf(this.storedLoad))
-    countDropped(this, this.owed, () => this.lazyOutgoing?.countPromised() ?? this.stored)
+    countDropped(this, this.pending, () => this.lazyOutgoing?.countPromised() ?? this.stored)
     setStored(this, 0)
     // Without a store of its own, the session may have records of the queue of a shared group.
     if (this.durable === null) this.lazyOutgoing?.finishRecords()
@@ -846,7 +846,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   /** Deliveries of shared subscriptions may be in the store. */
   private get leavesShared(): boolean {
-    if (this.durable === null || this.owed + this.inbox.messageCount === 0) return false
+    if (this.durable === null || this.pending + this.inbox.messageCount === 0) return false
     return this.subscriptions !== null && this.subscriptions.topicFilters().some(isShared)
   }
 

@@ -18,7 +18,7 @@ export interface SessionView extends EndedSession, Subscriber {
   readonly outgoing: Outgoing
   readonly lazyOutgoing: Outgoing | null
   /** The number of messages that wait for the client or are in flight. */
-  readonly owed: number
+  readonly pending: number
   /** False for the sessions of bridges and message rules. */
   readonly isOfClient: boolean
   readonly isLeaving: boolean

@@ -22,7 +22,7 @@ export function* applyPersistentExpiry(sessions: Sessions): Work<void> {
     const { expiryMillis, expiresAt } = termsOf(session, scheduler.now)
     if (expiresAt < session.expiresAt) {
       ending.sessions++
-      ending.messages += session.owed
+      ending.messages += session.pending
       ending.expiryMillis = Math.max(ending.expiryMillis, expiryMillis)
     }
     session.command({ _tag: "Step", run: () => update(session) })

@@ -6,7 +6,7 @@ import type { SecureVersion } from "node:tls"
 import type { BrokerAccess, BrokerTls } from "../../manage/mqttClient/BrokerAccess.ts"
 import type { ClientSession } from "../../manage/mqttClient/BrokerClient.ts"
 import { nearest } from "../../config/suggest.ts"
-import type { Delivery } from "../../mqtt/Delivery.ts"
+import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
@@ -327,7 +327,7 @@ export const propertiesOf = (groups: ReadonlyArray<ReadonlyArray<string>>): Pack
   return lists
 }
 
-type Content = Pick<Delivery, "topic" | "qos" | "retain" | "properties"> & { readonly payload: Uint8Array }
+type Content = Pick<ReceivedPublish, "topic" | "qos" | "retain" | "properties"> & { readonly payload: Uint8Array }
 
 export const messageOf = ({ payload, properties, qos, retain, topic }: Content, now = Date.now()): Message =>
   Message.make({ topic, payload, qos, retain, publisher: "", properties: publishPropertiesOf(properties), now })

@@ -2,7 +2,7 @@
 import { performance } from "node:perf_hooks"
 import { BrokerClient, type ClientWatch } from "../../manage/mqttClient/BrokerClient.ts"
 import { type BrokerFailed, reasonText } from "../../manage/mqttClient/BrokerFailed.ts"
-import type { Delivery } from "../../mqtt/Delivery.ts"
+import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -142,7 +142,7 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
 
   const aliases = new Map<unknown, string>()
   /** The broker uses topic aliases only if the user allows them with -D. */
-  const topicOf = (delivery: Delivery): string => {
+  const topicOf = (delivery: ReceivedPublish): string => {
     const { topic } = delivery
     if (session.version !== 5) return topic
     const alias = delivery.properties.find(([identifier]) => identifier === Property.TopicAlias)?.[1]
@@ -151,7 +151,7 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
     return aliases.get(alias) ?? topic
   }
 
-  const onDelivery = (delivery: Delivery): void => {
+  const onDelivery = (delivery: ReceivedPublish): void => {
     if (isOver) return
     const { packetIdentifier, properties, qos, retain } = delivery
     const topic = topicOf(delivery)

@@ -34,7 +34,7 @@ export class WorkerProcess {
   /** A worker of an earlier release reports none. */
   health: BriefHealth | undefined
   /** True if a SIGHUP arrived before the worker could handle one. */
-  private isOwedHangUp = false
+  private isHangUpPending = false
   private isOver = false
   private readonly child: ChildProcess
 
@@ -72,7 +72,7 @@ export class WorkerProcess {
       }
       if (message !== readyMessage || this.isReady) return
       this.isReady = true
-      if (this.isOwedHangUp) this.signal("SIGHUP")
+      if (this.isHangUpPending) this.signal("SIGHUP")
       events.ready()
     })
     this.child.once("exit", (code, signal) => ended(code ?? undefined, signal ?? undefined))
@@ -85,7 +85,7 @@ export class WorkerProcess {
    */
   hangUp(): void {
     if (this.isReady) this.signal("SIGHUP")
-    else this.isOwedHangUp = true
+    else this.isHangUpPending = true
   }
 
   tellAllReady(): void {

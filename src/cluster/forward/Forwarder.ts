@@ -285,12 +285,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return [...this.streams.values()].filter(({ size }) => size > 0).map(({ peer }) => peer)
   }
 
-  get owedBytes(): number {
+  get pendingBytes(): number {
     return sumOf(this.streams.values(), ({ byteSize }) => byteSize)
   }
 
   /** The messages that this node keeps for a peer. */
-  owedTo(peer: string): { readonly messages: number; readonly bytes: number } {
+  pendingFor(peer: string): { readonly messages: number; readonly bytes: number } {
     const stream = this.streams.get(peer)
     return { messages: stream?.size ?? 0, bytes: stream?.byteSize ?? 0 }
   }

@@ -24,7 +24,7 @@ export interface Replacement {
 }
 
 export interface ReplacedStoresOptions extends ForwardContext {
-  readonly forwarder: Pick<Forwarder, "isClosed" | "owedTo" | "wake">
+  readonly forwarder: Pick<Forwarder, "isClosed" | "pendingFor" | "wake">
   readonly redelivery: Pick<Redelivery, "replace">
   readonly routes: Pick<RouteExchange, "hasDurable" | "isCurrent">
   readonly onReplaced?: (replacement: Replacement) => void
@@ -98,7 +98,7 @@ export class ReplacedStores implements BusPart, MembersListener {
     for (const [node, suspect] of this.suspects) {
       if (suspect.isCopying || !routes.isCurrent(node)) continue
       suspect.isCopying = suspect.isCertain || !routes.hasDurable(node)
-      if (suspect.isCopying) due.push({ node, ...suspect, kept: forwarder.owedTo(node).messages })
+      if (suspect.isCopying) due.push({ node, ...suspect, kept: forwarder.pendingFor(node).messages })
       else this.accept(node, suspect.store)
     }
     if (due.length === 0) return

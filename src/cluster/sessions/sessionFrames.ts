@@ -88,7 +88,7 @@ export const sessionFrame = (
   const size = subscriptions.length + deliveries.length
   for (; next >= subscriptions.length && next < size && hasRoom(); next++) {
     const delivery = deliveries[next - subscriptions.length]
-    if (delivery !== undefined) writeOwed(delivery)
+    if (delivery !== undefined) writePending(delivery)
   }
   to.overwriteUint32(
     flagsAt,
@@ -117,7 +117,7 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
     ? []
     : Array.from({ length: bounded(from.uint32()) }, () => fromFrame(readSubscription(from, 0)))
   const deliveries: Array<StoredDelivery> = []
-  while (!from.atEnd) deliveries.push(readOwed(from, ahead))
+  while (!from.atEnd) deliveries.push(readPending(from, ahead))
   return {
     clientId,
     token,
@@ -177,14 +177,14 @@ const bounded = (count: number): number => {
   return count
 }
 
-const writeOwed = (delivery: StoredDelivery): void => {
+const writePending = (delivery: StoredDelivery): void => {
   to.float64(delivery.sequence)
   to.float64(exchangeOf(delivery))
   writeDelivery(to, delivery)
   writeMessage(to, delivery.stored)
 }
 
-const readOwed = (from: RecordReader, ahead: number): StoredDelivery => {
+const readPending = (from: RecordReader, ahead: number): StoredDelivery => {
   const sequence = from.float64()
   const exchange = from.float64()
   const row = readDelivery(from, 0, sequence, exchange)

@@ -7,7 +7,15 @@ import { databaseErrors } from "../database/databasesIn.ts"
 import { serversIn } from "../database/splitUrl.ts"
 import type { Settings } from "../Settings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
-import { decidesTrust, type Entry, isAddress, type KeyError, secretsBehind, tablesOf, textsOf } from "./tablesOf.ts"
+import {
+  decidesTrust,
+  isAddress,
+  type KeyError,
+  secretsBehind,
+  type TableEntry,
+  tablesOf,
+  textsOf
+} from "./tablesOf.ts"
 
 /** Returns undefined for a host name. Each connection checks it, when it is resolved. */
 export const addressRefusal = (limits: DialLimits, address: string): string | undefined => {
@@ -21,13 +29,17 @@ export const changeErrors = (before: Settings, after: Settings, setKeys: Iterabl
   const given = new Set(setKeys)
   const former = new Map(tablesOf(before).flat().map(({ key, value }) => [key, value]))
   const limits = dialLimitsOf(after)
-  const newAddresses = (entry: Entry): ReadonlyArray<string> =>
+  const newAddresses = (entry: TableEntry): ReadonlyArray<string> =>
     isAddress(entry) && given.has(entry.key)
       ? textsOf(entry.value).filter((one) => !textsOf(former.get(entry.key)).includes(one))
       : []
-  const hasNewTrust = (entry: Entry, table: ReadonlyArray<Entry>): boolean =>
+  const hasNewTrust = (entry: TableEntry, table: ReadonlyArray<TableEntry>): boolean =>
     decidesTrust(entry, table) && former.has(entry.key) && former.get(entry.key) !== entry.value
-  const inherited = (cause: Entry | undefined, table: ReadonlyArray<Entry>, reason: string): ReadonlyArray<KeyError> =>
+  const inherited = (
+    cause: TableEntry | undefined,
+    table: ReadonlyArray<TableEntry>,
+    reason: string
+  ): ReadonlyArray<KeyError> =>
     cause === undefined ? [] : secretsBehind(cause, table).filter(({ key }) => !given.has(key)).map(({ key }) => ({
       key,
       message: `${cause.key} ${reason}, which does not get the old secret. Set it again, or remove it`

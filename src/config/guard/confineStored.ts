@@ -15,12 +15,12 @@ import { filesFolder, filesFolderName, pathError } from "./filesFolder.ts"
 import {
   decidesTrust,
   entriesOf,
-  type Entry,
   isAddress,
   type KeyError,
   pathsOf,
   revealed,
   secretsBehind,
+  type TableEntry,
   tablesOf,
   textsOf
 } from "./tablesOf.ts"
@@ -35,7 +35,7 @@ const isFileOnlyKey = (key: string): boolean => {
   return section.isFileOnly ?? Object.values(section.fields).some((one) => one.key === last && isFileOnly(section, one))
 }
 
-const valueError = (entry: Entry, folder: string): string | undefined => {
+const valueError = (entry: TableEntry, folder: string): string | undefined => {
   const { isSecret, use } = entry.setting.codec
   const texts = textsOf([entry.value].flat().map(revealed))
   if (isSecret && texts.some(namesFile)) return `file://: ${fileOnly}`
@@ -48,7 +48,7 @@ const valueError = (entry: Entry, folder: string): string | undefined => {
 }
 
 /** The file of this node may have a secret that the node which took the change has not seen. */
-const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>): ReadonlyArray<KeyError> =>
+const foreignSecrets = (table: ReadonlyArray<TableEntry>, stored: ReadonlySet<string>): ReadonlyArray<KeyError> =>
   table.filter((entry) => stored.has(entry.key) && choosesServer(entry, table)).flatMap((cause) =>
     secretsBehind(cause, table).filter(({ key }) => !stored.has(key)).map(({ key }) => ({
       key: cause.key,
@@ -57,13 +57,13 @@ const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>
     }))
   )
 
-const choosesServer = (entry: Entry, table: ReadonlyArray<Entry>): boolean =>
+const choosesServer = (entry: TableEntry, table: ReadonlyArray<TableEntry>): boolean =>
   isAddress(entry)
     ? textsOf(entry.value).length > 0
     : decidesTrust(entry, table) && entry.value !== entry.setting.default
 
 /** A sink's path begins in the data directory of its worker. All workers read the same files. */
-const resolved = ({ setting: { codec: { use } }, value }: Entry, folder: string): unknown =>
+const resolved = ({ setting: { codec: { use } }, value }: TableEntry, folder: string): unknown =>
   use === undefined || !("mapPaths" in use)
     ? value
     : use.mapPaths(value, (given) => path.join(use.kind === "output" ? filesFolderName : folder, given))

@@ -13,7 +13,7 @@ export interface KeyError {
   readonly message: string
 }
 
-export interface Entry {
+export interface TableEntry {
   /** As in "bridges.cloud.password". */
   readonly key: string
   /** The name of the property in the code. */
@@ -23,7 +23,7 @@ export interface Entry {
 }
 
 /** The values of one table. `table` is `settings[name]`, or one of its named tables. */
-export const entriesOf = (name: string, { example, fields }: Section, table: unknown): ReadonlyArray<Entry> => {
+export const entriesOf = (name: string, { example, fields }: Section, table: unknown): ReadonlyArray<TableEntry> => {
   const prefix = example === undefined ? name : `${name}.${String(valueAt(table, ["name"]))}`
   return Object.entries(fields)
     .map(([property, setting]) => ({
@@ -35,7 +35,7 @@ export const entriesOf = (name: string, { example, fields }: Section, table: unk
     .filter(({ value }) => value !== undefined)
 }
 
-export const tablesOf = (settings: Settings): ReadonlyArray<ReadonlyArray<Entry>> =>
+export const tablesOf = (settings: Settings): ReadonlyArray<ReadonlyArray<TableEntry>> =>
   Record.toEntries(sections).flatMap(([name, section]) =>
     [settings[name]].flat().map((table) => entriesOf(name, section, table))
   )
@@ -46,25 +46,25 @@ export const textsOf = (value: unknown): ReadonlyArray<string> =>
 
 export const revealed = (value: unknown): unknown => Redacted.isRedacted(value) ? Redacted.value(value) : value
 
-export const pathsOf = ({ setting: { codec: { use } }, value }: Entry): ReadonlyArray<string> => {
+export const pathsOf = ({ setting: { codec: { use } }, value }: TableEntry): ReadonlyArray<string> => {
   const found: Array<string> = []
   if (use !== undefined && "mapPaths" in use) use.mapPaths(value, (path) => (found.push(path), path))
   return found
 }
 
-export const isAddress = ({ setting }: Entry): boolean => setting.codec.use?.kind === "dial"
+export const isAddress = ({ setting }: TableEntry): boolean => setting.codec.use?.kind === "dial"
 
 /** Each PEM file beside an address counts as a CA, unless it is the broker's own certificate or has the mark "local". */
-const isCa = ({ codec, key, marks }: Setting, table: ReadonlyArray<Entry>): boolean =>
+const isCa = ({ codec, key, marks }: Setting, table: ReadonlyArray<TableEntry>): boolean =>
   codec.use?.kind === "pem" && key !== "certificate" && key !== "key" && !marks.includes("local") &&
   table.some(isAddress)
 
 /** True if this value of a setting such as `tls_verify` or `ca` can lead to another server at the same address. */
-export const decidesTrust = ({ setting, value }: Entry, table: ReadonlyArray<Entry>): boolean =>
+export const decidesTrust = ({ setting, value }: TableEntry, table: ReadonlyArray<TableEntry>): boolean =>
   isCa(setting, table) || (setting.marks.includes("trust") && value !== true)
 
 /** True for a secret that may be sent to a server. An address or a user name has one if its output hides something. */
-const hasSecret = ({ setting: { codec, default: none, marks }, value }: Entry): boolean => {
+const hasSecret = ({ setting: { codec, default: none, marks }, value }: TableEntry): boolean => {
   if (marks.includes("local")) return false
   if (Redacted.isRedacted(value)) return Redacted.value(value) !== ""
   if (codec.use?.kind === "command") return !isDeepStrictEqual(value, none)
@@ -73,5 +73,5 @@ const hasSecret = ({ setting: { codec, default: none, marks }, value }: Entry): 
 }
 
 /** The secrets of a table that another value of `cause` would send elsewhere. One within an address goes only there. */
-export const secretsBehind = (cause: Entry, table: ReadonlyArray<Entry>): ReadonlyArray<Entry> =>
+export const secretsBehind = (cause: TableEntry, table: ReadonlyArray<TableEntry>): ReadonlyArray<TableEntry> =>
   table.filter((entry) => hasSecret(entry) && !(isAddress(cause) && isAddress(entry)))

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks"
 import { texts } from "../texts.ts"
 import { plainText } from "../widgets/Form.tsx"
 import type { ControlProps } from "./ControlProps.ts"
-import { type Entry, hidden, isBlank, isEmpty, isPassword, linesOf, type Row, textOf } from "./draft.ts"
+import { type FieldContent, hidden, isBlank, isEmpty, isPassword, linesOf, type Row, textOf } from "./draft.ts"
 import { PemFile } from "./PemFile.tsx"
 
 const t = texts.editor
@@ -93,7 +93,7 @@ const Rows = (
             const isSuspect = column === 0 && (rows.length === 1 || isBlank([row]))
             const isInvalid = errorPaths?.includes(`${at}.${field.key}`) ||
               (isSuspect && ties["aria-invalid"] === true)
-            const update = (entry: Entry) =>
+            const update = (entry: FieldContent) =>
               enter(rows.map((one) => one === row ? { ...row, [field.key]: String(entry) } : one))
             return (
               <div key={field.key} class={`field ${field.kind}`} title={field.summary}>

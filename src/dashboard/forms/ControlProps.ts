@@ -1,10 +1,10 @@
 // The input of every control for a setting.
 import type { SettingDeclaration } from "../../manage/config/api.ts"
-import type { Entry, Value } from "./draft.ts"
+import type { FieldContent, Value } from "./draft.ts"
 
 export interface ControlProps {
   readonly declaration: SettingDeclaration
-  readonly entry: Entry
+  readonly entry: FieldContent
   readonly fallback: Value
   /** An empty field without a default shows it. */
   readonly example?: string | undefined
@@ -18,5 +18,5 @@ export interface ControlProps {
   /** The paths of the errors within a list of tables, such as "1.filter". */
   readonly errorPaths?: ReadonlyArray<string>
   /** `others` are entries for other fields of the table that follow from this one. */
-  readonly enter: (entry: Entry, others?: Readonly<Record<string, Entry>>) => void
+  readonly enter: (entry: FieldContent, others?: Readonly<Record<string, FieldContent>>) => void
 }

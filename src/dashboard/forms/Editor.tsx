@@ -5,7 +5,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks"
 import type { ConfigChanged, ConfigDiff } from "../../manage/config/api.ts"
 import type { KeyError } from "../../manage/errors.ts"
 import type { ManualSection } from "../manualSections.ts"
-import { ask, mayChange, messageOf, Refusal } from "../state/api.ts"
+import { ask, mayChange, messageOf, RequestRefused } from "../state/api.ts"
 import { go, guardRoute, route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -51,7 +51,7 @@ const nameErrors = (basis: Basis, draft: Draft): ReadonlyArray<KeyError> => {
 
 const errorsOf = (thrown: unknown): ReadonlyArray<KeyError> => {
   if (thrown === undefined) return []
-  return thrown instanceof Refusal && thrown.faults.length > 0
+  return thrown instanceof RequestRefused && thrown.faults.length > 0
     ? thrown.faults
     : [{ key: "", message: messageOf(thrown) }]
 }
@@ -114,7 +114,7 @@ export const Editor = (
     try {
       await saveChange({ ...wanted, revision }, { asks, onSaved: () => basis.renew().finally(closeSaved) })
     } catch (thrown) {
-      if (thrown instanceof Refusal && thrown.code === "outdated") await catchUp()
+      if (thrown instanceof RequestRefused && thrown.code === "outdated") await catchUp()
       else setAttempt({ entries, thrown })
     }
     setBusy(false)

@@ -4,7 +4,7 @@ import type { FilesList, ListedFile } from "../../manage/files/api.ts"
 import { withMarks } from "../format/names.ts"
 import { bytesText } from "../format/numbers.ts"
 import { toBase64 } from "../format/payload.ts"
-import { messageOf, Refusal } from "../state/api.ts"
+import { messageOf, RequestRefused } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Paragraph, Text, Time } from "../widgets/Text.tsx"
@@ -54,7 +54,7 @@ export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlPro
       setLocked(undefined)
       select(stored.name, stored)
     }, (thrown) => {
-      const isLocked = thrown instanceof Refusal && thrown.code === "needs_passphrase"
+      const isLocked = thrown instanceof RequestRefused && thrown.code === "needs_passphrase"
       setLocked(isLocked ? file : undefined)
       if (!isLocked || passphrase !== undefined) setError(messageOf(thrown))
     })

@@ -17,7 +17,7 @@ export interface Basis {
 export type Row = Readonly<Record<string, string>>
 
 /** The content of a field. A list has one item a line. An empty text means the default, and `""` an empty value. */
-export type Entry = string | ReadonlyArray<Row>
+export type FieldContent = string | ReadonlyArray<Row>
 
 /** One table of the settings in a form. */
 export interface Draft {
@@ -27,7 +27,7 @@ export interface Draft {
   readonly isNew: boolean
   readonly isTouched?: boolean
   /** The fields that the user has changed, by their keys within the table. */
-  readonly entries: Readonly<Record<string, Entry>>
+  readonly entries: Readonly<Record<string, FieldContent>>
 }
 
 export interface Change {
@@ -80,12 +80,12 @@ export const textOf = (value: Value): string => {
 const rowOf = (table: Value): Row =>
   Object.fromEntries(Object.entries(table ?? {}).map(([key, value]) => [key, textOf(value)]))
 
-const entryOf = ({ kind }: SettingDeclaration, value: Value | undefined): Entry => {
+const entryOf = ({ kind }: SettingDeclaration, value: Value | undefined): FieldContent => {
   if (kind === "tables") return Array.isArray(value) ? value.map(rowOf) : []
   return value === undefined ? "" : textOf(value)
 }
 
-export const isBlank = (entry: Entry): boolean =>
+export const isBlank = (entry: FieldContent): boolean =>
   typeof entry === "string" ? entry === "" : entry.every((row) => Object.values(row).every(isBlank))
 
 export const isEmpty = (value: Value): boolean => value === "" || (Array.isArray(value) && value.length === 0)
@@ -107,7 +107,7 @@ const itemsOf = (text: string, separator: SettingDeclaration["separator"]): Read
     .filter((item) => item !== "")
 
 /** A text that does not fit its kind stays a text, and the broker says what it expects. */
-export const valueOf = ({ choices, fields = [], kind, separator }: SettingDeclaration, entry: Entry): Value => {
+export const valueOf = ({ choices, fields = [], kind, separator }: SettingDeclaration, entry: FieldContent): Value => {
   if (typeof entry !== "string") {
     return entry.map((row) =>
       Object.fromEntries(fields.flatMap((field) => {
@@ -125,7 +125,7 @@ export const valueOf = ({ choices, fields = [], kind, separator }: SettingDeclar
   return value ?? entry.trim()
 }
 
-const storedEntry = ({ config }: Basis, draft: Draft, declaration: SettingDeclaration): Entry => {
+const storedEntry = ({ config }: Basis, draft: Draft, declaration: SettingDeclaration): FieldContent => {
   const key = `${pathOf(draft)}.${declaration.key}`
   return entryOf(declaration, draft.isNew ? undefined : config.stored.find((one) => one.key === key)?.value)
 }

@@ -1,6 +1,6 @@
 // Sends a dry run, which is a request that changes nothing, whenever the user pauses in typing (debouncing).
 import { useEffect, useState } from "preact/hooks"
-import { Refusal, send } from "../state/api.ts"
+import { RequestRefused, send } from "../state/api.ts"
 
 export interface DryRun<A> {
   readonly value?: A
@@ -31,7 +31,7 @@ export const useDryRun = <A>(
         const result = await send<A>(method, path, body).then((value) => ({ value }), (error: unknown) => ({ error }))
         if (!isWanted) return
         setLast({ asked, ...result })
-        if ("error" in result && !(result.error instanceof Refusal)) nextMillis = retryMillis
+        if ("error" in result && !(result.error instanceof RequestRefused)) nextMillis = retryMillis
       }
       if (nextMillis !== undefined) timer = setTimeout(run, nextMillis)
     }

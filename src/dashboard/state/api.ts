@@ -51,7 +51,7 @@ export const messageOf = (error: unknown): string =>
 type RefusalBody = Partial<Pick<Refused, "code" | "faults" | "message">>
 
 /** A response of the broker that is no success. */
-export class Refusal extends Error {
+export class RequestRefused extends Error {
   readonly code: Refused["code"]
   /** The refusal of a change of settings names their keys. */
   readonly faults: ReadonlyArray<KeyError>
@@ -92,7 +92,7 @@ export const request = async (method: string, path: string, options: Options = {
   }
   // A login in another tab replaces the cookie, and with it the token.
   if (response.status === 403 && method !== "GET" && login.value) await loadLogin()
-  throw new Refusal(response.status, await response.json().catch(() => ({})))
+  throw new RequestRefused(response.status, await response.json().catch(() => ({})))
 }
 
 export const ask = async <A>(path: string): Promise<A> => (await request("GET", `api/v1/${path}`)).json()

@@ -48,7 +48,7 @@ export class Bridge {
     this.out.take(this.tally.messagesOut, now)
     this.in.take(this.tally.messagesIn, now)
     const sessions = this.connections.all.flatMap(({ session }) => session ?? [])
-    this.checkQueues("queue_messages", sessions.map(({ owed }) => owed), this.settings.queueMessages)
+    this.checkQueues("queue_messages", sessions.map(({ pending }) => pending), this.settings.queueMessages)
     this.checkQueues("queue_bytes", sessions.map(queuedBytesOf), this.settings.queueBytes)
   }
 

@@ -220,7 +220,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     if (this.connection !== null) return this.lookAfter(this.connection, now)
     if (this.cancelAttempt !== null) return
     if (now < this.retryAt) return this.setTimer(this.retryAt)
-    if (this.isLazy && this.owed < this.parts.settings.lazyMessages) {
+    if (this.isLazy && this.pending < this.parts.settings.lazyMessages) {
       this.enter("idle", "no messages wait")
       return this.setTimer(now + lookMillis)
     }
@@ -241,8 +241,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     return this.parts.settings.start === "lazy"
   }
 
-  private get owed(): number {
-    return this.session?.owed ?? 0
+  private get pending(): number {
+    return this.session?.pending ?? 0
   }
 
   private lookAfter(connection: RemoteConnection, now: number): void {
@@ -256,7 +256,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       }
     }
     if (this.isLazy) {
-      if (this.owed > 0) this.usedAt = now
+      if (this.pending > 0) this.usedAt = now
       if (now - this.usedAt >= lazyIdleMillis) return connection.disconnect("no messages wait")
     }
     if (connection.isAccepted) this.lookForFirst(connection, now)

@@ -249,7 +249,7 @@ export class Bridges implements Extension {
       const clientId = bridgeClientId(name, index)
       const session = sessions.get(clientId)
       if (session === undefined || session.expiryMillis <= retired.expiryMillis) continue
-      messages += session.owed
+      messages += session.pending
       const zoned = zonedConnectionServices(services, this.settings, bridgeZone(name))
       const parts = { ...retired, services: zoned, sessions, clientId }
       openSession(parts, supervisor, (failure) => failure === undefined || logNoSession(parts, failure))

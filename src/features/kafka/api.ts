@@ -31,7 +31,7 @@ export const ListedKafkaSource = Schema.Struct({
   per_second: Schema.Finite,
   /** Records of this broker's own sinks that would have returned to their MQTT topic. */
   loops: Schema.Int,
-  /** Offsets that were deleted or passed over before the source had read them. */
+  /** Offsets that were deleted or skipped before the source had read them. */
   missed: Schema.Finite,
   /** Headers that could not become user properties. */
   headers_left_out: Schema.Int,

@@ -8,7 +8,7 @@ import { Effect, type Fiber } from "effect"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { fnv1a } from "../../base/std/hash.ts"
 import type { Taken } from "./RuleReaders.ts"
-import { failureOfDefect, fullReason, type Refusal, SinkFailed, type Writer } from "./Sink.ts"
+import { failureOfDefect, fullReason, SinkFailed, type SinkRefusal, type Writer } from "./Sink.ts"
 
 export interface WriterOwner {
   written(taken: ReadonlyArray<Taken>): void
@@ -35,7 +35,7 @@ interface WriterSettings
   readonly window?: number
 }
 
-type Refusals = ReadonlyMap<number, Refusal>
+type Refusals = ReadonlyMap<number, SinkRefusal>
 
 /** After this many refusals in a row, the rule shows `adviceIfAllRefused`. */
 const manyRefusals = 10
@@ -50,7 +50,7 @@ interface Attempt {
 
 /** Divides a failed batch into the results that are done and those to try again. `refused` has positions in `done`. */
 const divided = (batch: ReadonlyArray<Taken>, failure: SinkFailed) => {
-  const [done, again, refused] = [new Array<Taken>(), new Array<Taken>(), new Map<number, Refusal>()]
+  const [done, again, refused] = [new Array<Taken>(), new Array<Taken>(), new Map<number, SinkRefusal>()]
   batch.forEach((taken, index) => {
     if (failure.left?.has(index) ?? index >= (failure.done ?? 0)) return again.push(taken)
     const refusal = failure.refused?.get(index)
@@ -283,7 +283,7 @@ export class ResultWriter {
     for (const partition of this.partitions) partition.releaseHeld()
   }
 
-  private deadLetter(taken: Taken, refusal: Refusal): void {
+  private deadLetter(taken: Taken, refusal: SinkRefusal): void {
     const logged = typeof refusal === "string" ? refusal : refusal.message
     this.owner.refused(taken, fullReason(refusal), logged)
     const advice = this.writer.adviceIfAllRefused

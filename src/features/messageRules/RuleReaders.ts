@@ -88,10 +88,10 @@ export class RuleReaders {
   /** These results are older than those of the rule's own session, so a start reads them at once. */
   private readInherited(): void {
     const { rule, ruleSessions } = this.parts
-    for (const { clientId, expiryMillis, owed, ruleName } of ruleSessions.all()) {
+    for (const { clientId, expiryMillis, pending, ruleName } of ruleSessions.all()) {
       if (ruleName !== rule.name || clientId === this.clientId) continue
       const reader = this.readers.get(clientId)
-      if (owed === 0 && expiryMillis !== Infinity) {
+      if (pending === 0 && expiryMillis !== Infinity) {
         reader?.stop()
         this.readers.delete(clientId)
       } else if (reader === undefined) {

@@ -30,10 +30,10 @@ class RuleSessionMark {
     this.passed = passed
   }
 
-  isPassedIn({ inbox, lazyOutgoing, owed }: Pick<Session, "inbox" | "lazyOutgoing" | "owed">): boolean {
+  isPassedIn({ inbox, lazyOutgoing, pending }: Pick<Session, "inbox" | "lazyOutgoing" | "pending">): boolean {
     const inflight = lazyOutgoing?.inflight
     if (this.open === null) {
-      if (inbox.messageCount + owed - (inflight?.size ?? 0) > this.later) return false
+      if (inbox.messageCount + pending - (inflight?.size ?? 0) > this.later) return false
       this.open = Array.from(inflight?.unordered() ?? [], (entry) => ({ entry, order: entry.order }))
     }
     for (let last = this.open.at(-1); last !== undefined; last = this.open.at(-1)) {

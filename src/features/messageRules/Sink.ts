@@ -32,7 +32,7 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
    * The reasons for permanently refused results, by their position in the batch. If this is undefined with "data",
    * nothing was written and the invalid result is unknown.
    */
-  readonly refused?: ReadonlyMap<number, Refusal>
+  readonly refused?: ReadonlyMap<number, SinkRefusal>
   /**
    * The results before this position are written or refused, so only the others are tried again. Not used with "data".
    */
@@ -55,10 +55,10 @@ export const sinkFailed = (
 export const wrongSetting = (message: string): SinkFailed => new SinkFailed({ kind: "setting", message })
 
 /** A text is a `message` without a response. */
-export type Refusal = string | SinkFailed
+export type SinkRefusal = string | SinkFailed
 
 /** The reason with the target's response, for those who may read payloads. */
-export const fullReason = (refusal: Refusal): string => {
+export const fullReason = (refusal: SinkRefusal): string => {
   if (typeof refusal === "string") return refusal
   return refusal.response === undefined ? refusal.message : `${refusal.message}: ${refusal.response}`
 }

@@ -12,7 +12,7 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 import { operatorForbids, qos0Dropped } from "../../metrics/generalAlerts.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { SubscriptionRequest } from "../../mqtt/Packet.ts"
-import { ReasonCode, reasonName, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { type AdmissionLimits, AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../../broker/publish/messageLimits.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
@@ -256,7 +256,7 @@ export class Plugins implements Extension {
   private askInTurn(
     plugins: ReadonlyArray<HostedPlugin>,
     client: Subject,
-    done: (refusal: Refusal | undefined, tenant?: string) => void
+    done: (refusal: MqttRefusal | undefined, tenant?: string) => void
   ): () => void {
     return this.connects.enter({
       applicant: applicantOf(client, loginWaitMillis(this.settings.authentication.timeoutMillis)),
@@ -339,12 +339,12 @@ const connectLimitsOf = ({ authentication, plugins }: Settings): AdmissionLimits
   maxWaiting: authentication.maxWaiting
 })
 
-const tooBusy: Refusal = {
+const tooBusy: MqttRefusal = {
   reasonCode: ReasonCode.ServerBusy,
   reason: "more clients arrive than the plugins can check in time"
 }
 
-const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, plugin: string): Refusal => ({
+const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, plugin: string): MqttRefusal => ({
   reasonCode,
   reason: `refused by the plugin ${plugin}: ${reason}`,
   reasonForClient: reason

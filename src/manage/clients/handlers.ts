@@ -48,7 +48,7 @@ export const handlers: Handlers<typeof ClientsApi> = (node) => ({
       nameOf: ({ session }) => scope.position(session.clientId),
       searchedOf: ({ session }) => shownId(session.clientId),
       keyOf: sort === "owed"
-        ? ({ session }) => session.owed
+        ? ({ session }) => session.pending
         : sort === "connected_at"
         ? ({ client }) => clock.toSystemTime(client.connectedAt)
         : sort === "rate"
@@ -166,7 +166,7 @@ const clientRow = (scope: Scope, { client, session }: Connected, clock: SteadyCl
   listener: client.subject.listener ?? "",
   protocol: client.version,
   subscriptions: session.subscriptions?.size ?? 0,
-  owed: session.owed,
+  owed: session.pending,
   ...trafficOf(client),
   connected_at: clock.toSystemTime(client.connectedAt),
   keep_alive_seconds: client.keepAliveSeconds,
@@ -207,7 +207,7 @@ const detailsOf = (
   subscriptions: ReadonlyArray<ClientSubscription>,
   clock: SteadyClock
 ): Omit<ClientDetails, "events"> => {
-  const { client, clientId, details, durable, expiryMillis, owed, userName } = session
+  const { client, clientId, details, durable, expiryMillis, pending, userName } = session
   const { expiresAt, outgoing, stored, will } = details
   return {
     ...scope.client(clientId),
@@ -219,13 +219,13 @@ const detailsOf = (
       expires_at: expiresAt === Infinity ? null : clock.toSystemTime(expiresAt),
       stored: durable !== null,
       subscriptions: session.subscriptions?.size ?? 0,
-      owed
+      owed: pending
     },
     subscriptions,
     queue: {
       in_memory: outgoing?.queue.size ?? 0,
       bytes: outgoing?.queue.bytes ?? 0,
-      on_disk: outgoing === null ? stored : outgoing.owed - outgoing.queue.size - outgoing.inflight.size,
+      on_disk: outgoing === null ? stored : outgoing.pending - outgoing.queue.size - outgoing.inflight.size,
       messages: outgoing?.queue.first(messagesShown).map(({ message }) => waiting(scope, message, clock)) ?? []
     },
     in_flight: {

@@ -212,8 +212,8 @@ const memberOf = (
         program: link.theirs?.program ?? "",
         protocol: link.peer?.version ?? 0
       }),
-    owed_messages: forwarder.owedTo(name).messages,
-    owed_bytes: forwarder.owedTo(name).bytes,
+    owed_messages: forwarder.pendingFor(name).messages,
+    owed_bytes: forwarder.pendingFor(name).bytes,
     queued_bytes: link?.queue.bytes ?? 0,
     routes: known?.rows ?? 0,
     routes_digest: known === undefined ? "" : hex(known.a) + hex(known.b)
@@ -309,8 +309,8 @@ const keptMessages = Effect.fnUntraced(function* (
   else yield* inClusterTurn(clusteredNode, () => redelivery.counted())
   return yield* inClusterTurn(clusteredNode, () => ({
     is_done: deliver && redelivery.request(members),
-    messages: sumOf(members, (member) => forwarder.owedTo(member).messages),
-    bytes: sumOf(members, (member) => forwarder.owedTo(member).bytes),
+    messages: sumOf(members, (member) => forwarder.pendingFor(member).messages),
+    bytes: sumOf(members, (member) => forwarder.pendingFor(member).bytes),
     delivered: sumOf(members, (member) => redelivery.deliveredOf(member))
   }))
 })

@@ -4,7 +4,7 @@
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack } from "../../mqtt/decodeConnack.ts"
-import { Delivery } from "../../mqtt/Delivery.ts"
+import { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import {
   type ClientConnect,
   type ClientSubscribe,
@@ -36,7 +36,7 @@ export interface ClientWatch {
   /** Gets a line for each packet, in the words of mosquitto's `-d`. */
   readonly trace?: ((line: string) => void) | undefined
   /** Called for each message when it arrives. With QoS 2, the call waits for PUBREL, but see `lateAcks`. */
-  readonly onDelivery?: ((delivery: Delivery) => void) | undefined
+  readonly onDelivery?: ((delivery: ReceivedPublish) => void) | undefined
   /** Without this, the client acknowledges each message before `onDelivery`. */
   readonly lateAcks?: LateAcks
   /** Called once if the connection ends without `close` after the broker has accepted the client. */
@@ -71,7 +71,7 @@ const connackKey = -1
 const pubrelKey = 0x1_0000
 
 export class BrokerClient {
-  onDelivery: (delivery: Delivery) => void
+  onDelivery: (delivery: ReceivedPublish) => void
   /** The client's own id, or the one that the broker has assigned. "" if both are unknown. */
   clientId: string
   /** How many unacknowledged QoS 1 and 2 messages the broker accepts. */
@@ -85,7 +85,7 @@ export class BrokerClient {
   private readonly reader: FrameReader
   private readonly waiting = new Map<number, Waiter>()
   private readonly pings: Array<Waiter> = []
-  private readonly released = new Map<number, Delivery>()
+  private readonly released = new Map<number, ReceivedPublish>()
   private readonly closed = Promise.withResolvers<void>()
   private readonly writer: PacketWriter
   private keepAlive: ReturnType<typeof setInterval> | undefined
@@ -429,7 +429,7 @@ export class BrokerClient {
   }
 
   private onPublish(): void {
-    const delivery = new Delivery(this.reader, this.version)
+    const delivery = new ReceivedPublish(this.reader, this.version)
     const { packetIdentifier, qos } = delivery
     this.trace?.(`received PUBLISH (d${delivery.dup ? 1 : 0}, ${described(delivery, packetIdentifier)})`)
     const { lateAcks } = this.watch
@@ -467,7 +467,7 @@ const sentAcknowledgements: ReadonlyMap<AcknowledgementType, string> = new Map([
   [PacketType.Pubcomp, "PUBCOMP (m$)"]
 ])
 
-const described = ({ payload, qos, retain, topic }: Message | Delivery, packetIdentifier: number): string =>
+const described = ({ payload, qos, retain, topic }: Message | ReceivedPublish, packetIdentifier: number): string =>
   `q${qos}, r${retain ? 1 : 0}, m${packetIdentifier}, '${topic}', ... (${payload.length} bytes)`
 
 /** The part of a socket of node:net that a client needs. */

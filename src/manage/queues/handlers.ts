@@ -66,7 +66,7 @@ const sessionQueue = (node: ManagedNode, scope: Scope, clientId: string): NamedQ
   fields: { client_id: clientId },
   scope,
   isWhole: true,
-  inTurn: Effect.fnUntraced(function* <A>(run: (lines: ReadonlyArray<Outgoing>) => A) {
+  inTurn: Effect.fnUntraced(function* <A>(run: (subQueues: ReadonlyArray<Outgoing>) => A) {
     const session = yield* findSession(node, clientId)
     const gone = Effect.suspend(() => new NotFound({ message: noSession(clientId) }))
     const step = (): Effect.Effect<A, NotFound | Refused> => {
@@ -76,7 +76,7 @@ const sessionQueue = (node: ManagedNode, scope: Scope, clientId: string): NamedQ
         return Effect.fail(refuse("the session is moving to another node. Try again."))
       }
       // An idle session must not get an `Outgoing`.
-      return Effect.succeed(run(session.owed + session.inbox.messageCount === 0 ? [] : [session.outgoing]))
+      return Effect.succeed(run(session.pending + session.inbox.messageCount === 0 ? [] : [session.outgoing]))
     }
     return yield* Effect.flatten(
       askSession<Effect.Effect<A, NotFound | Refused>>((respond) =>
@@ -95,8 +95,8 @@ const groupQueue = (node: ManagedNode, scope: Scope, group: string): Effect.Effe
     runInSlices(node, function* () {
       yield stepsPerSlice
       const queue = node.services.groups.get(key)
-      // Messages that members have given back are older than those of the main line.
-      return run(queue instanceof GroupQueue ? queue.lines.all.map(({ outgoing }) => outgoing).reverse() : [])
+      // Messages that members have given back are older than those of the main sub-queue.
+      return run(queue instanceof GroupQueue ? queue.subQueues.all.map(({ outgoing }) => outgoing).reverse() : [])
     })
   return Effect.succeed({ fields: { topic_filter: key }, isWhole: false, scope, inTurn })
 }
@@ -113,7 +113,7 @@ const cursorOf = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQue
 })
 
 const sizeOf = (queue: Queue) =>
-  queue.inTurn((lines) => sumOf(lines, ({ inflight, queuedMessages }) => queuedMessages + inflight.size))
+  queue.inTurn((subQueues) => sumOf(subQueues, ({ inflight, queuedMessages }) => queuedMessages + inflight.size))
 
 const show = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, query: QueueQuery) {
   const { after, filter, limit = defaultLimit } = query
@@ -122,11 +122,11 @@ const show = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, 
   const from = yield* cursorOf(node, queue, after)
   const messages: Array<QueuedMessage> = []
   let bytes = 0
-  const take = (line: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
+  const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
     for (const [index, one] of found.entries()) {
       if (!isMatch(one)) continue
       if (messages.length >= limit || bytes >= pageBytes) return index
-      messages.push(rowOf(node, queue.scope, line, one))
+      messages.push(rowOf(node, queue.scope, subQueue, one))
       bytes += one.message.end - one.message.start
     }
     return undefined
@@ -152,15 +152,15 @@ const remove = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue
   const isChange = dry_run === "false"
   const counts = { messages: 0, in_flight: 0 }
   let hasLooked = false
-  const take = (line: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
-    const selected = found.filter(id === undefined ? isMatch : (one) => idOf(line, one) === id)
-    const deleted = selected.filter((one) => isDeletable(line, one))
+  const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
+    const selected = found.filter(id === undefined ? isMatch : (one) => idOf(subQueue, one) === id)
+    const deleted = selected.filter((one) => isDeletable(subQueue, one))
     counts.messages += deleted.length
     counts.in_flight += selected.length - deleted.length
     if (isChange && deleted.length > 0) {
-      deleteWaiting(line, deleted)
+      deleteWaiting(subQueue, deleted)
       const event = { event: "messages_dropped", reason: "deleted by the administrator" } as const
-      if (queue.isWhole) node.services.log.history.record(line.session.clientId, event, deleted.length)
+      if (queue.isWhole) node.services.log.history.record(subQueue.session.clientId, event, deleted.length)
     }
     // The message with the id is in the first step, or nowhere.
     hasLooked = id !== undefined
@@ -190,11 +190,11 @@ const remove = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue
   return { dry_run: !isChange, ...counts, next: hasLooked ? null : cursorText(node, next) }
 })
 
-const rowOf = ({ services }: ManagedNode, scope: Scope, line: Outgoing, one: WaitingMessage): QueuedMessage => {
+const rowOf = ({ services }: ManagedNode, scope: Scope, subQueue: Outgoing, one: WaitingMessage): QueuedMessage => {
   const { expiresAt, payload, payloadLength, properties, publisher, receivedAt, topic } = one.message
   const { toSystemTime } = services.scheduler.clock
   return {
-    id: idOf(line, one),
+    id: idOf(subQueue, one),
     topic: scope.shownTopic(topic),
     qos: one.qos,
     in_flight: one.isInFlight,

@@ -17,44 +17,44 @@ const readSeconds = 5
 const maxStepsInMemory = 64
 
 export interface Queue {
-  /** Runs code in the turn of the queue's owner. A session has one line, and a shared group may have several. */
-  readonly inTurn: <A>(run: (lines: ReadonlyArray<Outgoing>) => A) => Effect.Effect<A, NotFound | Refused>
+  /** Runs code in the turn of the queue's owner. A session has one sub-queue, and a shared group may have several. */
+  readonly inTurn: <A>(run: (subQueues: ReadonlyArray<Outgoing>) => A) => Effect.Effect<A, NotFound | Refused>
 }
 
 export interface Cursor extends Position {
-  readonly line: number
-  /** Stored messages with a higher number have come after the walk reached this line. */
+  readonly subQueue: number
+  /** Stored messages with a higher number have come after the walk reached this sub-queue. */
   readonly until: number
 }
 
-export const start: Cursor = { line: 0, stored: 0, memory: 0, until: 0 }
+export const start: Cursor = { subQueue: 0, stored: 0, memory: 0, until: 0 }
 
 /** Ids and cursors count only in the process that has made them. */
 const epoch = randomBytes(4).toString("hex")
-const lineNumbers = new WeakMap<Outgoing, number>()
-let lastLine = 0
+const subQueueNumbers = new WeakMap<Outgoing, number>()
+let lastSubQueue = 0
 
-const numberOf = (line: Outgoing): number => {
-  if (!lineNumbers.has(line)) lineNumbers.set(line, ++lastLine)
-  return lineNumbers.get(line) ?? lastLine
+const numberOf = (subQueue: Outgoing): number => {
+  if (!subQueueNumbers.has(subQueue)) subQueueNumbers.set(subQueue, ++lastSubQueue)
+  return subQueueNumbers.get(subQueue) ?? lastSubQueue
 }
 
-export const idOf = (line: Outgoing, { kind, number }: WaitingMessage): string =>
-  `${epoch}-${numberOf(line)}-${kind[0]}${number.toString(36)}`
+export const idOf = (subQueue: Outgoing, { kind, number }: WaitingMessage): string =>
+  `${epoch}-${numberOf(subQueue)}-${kind[0]}${number.toString(36)}`
 
 /** Returns the position just before this message. Null if this process has not made the id. */
 export const cursorBefore = (id: string): Cursor | null => {
-  const [, made, line, kind, digits = ""] = /^(\w+)-(\d{1,15})-([sm])([\da-z]{1,10})$/.exec(id) ?? []
+  const [, made, subQueue, kind, digits = ""] = /^(\w+)-(\d{1,15})-([sm])([\da-z]{1,10})$/.exec(id) ?? []
   if (made !== epoch) return null
   const number = parseInt(digits, 36)
   return kind === "s"
-    ? { line: Number(line), stored: number - 1, memory: Number.MAX_SAFE_INTEGER, until: number }
-    : { line: Number(line), stored: 0, memory: number - 1, until: 0 }
+    ? { subQueue: Number(subQueue), stored: number - 1, memory: Number.MAX_SAFE_INTEGER, until: number }
+    : { subQueue: Number(subQueue), stored: 0, memory: number - 1, until: 0 }
 }
 
 export const cursorText = (node: ManagedNode, cursor: Cursor | null): string | null =>
   cursor &&
-  Buffer.from(JSON.stringify([nodeName(node), epoch, cursor.line, cursor.stored, cursor.memory, cursor.until]))
+  Buffer.from(JSON.stringify([nodeName(node), epoch, cursor.subQueue, cursor.stored, cursor.memory, cursor.until]))
     .toString("base64url")
 
 export const startAgain = (): Refused => refuse("the queue has moved, or its node has restarted. Start again.")
@@ -69,8 +69,8 @@ export const readCursor = Effect.fnUntraced(function* (node: ManagedNode, text: 
     }
     if (name !== nodeName(node)) continue
     if (made !== epoch) return yield* startAgain()
-    const [line = 0, stored = 0, memory = 0, until = 0] = numbers.map(Number)
-    return { line, stored, memory, until } satisfies Cursor
+    const [subQueue = 0, stored = 0, memory = 0, until = 0] = numbers.map(Number)
+    return { subQueue, stored, memory, until } satisfies Cursor
   }
   return null
 })
@@ -81,7 +81,7 @@ interface Walk {
   /** True if `take` deletes messages. */
   readonly isChange: boolean
   /** Runs in the owner's turn. It returns the number of messages that it has taken to end the walk there. */
-  readonly take: (line: Outgoing, messages: ReadonlyArray<WaitingMessage>) => number | undefined
+  readonly take: (subQueue: Outgoing, messages: ReadonlyArray<WaitingMessage>) => number | undefined
 }
 
 const readPage = Effect.fnUntraced(
@@ -101,12 +101,17 @@ const readPage = Effect.fnUntraced(
   })
 )
 
-/** Returns the line at the cursor, or else the next one. */
-const enter = (lines: ReadonlyArray<Outgoing>, at: Cursor) => {
-  const [line] = lines.filter((one) => numberOf(one) >= at.line).sort((one, other) => numberOf(one) - numberOf(other))
-  if (line === undefined) return undefined
-  const isBegun = numberOf(line) === at.line && at.stored + at.memory + at.until > 0
-  return { line, at: isBegun ? at : { ...start, line: numberOf(line), until: line.durable?.lastSequence ?? 0 } }
+/** Returns the sub-queue at the cursor, or else the next one. */
+const enter = (subQueues: ReadonlyArray<Outgoing>, at: Cursor) => {
+  const [subQueue] = subQueues.filter((one) => numberOf(one) >= at.subQueue).sort((one, other) =>
+    numberOf(one) - numberOf(other)
+  )
+  if (subQueue === undefined) return undefined
+  const isBegun = numberOf(subQueue) === at.subQueue && at.stored + at.memory + at.until > 0
+  return {
+    subQueue,
+    at: isBegun ? at : { ...start, subQueue: numberOf(subQueue), until: subQueue.durable?.lastSequence ?? 0 }
+  }
 }
 
 /** Returns the cursor for the next request, or null at the end. */
@@ -116,19 +121,21 @@ export const walkQueue = Effect.fnUntraced(function* (node: ManagedNode, queue: 
   let cursor = walk.from
   let isOver = false
   for (let steps = 0;; steps++) {
-    const entered = yield* queue.inTurn((lines) => enter(lines, cursor))
+    const entered = yield* queue.inTurn((subQueues) => enter(subQueues, cursor))
     if (entered === undefined) return null
-    const { at, line } = entered
+    const { at, subQueue } = entered
     if (isOver || (steps > 0 && scheduler.refresh() > deadline)) return at
-    const page = yield* readPage(node, line, at, walk.pageSize)
-    cursor = yield* queue.inTurn((lines): Cursor => {
-      if (!lines.includes(line) || (walk.isChange && line.backlog?.isCurrentAt(page.batch) === false)) return at
-      const limit = Math.max(walk.pageSize, Math.ceil(line.queue.size / maxStepsInMemory))
-      const { messages, next } = waitingMessages(line, at, page, limit)
-      const count = walk.take(line, messages)
+    const page = yield* readPage(node, subQueue, at, walk.pageSize)
+    cursor = yield* queue.inTurn((subQueues): Cursor => {
+      if (!subQueues.includes(subQueue) || (walk.isChange && subQueue.backlog?.isCurrentAt(page.batch) === false)) {
+        return at
+      }
+      const limit = Math.max(walk.pageSize, Math.ceil(subQueue.queue.size / maxStepsInMemory))
+      const { messages, next } = waitingMessages(subQueue, at, page, limit)
+      const count = walk.take(subQueue, messages)
       isOver = count !== undefined
       if (count === undefined || count === messages.length) {
-        return next === null ? { ...start, line: at.line + 1 } : { ...at, ...next }
+        return next === null ? { ...start, subQueue: at.subQueue + 1 } : { ...at, ...next }
       }
       return messages.slice(0, count).reduce((before, { kind, number }) => ({ ...before, [kind]: number }), at)
     })

@@ -98,14 +98,14 @@ export class Sweep {
       (session) => {
         this.count("sessions")
         this.count("connections", Number(session.connected))
-        this.count("queued_messages", session.owed)
+        this.count("queued_messages", session.pending)
         this.count("wills", Number(session.lastWill?.content !== undefined))
         if (this.deletes) this.steps.add(session, endSession)
       }
     )
   }
 
-  /** A queue that may have later messages drops the old ones when their turn comes (Line.ts), or with its last member. */
+  /** A queue that may have later messages drops the old ones in their turn (SubQueue.ts), or with its last member. */
   private groupQueues() {
     const { node: { services: { groups, removals } }, target } = this
     const isOfTarget = ({ key }: { readonly key: string }) => {
@@ -113,7 +113,7 @@ export class Sweep {
       return target.tenants.recent.has(name) || (this.deletes && removals.isVacant(name))
     }
     return this.each(atMost(groups.size, groups.values()), isOfTarget, (queue) => {
-      const { size } = queue.lines
+      const { size } = queue.subQueues
       if (this.deletes && (size === 0 || queue.countRemoved().removed < size)) return
       const stays = [...queue.members.all].some(({ clientId }) => !target.tenants.has(tenantOfSession(clientId)))
       if (this.deletes && stays) return

@@ -42,17 +42,17 @@ class LongestQueues {
 
 /** The queue of a bridge or rule expires only after its removal from the settings. No other list shows it then. */
 function* ofRemoved({ services: { scheduler: { now } }, sessions }: ManagedNode): Iterable<Finding> {
-  for (const { clientId: subject, expiresAt, kind, owed } of sessions.ofBridgesAndRules()) {
-    if (owed === 0 || expiresAt === Infinity) continue
+  for (const { clientId: subject, expiresAt, kind, pending } of sessions.ofBridgesAndRules()) {
+    if (pending === 0 || expiresAt === Infinity) continue
     const days = counted(Math.ceil((expiresAt - now) / dayMillis), "day")
     const message = `This ${kind} is not in the settings any more. ` +
-      `The broker keeps its ${counted(owed, "message")} for ${days}, in case it comes back.`
-    yield { kind: abandonedQueue, subject, message, count: owed }
+      `The broker keeps its ${counted(pending, "message")} for ${days}, in case it comes back.`
+    yield { kind: abandonedQueue, subject, message, count: pending }
   }
 }
 
-const isHalfFull = ({ details, durable, owed, services: { settings: { queue } } }: Session): boolean =>
-  2 * owed >= (queue.capacity || Infinity) ||
+const isHalfFull = ({ details, durable, pending, services: { settings: { queue } } }: Session): boolean =>
+  2 * pending >= (queue.capacity || Infinity) ||
   2 * (details.outgoing?.queuedBytes ?? durable?.storedBytes ?? 0) >= queue.maxBytes
 
 export const checks: ReadonlyArray<AlertCheck> = [{
@@ -68,19 +68,19 @@ export const checks: ReadonlyArray<AlertCheck> = [{
     for (const session of sessions.ofClients()) {
       if (left-- === 0) break
       yield 1
-      const { owed } = session
-      if (owed < longMessages) continue
+      const { pending } = session
+      if (pending < longMessages) continue
       const [clientId, isAway] = [clientKeyOf(session.clientId), session.client === null]
       // Phones and sleeping devices are often away. That needs a person only if they will lose messages.
       const queues = isAway && (now - session.leftAt > abandonedMillis || !isHalfFull(session)) ? abandoned : used
-      queues.add(shownClient(clientId), owed, () => ({
+      queues.add(shownClient(clientId), pending, () => ({
         clientId,
-        message: `${owed} messages wait, because the client ${isAway ? "is away" : "reads too slowly"}.`
+        message: `${pending} messages wait, because the client ${isAway ? "is away" : "reads too slowly"}.`
       }))
     }
     for (const queue of [...groups.values()]) {
       yield 1
-      const { size } = queue.lines
+      const { size } = queue.subQueues
       if (size < longMessages) continue
       const reason = queue.counts.reachable === 0 ? "no member is connected" : "its members read too slowly"
       const queues = (queue.absentMillis ?? 0) > abandonedMillis ? abandoned : used

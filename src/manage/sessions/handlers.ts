@@ -22,7 +22,7 @@ export const handlers: Handlers<typeof SessionsApi> = (node) => ({
       entries: scope.sessions(node),
       nameOf: ({ clientId }) => scope.position(clientId),
       searchedOf: ({ clientId }) => shownId(clientId),
-      keyOf: sort === "owed" ? ({ owed }) => owed : sort === "expires_at"
+      keyOf: sort === "owed" ? ({ pending }) => pending : sort === "expires_at"
         // Cursors are JSON, which has no Infinity.
         ? ({ details }) => Math.min(clock.toSystemTime(details.expiresAt), Number.MAX_SAFE_INTEGER)
         : undefined,
@@ -91,7 +91,7 @@ const endEach = Effect.fnUntraced(function* (node: ManagedNode, scope: Scope, fi
     // The client may have returned before the turn of its session.
     if (!isDue(session)) return
     ended.sessions++
-    ended.messages += session.owed
+    ended.messages += session.pending
     if (isConnected(session)) ended.connected++
     if (isDryRun) return
     session.forget()
@@ -144,6 +144,6 @@ const sessionRow = (scope: Scope, session: Session, clock: SteadyClock): ListedS
     expiry_seconds: secondsOf(session.expiryMillis),
     expires_at: expiresAt === Infinity ? null : clock.toSystemTime(expiresAt),
     subscriptions: session.subscriptions?.size ?? 0,
-    owed: session.owed
+    owed: session.pending
   }
 }

@@ -39,11 +39,11 @@ export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
       // Other nodes have the same groups, and their lists are merged with this one.
       nameOf: ({ key }) => `${scope.shownFilter(key)}\0${nodeName(node)}`,
       searchedOf: ({ key }) => scope.shownFilter(key),
-      matches: ({ key, lines }) => lines.size > 0 && scope.hasFilter(key),
-      rowOf: ({ key, counts, lines }) => ({
+      matches: ({ key, subQueues }) => subQueues.size > 0 && scope.hasFilter(key),
+      rowOf: ({ key, counts, subQueues }) => ({
         topic_filter: scope.shownFilter(key),
-        messages: lines.size,
-        bytes: lines.bytes,
+        messages: subQueues.size,
+        bytes: subQueues.bytes,
         members: counts.all,
         connected: counts.reachable
       })

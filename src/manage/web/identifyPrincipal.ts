@@ -31,7 +31,7 @@ import { inTenant, type Principal, refusalOfTenant } from "../Principal.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { callerIsTold, setupProblem } from "../../metrics/generalAlerts.ts"
-import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../../broker/session/mountpoint.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import type { CheckAccessToken } from "../../features/sso/makeAccessTokens.ts"
@@ -331,7 +331,7 @@ const principalWithPassword = async (
   { authentication, clientHooks, settings }: IdentifyParts,
   chain: Authentication,
   credentials: Credentials
-): Promise<Principal | Refusal | "busy" | undefined> => {
+): Promise<Principal | MqttRefusal | "busy" | undefined> => {
   const { listeners } = settings()
   const { address, listener: name, userName: givenName = "" } = credentials
   const listener = listeners.find((one) => one.name === name)
@@ -361,14 +361,14 @@ const withTenant = async (
   { connecting }: ClientHooks,
   given: Subject,
   verdict: Verdict & Allow
-): Promise<Subject | Refusal> => {
+): Promise<Subject | MqttRefusal> => {
   if (tenantGate === undefined) return given
   const { listener = "", userName } = given
   const identity = tenantGate.identify({ ...verdict, userName, listener, certificate: undefined })
   if ("reasonCode" in identity) return identity
   const subject = { ...given, ...identity }
   if (!tenantGate.needsPlugin(subject)) return subject
-  const named = await new Promise<Refusal | string | undefined>((resolve) =>
+  const named = await new Promise<MqttRefusal | string | undefined>((resolve) =>
     connecting === null ? resolve(undefined) : connecting(subject, (refusal, tenant) => resolve(refusal ?? tenant))
   )
   const result = typeof named === "object" ? named : tenantGate.afterPlugins(subject, named)

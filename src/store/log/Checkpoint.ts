@@ -6,10 +6,10 @@ import { sumOf } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { seal } from "./checksums.ts"
-import { isShared, messageNumberOf, owedBytesOf, withExchange } from "./deliveryRecords.ts"
+import { isShared, messageNumberOf, pendingBytesOf, withExchange } from "./deliveryRecords.ts"
 import type { LogLimits } from "./limits.ts"
 import type { LogRecord } from "./LogRecord.ts"
-import type { Delivery, PendingQueue } from "./PendingQueue.ts"
+import type { LoggedDelivery, PendingQueue } from "./PendingQueue.ts"
 import { addTo, countUser, headsAtOnce, type Queues } from "./Queues.ts"
 import {
   type CheckpointTables,
@@ -193,7 +193,7 @@ export class Checkpoint<Wait> {
         left -= record.size
         const message = isShared(record) ? messageNumberOf(record) : undefined
         if (message !== undefined && messages.size < messages.add(message).size) {
-          left -= rowWork + (this.writtenMessages.has(message) ? 0 : owedBytesOf(record))
+          left -= rowWork + (this.writtenMessages.has(message) ? 0 : pendingBytesOf(record))
         }
         return left > 0
       })
@@ -241,7 +241,7 @@ export class Checkpoint<Wait> {
   private chunkBytesFor(
     heads: ReadonlyArray<ChunkHead>,
     stored: ReadonlyArray<LogRecord>,
-    left: ReadonlyArray<Delivery>
+    left: ReadonlyArray<LoggedDelivery>
   ): number {
     const { chunkBytes, smallChunkBytes } = this.limits
     const isTrimmed = left.length < stored.length && left[0]?.record === stored.at(-left.length)
@@ -275,11 +275,15 @@ export class Checkpoint<Wait> {
 const isDroppedUnread = (pending: PendingQueue, { deliveries, first, inline, last }: ChunkHead): boolean =>
   inline === deliveries && pending.hasFinished(first, last)
 
-const chunksOf = (session: number, deliveries: ReadonlyArray<Delivery>, chunkBytes: number): ReadonlyArray<Chunk> => {
+const chunksOf = (
+  session: number,
+  deliveries: ReadonlyArray<LoggedDelivery>,
+  chunkBytes: number
+): ReadonlyArray<Chunk> => {
   const chunks: Array<Chunk> = []
   const to = new RecordWriter(sumOf(deliveries, ({ record }) => record.size + 4))
   let start = 0
-  let head = { session, first: 0, last: -1, deliveries: 0, inline: 0, owedBytes: 0 }
+  let head = { session, first: 0, last: -1, deliveries: 0, inline: 0, pendingBytes: 0 }
   for (const [index, { exchange, record }] of deliveries.entries()) {
     invariant(record.b > head.last, "the deliveries of a session are in the order of their sequences")
     if (head.deliveries === 0) head.first = record.b
@@ -288,7 +292,7 @@ const chunksOf = (session: number, deliveries: ReadonlyArray<Delivery>, chunkByt
     if (to.length - start < chunkBytes && index < deliveries.length - 1) continue
     chunks.push({ ...head, size: to.length - start, body: to.written().subarray(start) })
     start = to.length
-    head = { ...head, deliveries: 0, inline: 0, owedBytes: 0 }
+    head = { ...head, deliveries: 0, inline: 0, pendingBytes: 0 }
   }
   return chunks
 }

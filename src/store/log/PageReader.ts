@@ -86,9 +86,9 @@ const decodeSession = (from: RecordReader): StoredSession => {
     row,
     subscriptions,
     awaitingPubrel,
-    owed: from.float64(),
+    pending: from.float64(),
     lastSequence: from.float64(),
-    owedBytes: from.float64()
+    pendingBytes: from.float64()
   }
 }
 

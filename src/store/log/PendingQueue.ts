@@ -4,7 +4,7 @@
 import { firstWhere } from "../../base/std/SortedMap.ts"
 import type { LogRecord } from "./LogRecord.ts"
 
-export interface Delivery {
+export interface LoggedDelivery {
   readonly record: LogRecord
   /** The exchange that replaces the one in the record; -1 = none. */
   exchange: number
@@ -20,7 +20,7 @@ interface Finished {
 export class PendingQueue {
   /** The sequences of new deliveries, ascending. `added` has them at the same index, or null if they are finished. */
   private sequences: Array<number> = []
-  private added: Array<Delivery | null> = []
+  private added: Array<LoggedDelivery | null> = []
   /** Ascending and apart. A client that acknowledges in order has one range: its position. */
   private readonly finished: Array<Finished> = []
   /** New exchanges of deliveries in chunks, by sequence. */
@@ -95,9 +95,9 @@ export class PendingQueue {
   }
 
   /** Applies the changes from `from` to `to` to deliveries of chunks, which may reach beyond this range. */
-  applyTo(stored: ReadonlyArray<LogRecord>, from: number, to: number): Array<Delivery> {
+  applyTo(stored: ReadonlyArray<LogRecord>, from: number, to: number): Array<LoggedDelivery> {
     const { added, exchanges, finished, sequences } = this
-    const result: Array<Delivery> = []
+    const result: Array<LoggedDelivery> = []
     let next = this.indexFrom(from)
     const end = this.indexFrom(to + 1)
     const addUpTo = (sequence: number): void => {
@@ -122,7 +122,7 @@ export class PendingQueue {
   }
 
   /** Calls `take` for the new deliveries from `from` on, until it returns false. Returns the last sequence passed. */
-  eachAdded(from: number, take: (delivery: Delivery) => boolean): number | undefined {
+  eachAdded(from: number, take: (delivery: LoggedDelivery) => boolean): number | undefined {
     const { added, sequences } = this
     for (let at = this.indexFrom(from); at < added.length; at++) {
       const delivery = added[at]

@@ -5,9 +5,9 @@ import { invariant } from "../../base/std/invariant.ts"
 import { deliveryPageBytes, type PageWanted } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { recordsIn } from "./checksums.ts"
-import { isShared, messageNumberOf, owedBytesOf } from "./deliveryRecords.ts"
+import { isShared, messageNumberOf, pendingBytesOf } from "./deliveryRecords.ts"
 import type { LogRecord } from "./LogRecord.ts"
-import { type Delivery, PendingQueue } from "./PendingQueue.ts"
+import { type LoggedDelivery, PendingQueue } from "./PendingQueue.ts"
 import { type ChunkHead, lastSequence, type OnDamage, type QueueSums, type QueueTables, type Step } from "./Tables.ts"
 import { Tail } from "./Tail.ts"
 
@@ -19,7 +19,7 @@ const unchanged = new PendingQueue()
 
 /** All deliveries of a queue from some sequence up to `to`. */
 interface Part {
-  readonly deliveries: ReadonlyArray<Delivery>
+  readonly deliveries: ReadonlyArray<LoggedDelivery>
   readonly to: number
 }
 
@@ -32,7 +32,7 @@ interface Choice {
 }
 
 interface Page {
-  readonly deliveries: ReadonlyArray<Delivery>
+  readonly deliveries: ReadonlyArray<LoggedDelivery>
   readonly more: boolean
   readonly bytes: number
 }
@@ -82,7 +82,7 @@ export class Queues<Wait> {
   /** Passes the deliveries of a session to `take`, some at a time. */
   *walk(
     session: number,
-    take: (deliveries: ReadonlyArray<Delivery>) => Step<Wait> | undefined,
+    take: (deliveries: ReadonlyArray<LoggedDelivery>) => Step<Wait> | undefined,
     range = { from: 0, to: lastSequence }
   ): Step<Wait> {
     for (let { from } = range; from <= range.to;) {
@@ -95,7 +95,7 @@ export class Queues<Wait> {
   /** Reads only the parts of a queue that the tail changes. `by` is -1 for the deliveries before, and 1 for those after. */
   private *walkChanges(session: number, take: (record: LogRecord, by: number) => void): Step<Wait> {
     const pending = this.pending(session)
-    const each = (by: number) => (deliveries: ReadonlyArray<Delivery>) =>
+    const each = (by: number) => (deliveries: ReadonlyArray<LoggedDelivery>) =>
       void deliveries.forEach(({ record }) => take(record, by))
     for (let range = pending.nextChanges(0); range !== undefined; range = pending.nextChanges(range.to + 1)) {
       yield* this.walk(session, each(1), range)
@@ -110,7 +110,7 @@ export class Queues<Wait> {
     yield* this.walkChanges(stored.session, (record, by) => {
       sums.last = Math.max(sums.last, record.b)
       sums.deliveries += by
-      sums.owedBytes += by * owedBytesOf(record)
+      sums.pendingBytes += by * pendingBytesOf(record)
       if (!isShared(record)) sums.inline += by
     })
     return sums
@@ -130,7 +130,7 @@ export class Queues<Wait> {
         sums.set(session, changed)
         continue
       }
-      const sum = { session, last: 0, deliveries: 0, inline: 0, owedBytes: 0 }
+      const sum = { session, last: 0, deliveries: 0, inline: 0, pendingBytes: 0 }
       yield* this.walk(session, (deliveries) => void deliveries.forEach(({ record }) => addTo(sum, record)))
       sums.set(session, sum)
     }
@@ -184,13 +184,13 @@ export class Queues<Wait> {
 
   /** `messages` has the shared messages that other pages of the same request have needed. */
   private *fillPage({ limit, session }: PageWanted, first: Part, messages: Map<number, LogRecord>): Step<Wait, Page> {
-    const chosen: Array<Delivery> = []
+    const chosen: Array<LoggedDelivery> = []
     let bytes = 0
     for (let { deliveries, to } = first;;) {
-      const taken: Array<Delivery> = []
+      const taken: Array<LoggedDelivery> = []
       for (const delivery of deliveries) {
         if (chosen.length + taken.length === limit || bytes >= deliveryPageBytes) break
-        bytes += owedBytesOf(delivery.record)
+        bytes += pendingBytesOf(delivery.record)
         taken.push(delivery)
       }
       const from = (taken.length < deliveries.length ? taken.at(-1)?.record.b ?? to : to) + 1
@@ -249,10 +249,10 @@ export class Queues<Wait> {
 
   /** Gives each shared delivery its message. A delivery whose message is damaged is lost. */
   private *withMessages(
-    deliveries: ReadonlyArray<Delivery>,
+    deliveries: ReadonlyArray<LoggedDelivery>,
     messages: Map<number, LogRecord>
-  ): Step<Wait, ReadonlyArray<Delivery>> {
-    const lacks = ({ message, record }: Delivery) => message === undefined && isShared(record)
+  ): Step<Wait, ReadonlyArray<LoggedDelivery>> {
+    const lacks = ({ message, record }: LoggedDelivery) => message === undefined && isShared(record)
     const numbers = deliveries.filter(lacks).map(({ record }) => messageNumberOf(record))
     if (numbers.length === 0) return deliveries
     const unread = numbers.filter((number) => !messages.has(number))
@@ -303,7 +303,7 @@ const encodePages = (pages: ReadonlyArray<Page>): Uint8Array<ArrayBuffer> => {
 export const addTo = (sums: { -readonly [Field in keyof QueueSums]: number }, record: LogRecord): void => {
   sums.last = record.b
   sums.deliveries++
-  sums.owedBytes += owedBytesOf(record)
+  sums.pendingBytes += pendingBytesOf(record)
   if (!isShared(record)) sums.inline++
 }
 

@@ -34,7 +34,7 @@ export interface QueueSums {
   /** The number of deliveries that contain their message. */
   readonly inline: number
   /** The sum of `deliveryBytes` (records/rows.ts). */
-  readonly owedBytes: number
+  readonly pendingBytes: number
 }
 
 /** A chunk has consecutive deliveries of one session. The chunks of a session do not overlap. */
@@ -158,7 +158,7 @@ export const sumsIn = (row: Row): QueueSums => ({
   last: Number(row["last"]),
   deliveries: Number(row["deliveries"]),
   inline: Number(row["inline"]),
-  owedBytes: Number(row["owed_bytes"])
+  pendingBytes: Number(row["owed_bytes"])
 })
 
 export const usersIn = (row: Row): MessageUsers => ({ message: Number(row["message"]), users: Number(row["users"]) })

@@ -82,7 +82,7 @@ export const messageNumberOf = (record: LogRecord): number => {
 }
 
 /** The `deliveryBytes` of a delivery, without decoding its texts. */
-export const owedBytesOf = (record: LogRecord): number => {
+export const pendingBytesOf = (record: LogRecord): number => {
   const from = record.read()
   from.varint()
   from.varint()

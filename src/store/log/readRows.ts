@@ -150,7 +150,7 @@ export const sessionPage = (sessions: ReadonlyArray<WholeSession>): Uint8Array<A
       to.uint32(row.key)
       to.raw(row.body)
     }
-    for (const sum of [sums?.deliveries, sums?.last, sums?.owedBytes]) to.float64(sum ?? 0)
+    for (const sum of [sums?.deliveries, sums?.last, sums?.pendingBytes]) to.float64(sum ?? 0)
   }
   return to.written()
 }

@@ -103,10 +103,10 @@ export class PgConnector {
   private failed({ hasTimedOut }: PgSession): void {
     if (!hasTimedOut) return
     this.timeoutMillis = Math.min(2 * this.timeoutMillis, maxTimeoutMillis)
-    this.passOverHost()
+    this.skipHost()
   }
 
-  private passOverHost(): void {
+  private skipHost(): void {
     this.servers = [...this.servers.slice(1), ...this.servers.slice(0, 1)]
   }
 
@@ -138,7 +138,7 @@ export class PgConnector {
       const { name } = this.address
       const { kind, message } = failureOf(name, error)
       const reasons = [...earlier, earlier.length === 0 ? message : message.replace(`store ${name}: `, "")]
-      this.passOverHost()
+      this.skipHost()
       return Effect.andThen(
         this.drop(),
         reasons.length < this.servers.length

@@ -124,7 +124,7 @@ export const queueTables = (run: Query, schema: string): PgQueueTables => {
       if (addedChunks.length > 0) {
         yield* run(
           `INSERT INTO ${queue} SELECT * FROM unnest(${[1, 2, 3, 4, 5, 6].map(bigints).join(", ")}, $7::bytea[])`,
-          ...(["session", "first", "last", "deliveries", "inline", "owedBytes"] as const)
+          ...(["session", "first", "last", "deliveries", "inline", "pendingBytes"] as const)
             .map((field) => column(addedChunks, (chunk) => chunk[field])),
           bodies(addedChunks.map(({ body }) => body))
         )

@@ -67,7 +67,7 @@ export class RecordReader {
     return this.textOf(this.varint())
   }
 
-  /** Passes over a short text, and returns its size in bytes. */
+  /** Skips a short text, and returns its size in bytes. */
   skipShortText(): number {
     const size = this.varint()
     this.offset += size

@@ -191,7 +191,7 @@ const chunkOfRecords = (body: Uint8Array): Chunk | undefined => {
   const records = intactRecords(body) ?? []
   const [first] = records
   if (first === undefined) return undefined
-  const sums = { session: first.a, last: -1, deliveries: 0, inline: 0, owedBytes: 0 }
+  const sums = { session: first.a, last: -1, deliveries: 0, inline: 0, pendingBytes: 0 }
   for (const record of records) {
     if (record.a !== first.a || record.b <= sums.last) return undefined
     addTo(sums, record)
@@ -200,8 +200,8 @@ const chunkOfRecords = (body: Uint8Array): Chunk | undefined => {
 }
 
 const chunkOfColumns = (row: Values, body: Uint8Array): Chunk | undefined => {
-  const [session = 0, first = 0, last = 0, deliveries = 0, inline = 0, owedBytes = 0, size] = row.map(Number)
+  const [session = 0, first = 0, last = 0, deliveries = 0, inline = 0, pendingBytes = 0, size] = row.map(Number)
   const isPossible = row.slice(0, -1).every(Number.isSafeInteger) && session > 0 && first <= last &&
     size === body.length
-  return isPossible ? { session, first, last, deliveries, inline, owedBytes, size, body } : undefined
+  return isPossible ? { session, first, last, deliveries, inline, pendingBytes, size, body } : undefined
 }

@@ -54,8 +54,8 @@ const modulus = 4093
 export const insertChunks = (statements: Statements, chunks: ReadonlyArray<Chunk>): void => {
   if (chunks.length === 0) return
   let id = Number(statements.all("SELECT max(id) AS id FROM queue")[0]?.["id"])
-  for (const { body, deliveries, first, inline, last, owedBytes, session, size } of chunks) {
-    const head = [session, first, last, deliveries, inline, owedBytes, size]
+  for (const { body, deliveries, first, inline, last, pendingBytes, session, size } of chunks) {
+    const head = [session, first, last, deliveries, inline, pendingBytes, size]
     id += modulus - head.reduce((sum, value) => sum + value % modulus, id) % modulus
     // A damaged id may hide the highest one.
     const insert = "INSERT OR IGNORE INTO queue VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?)"

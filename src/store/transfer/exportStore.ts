@@ -28,7 +28,7 @@ export const exportStore = Effect.fnUntraced(function* <E>(
   write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>,
   workers: ReadonlyArray<number> = [1]
 ): Effect.fn.Return<void, E | StoreFailure> {
-  const writeSession = Effect.fnUntraced(function* ({ awaitingPubrel, owed, row, subscriptions }: StoredSession) {
+  const writeSession = Effect.fnUntraced(function* ({ awaitingPubrel, pending, row, subscriptions }: StoredSession) {
     yield* write([
       sessionLine(row),
       ...subscriptions.map(subscriptionLine),
@@ -36,7 +36,7 @@ export const exportStore = Effect.fnUntraced(function* <E>(
         awaiting_pubrel: { session: row.session, packet_identifier: packetIdentifier, since }
       }))
     ])
-    if (owed <= 0) return
+    if (pending <= 0) return
     const readDeliveries = (after: number) => reader.readDeliveries(row.session, after, pageSize)
     yield* eachPage(0, readDeliveries, ({ sequence }) => sequence, (page) => write(page.map(deliveryLine)))
   })

@@ -347,7 +347,7 @@ describe("attacks with a JWT", () => {
       assert.match(yield* tell(two, { toString: 1 }), /^Deny 134 /)
     }))
 
-  it("a set of keys: secrets and private keys are passed over, what is no set is none", () => {
+  it("a set of keys: secrets and private keys are skipped, what is no set is none", () => {
     const rsa = generateKeyPairSync("rsa", { modulusLength: 2_048 }).publicKey.export({ format: "jwk" })
     const set = (keys: unknown) => parseKeySet(JSON.stringify({ keys }))?.keys
     const others = [{ d: "AQAB" }, { use: "enc" }, { alg: "RSA-OAEP" }, { key_ops: ["encrypt"] }, { n: "" }, { n: 1 }]

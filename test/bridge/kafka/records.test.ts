@@ -5,7 +5,7 @@ import type { KafkaRecord } from "../../../src/features/kafka/source/batches.ts"
 import { checkSource } from "../../../src/features/kafka/source/checkSource.ts"
 import { Fetcher, type FetcherParts, Partition } from "../../../src/features/kafka/source/Fetcher.ts"
 import { planOffsets, signature, type Situation } from "../../../src/features/kafka/source/planOffsets.ts"
-import type { Entry } from "../../../src/features/kafka/source/RecordPublisher.ts"
+import type { SourceRecord } from "../../../src/features/kafka/source/RecordPublisher.ts"
 import { fetchBytesOf } from "../../../src/features/kafka/source/TopicRequests.ts"
 import {
   kafkaSourceDefaults,
@@ -135,7 +135,7 @@ describe("a fetcher", () => {
       const fetched = { index: 0, errorCode: 0, lastStableOffset: BigInt(end), abortedTransactions: [], records }
       return parts.length === 0 ? Effect.never : Effect.succeed([fetched])
     }
-    const publish = (entries: ReadonlyArray<Entry>) =>
+    const publish = (entries: ReadonlyArray<SourceRecord>) =>
       Effect.sync(() => {
         longestSlice = Math.max(longestSlice, entries.length)
         for (const { offset, onDone, record } of entries) {

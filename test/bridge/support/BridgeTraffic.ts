@@ -81,7 +81,7 @@ export class BridgeTraffic {
     this.pause()
     await Promise.all([...this.publishers.keys()].map((publisher) => publisher.idle()))
     await Promise.all(
-      [...this.subscribers.keys()].map((subscriber) => subscriber.seen(this.owedTo(subscriber), patienceMillis))
+      [...this.subscribers.keys()].map((subscriber) => subscriber.seen(this.pendingFor(subscriber), patienceMillis))
     )
     // What comes too often comes right behind.
     await delay(200)
@@ -122,7 +122,7 @@ export class BridgeTraffic {
     return [...this.publishers].flatMap(([publisher, { name }]) => reads.includes(name) ? [publisher] : [])
   }
 
-  private owedTo(subscriber: Subscriber): ReadonlyArray<string> {
+  private pendingFor(subscriber: Subscriber): ReadonlyArray<string> {
     return this.publishersFor(subscriber).flatMap(({ acknowledged }) => [...acknowledged])
   }
 

@@ -2,7 +2,7 @@
 // It reads the rows of the stores.
 import { nowhere } from "../../../src/cluster/forward/Entry.ts"
 import { outboxKind, parseOutboxKey } from "../../../src/cluster/forward/outboxRecords.ts"
-import { groupOfRow } from "../../../src/broker/session/groups/Line.ts"
+import { groupOfRow } from "../../../src/broker/session/groups/SubQueue.ts"
 import type { Sent } from "./Client.ts"
 import type { Machine } from "./Machine.ts"
 

@@ -197,7 +197,7 @@ export class Run {
       if (sessions.departingCount > 0) return `sessions are leaving ${name}`
       if (this.history.lost.size === 0 && takeover.departures.relaying > 0) return `${name} still relays`
       for (const peer of links.peers.keys()) {
-        if (routes.forwarder.owedTo(peer).messages > 0) return `${name} has messages for ${peer}`
+        if (routes.forwarder.pendingFor(peer).messages > 0) return `${name} has messages for ${peer}`
       }
     }
     for (const { id, isConnected, isIdle, reconnects } of this.clients) {
@@ -205,7 +205,7 @@ export class Run {
       if (sessions.length > 1) return `${id} has ${sessions.length} sessions`
       if (reconnects && !(isConnected && isIdle)) return `${id} is not served`
       if (isConnected !== (sessions[0]?.connected ?? false)) return `${id} has a half-open connection`
-      if (isConnected && sessions[0].owed + sessions[0].inbox.messageCount > 0) return `messages wait for ${id}`
+      if (isConnected && sessions[0].pending + sessions[0].inbox.messageCount > 0) return `messages wait for ${id}`
     }
     return this.loads.map((load) => load.unrest?.()).find((reason) => reason !== undefined)
   }

@@ -112,7 +112,7 @@ export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     const start = database.server.stop()
     let isRead = false
     world.after(0, () => {
-      journal.beat()
+      journal.forceCommit()
       reads.request({ session: 1, after: 0, limit: 1, reply: () => (isRead = true) })
     }, a.process)
     await world.advance(3_300)
@@ -169,7 +169,7 @@ export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     delete copy.deliver
     publisher.publish("data", "2", 1)
     await world.advance(200)
-    assert.deepEqual([client.isConnected, payloadsOf(client), copy.owed], [true, [], 1])
+    assert.deepEqual([client.isConnected, payloadsOf(client), copy.pending], [true, [], 1])
     world.after(0, () => merge(), b.process)
     await world.advance(5_000)
     assert.deepEqual([payloadsOf(client), b.broker.sessions.size], [["1", "2"], 0])

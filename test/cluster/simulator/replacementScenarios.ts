@@ -39,7 +39,7 @@ const reinstall = async ({ b, world }: Stage): Promise<void> => {
 }
 
 const expectLosses = ({ a: { broker: { clusteredNode, counters, services } } }: Stage, lost: number, kinds: string) => {
-  assert.equal(clusteredNode.routes.forwarder.owedTo("b").messages, 0)
+  assert.equal(clusteredNode.routes.forwarder.pendingFor("b").messages, 0)
   assert.equal(counters.forward_dropped_removed_total, lost)
   const raised = services.log.alerts.active.map(({ kind }) => kind.name).filter((name) => name.endsWith("_lost"))
   assert.equal(raised.sort().join(" "), kinds)

@@ -52,8 +52,8 @@ export const sabotages: Record<string, Sabotage> = {
   // The store keeps a message that has ended, but not the later ones.
   "no-tail": {
     file: "src/store/Journal.ts",
-    text: "this.forming.finish(delivery)",
-    replacement: "if (delivery.qos === 2 || delivery.sequence % 5 > 0) this.forming.finish(delivery)"
+    text: "this.openBatch.finish(delivery)",
+    replacement: "if (delivery.qos === 2 || delivery.sequence % 5 > 0) this.openBatch.finish(delivery)"
   },
   // Each QoS 2 message whose identifier waits since an earlier connection counts as a repeat.
   "no-digest": {

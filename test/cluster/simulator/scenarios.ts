@@ -434,10 +434,10 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
       await world.advance(40)
     }
     await world.advance(30_000)
-    const owed = publishers.flatMap(({ sent }) => sent).filter(({ acknowledgedAt }) => acknowledgedAt < Infinity)
-    assert.equal(owed.length, 100)
+    const pending = publishers.flatMap(({ sent }) => sent).filter(({ acknowledgedAt }) => acknowledgedAt < Infinity)
+    assert.equal(pending.length, 100)
     for (const { id, received, visits } of subscribers) {
-      const lost = owed.filter((sent) => !received.some(({ payload }) => payload === sent.payload))
+      const lost = pending.filter((sent) => !received.some(({ payload }) => payload === sent.payload))
       assert.equal(lost.length, 0, `${id} lacks ${lost.map(({ payload }) => payload)}`)
       assert.ok(visits.at(-1).sessionPresent, `${id} has lost its session`)
     }

@@ -74,7 +74,7 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
     subscriber.workMillis = 60_000
     assert.ok(Math.max(...await publishRarely(stage, publisher)) < 36)
     await stage.restart(stage[home])
-    assert.equal(stage[home].broker.sessions.get(subscriber.id).owed, 20)
+    assert.equal(stage[home].broker.sessions.get(subscriber.id).pending, 20)
   },
 
   [`a stored message for a subscriber on ${home} is not repeated without a later one`]: async (stage) => {

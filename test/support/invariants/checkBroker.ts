@@ -4,7 +4,7 @@ import { Connection } from "../../../src/broker/connection/Connection.ts"
 import { Phase } from "../../../src/broker/connection/Phase.ts"
 import { Session } from "../../../src/broker/session/Session.ts"
 import { checkHistory } from "./history.ts"
-import { checkOutgoing, checkQueuedMemory, linesOf } from "./outgoing.ts"
+import { checkOutgoing, checkQueuedMemory, subQueuesOf } from "./outgoing.ts"
 import { checkRetainer } from "./retained.ts"
 import { checkRouteTable } from "./routes.ts"
 import { checkAt, rule, same, sum } from "./rule.ts"
@@ -24,7 +24,7 @@ export const checkBroker = async (broker, location: string): Promise<void> => {
     // An ended session keeps its messages until it has given back those of shared groups.
     const holders = new Set([...sessions, ...groups.searches.keys()])
     const outgoings = [...holders].flatMap(({ lazyOutgoing }) => lazyOutgoing ?? [])
-    checkMemory(memory, [...outgoings, ...linesOf(groups).map(({ outgoing }) => outgoing)], connections)
+    checkMemory(memory, [...outgoings, ...subQueuesOf(groups).map(({ outgoing }) => outgoing)], connections)
     checkWheel(wheel, [...sessions, ...connections])
     checkJournal(journal)
     checkHistory(log.history)
@@ -133,8 +133,8 @@ const checkWheel = (wheel, actors): void => {
   same(wheel.size, count, "the number of timers")
 }
 
-const checkJournal = ({ batch, committed, enabled, handed }): void => {
+const checkJournal = ({ batch, committed, enabled, batchInFlight }): void => {
   if (!enabled) return
-  same(handed?.batch ?? batch, committed + 1, "the next batch to commit")
-  if (handed !== null) same(batch, handed.batch + 1, "the batch that takes changes")
+  same(batchInFlight?.batch ?? batch, committed + 1, "the next batch to commit")
+  if (batchInFlight !== null) same(batch, batchInFlight.batch + 1, "the batch that takes changes")
 }

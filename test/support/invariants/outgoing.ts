@@ -61,5 +61,5 @@ export const checkQueuedMemory = (memory, held): void => {
   same(memory.used, bytes + sum([...memory.holders], ({ overhead = 0 }) => overhead), "the memory of queued messages")
 }
 
-/** The lines in the queues of all shared groups. */
-export const linesOf = (groups) => [...groups.values()].flatMap(({ lines }) => lines.all)
+/** The sub-queues in the queues of all shared groups. */
+export const subQueuesOf = (groups) => [...groups.values()].flatMap(({ subQueues }) => subQueues.all)

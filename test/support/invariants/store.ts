@@ -6,7 +6,7 @@ import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import { merged, partsOf } from "../../../src/store/StoreWriter.ts"
 import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { eventually } from "../eventually.ts"
-import { linesOf } from "./outgoing.ts"
+import { subQueuesOf } from "./outgoing.ts"
 import { rule } from "./rule.ts"
 
 const all = 1_000
@@ -43,7 +43,7 @@ export const checkStore = async ({ engine, services: { groups, journal, retainer
     "the store has no ended session",
     async () =>
       (await Effect.runPromise(engine.stats)).sessions ===
-        sessions.size + linesOf(groups).filter(({ isSaved }) => isSaved).length
+        sessions.size + subQueuesOf(groups).filter(({ isSaved }) => isSaved).length
   )
   let batch, rows, mirrored
   // A commit between the reads would show two different states, so the reads are then repeated.

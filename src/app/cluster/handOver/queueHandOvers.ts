@@ -21,7 +21,7 @@ const sinkMillis = 3_000
 /** If messages still flow, a round waits for the last ones. The limit is this number times `takeover_timeout`. */
 const maxDrainWaits = 6
 
-const owedBy = (sessions: ReadonlyArray<Session>): number => sumOf(sessions, ({ owed }) => owed)
+const pendingIn = (sessions: ReadonlyArray<Session>): number => sumOf(sessions, ({ pending }) => pending)
 /** The name of the bridge or message rule. */
 const nameOf = ({ clientId }: Session): string => clientId.split(":")[1] ?? ""
 
@@ -32,7 +32,8 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
   const deletions = peerDeletions(node, services.journal)
   const moving = () => Number(sessions.claiming.size > 0) + takeover.moving + takeover.departures.relaying
   const ofKind = (kind: SessionKind) => [...sessions.ofBridgesAndRules()].filter((one) => one.kind === kind)
-  const stored = (kind: SessionKind) => ofKind(kind).filter(({ expiryMillis, owed }) => expiryMillis > 0 && owed > 0)
+  const stored = (kind: SessionKind) =>
+    ofKind(kind).filter(({ expiryMillis, pending }) => expiryMillis > 0 && pending > 0)
 
   const offer = (offered: Iterable<Session>, receivers: Receivers) =>
     Effect.callback<{ readonly moved: number; readonly stayed: number }>((resume, signal) => {
@@ -63,11 +64,11 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
     const unread = stored(kind).find((session) => readersOf(session, receivers).length === 0)
     return unread && `no other member has "${nameOf(unread)}" in its settings`
   }
-  const owedTo = (members: ReadonlyArray<string>) => sumOf(members, (name) => forwarder.owedTo(name).messages)
+  const pendingFor = (members: ReadonlyArray<string>) => sumOf(members, (name) => forwarder.pendingFor(name).messages)
 
   return {
     bridge_queues: {
-      held: () => owedBy(stored("bridge")),
+      held: () => pendingIn(stored("bridge")),
       obstacle: withoutReader("bridge"),
       move: Effect.fnUntraced(function* (receivers) {
         yield* handOverBridges(node, sessions, takeoverTimeoutMillis)
@@ -89,10 +90,10 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
       })
     },
     rule_queues: {
-      held: () => owedBy(stored("rule")) + deadLetters.held(),
+      held: () => pendingIn(stored("rule")) + deadLetters.held(),
       obstacle: withoutReader("rule"),
       move: Effect.fnUntraced(function* (receivers) {
-        yield* untilNone(() => owedBy(ofKind("rule")), sinkMillis)
+        yield* untilNone(() => pendingIn(ofKind("rule")), sinkMillis)
         const running = () => ofKind("rule").filter(({ subscriptions }) => (subscriptions?.size ?? 0) > 0).length
         const before = running()
         yield* offerToReaders(stored("rule"), receivers)
@@ -112,12 +113,12 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
     },
     // Only this node can send its outboxes, because the peer recognizes a repetition by their positions.
     outboxes: {
-      held: () => owedTo(forwarder.awaitedPeers) || deletions.held(),
+      held: () => pendingFor(forwarder.awaitedPeers) || deletions.held(),
       obstacle: () => {
         const absent = forwarder.awaitedPeers.filter((name) => !links.peers.has(name))
         return absent.length === 0 ? undefined : `they wait for ${absent.join(", ")}; start or remove that member`
       },
-      move: () => Effect.andThen(drain(() => owedTo([...links.peers.keys()])), deletions.confirm)
+      move: () => Effect.andThen(drain(() => pendingFor([...links.peers.keys()])), deletions.confirm)
     }
   } satisfies Record<string, HandOver>
 }

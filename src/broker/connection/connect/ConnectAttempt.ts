@@ -16,7 +16,7 @@ import { isStoredLogin } from "../../../access/users/User.ts"
 import type { ListenerSettings } from "../../../config/Settings.ts"
 import { qualifiedUserName, type TenantKey } from "../../../config/tenantNames.ts"
 import type { Auth, Connect } from "../../../mqtt/Packet.ts"
-import { ReasonCode, type Refusal } from "../../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { ClientTrust } from "../../../base/platform/ClientTrust.ts"
 import type { TcpSocket } from "../../../base/platform/Tcp.ts"
 import { noMount } from "../../session/mountpoint.ts"
@@ -30,7 +30,7 @@ export interface Connecting {
   /** That of its listener. */
   readonly trust?: ClientTrust | undefined
   /** Set if the listener refuses this client. */
-  readonly refusal: Refusal | undefined
+  readonly refusal: MqttRefusal | undefined
   wake(): void
 }
 
@@ -44,7 +44,7 @@ type AuthStep = Verdict | EnhancedStep | Awaited
 interface AskedPlugins {
   waits: boolean
   hasResult: boolean
-  refusal: Refusal | undefined
+  refusal: MqttRefusal | undefined
   tenant?: string | undefined
   cancel?: () => void
 }
@@ -104,7 +104,7 @@ export class ConnectAttempt {
   }
 
   /** Asks the plugins whether the client may connect. The check calls this again when a later result is there. */
-  askPlugins(): Refusal | Awaited | undefined {
+  askPlugins(): MqttRefusal | Awaited | undefined {
     const { clientHooks } = this.connection.services
     if (this.asked === undefined) {
       if (clientHooks.connecting === null) return undefined
@@ -121,7 +121,7 @@ export class ConnectAttempt {
   }
 
   /** Takes the result of the `TenantGate`. */
-  identify(identity: Identity | Refusal): Refusal | undefined {
+  identify(identity: Identity | MqttRefusal): MqttRefusal | undefined {
     if ("reasonCode" in identity) return identity
     this.userName = identity.userName
     this.tenant = identity.tenant
@@ -129,7 +129,7 @@ export class ConnectAttempt {
     return undefined
   }
 
-  takePluginsTenant(): Refusal | undefined {
+  takePluginsTenant(): MqttRefusal | undefined {
     const { tenantGate } = this.connection.services.authentication
     const named = this.asked?.tenant
     if (tenantGate === undefined || (named === undefined && !tenantGate.isInUse)) return undefined
@@ -137,7 +137,7 @@ export class ConnectAttempt {
   }
 
   /** A key, a user or an authenticator may have gone while the client waited for a plugin or for keys. */
-  recheck(): Refusal | undefined {
+  recheck(): MqttRefusal | undefined {
     const { allowed, asked, enhanced } = this
     // SCRAM is not an authenticator of the chain.
     if (allowed === undefined || enhanced instanceof EnhancedAuth) return undefined

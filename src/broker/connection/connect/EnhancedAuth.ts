@@ -11,7 +11,7 @@ import type { ScramExchange } from "../../../access/scram/ScramExchange.ts"
 import { encodeAuth } from "../../../mqtt/encodeControl.ts"
 import type { Auth, Connect, ControlPacket } from "../../../mqtt/Packet.ts"
 import { ProtocolError, protocolError } from "../../../mqtt/ProtocolError.ts"
-import { ReasonCode, type Refusal } from "../../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 
 /** The client gets this AUTH packet, and has to respond to it unless the exchange is over. */
@@ -21,7 +21,7 @@ export interface AuthToSend {
 }
 
 /** A verdict ends the exchange at CONNECT. */
-export type EnhancedStep = AuthToSend | Verdict | Refusal & { readonly _tag: "Refused" }
+export type EnhancedStep = AuthToSend | Verdict | MqttRefusal & { readonly _tag: "Refused" }
 
 type Needs = Pick<ConnectionServices, "authentication" | "counters" | "log" | "scheduler" | "scram" | "settings">
 
@@ -127,7 +127,7 @@ export class EnhancedAuth {
   }
 
   /** [MQTT5-4.12.0-4] [MQTT5-4.12.1-2] */
-  private fail(userName: string | undefined, reason: string, cause?: Refusal["cause"]): EnhancedStep {
+  private fail(userName: string | undefined, reason: string, cause?: MqttRefusal["cause"]): EnhancedStep {
     const { counters, log } = this.services
     const { address, clientId } = this.claims.credentials
     counters.authentications_denied_total++

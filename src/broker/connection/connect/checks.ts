@@ -15,7 +15,7 @@ import { controlCharacter, hasControl, haveControl } from "../../../mqtt/control
 import { PacketType } from "../../../mqtt/Packet.ts"
 import { ProtocolError } from "../../../mqtt/ProtocolError.ts"
 import { TopicTemplate } from "../../../config/TopicTemplate.ts"
-import { ReasonCode, reasonName, type Refusal } from "../../../mqtt/ReasonCode.ts"
+import { type MqttRefusal, ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../../mqtt/Topic.ts"
 import { revoked } from "../../../base/platform/ClientTrust.ts"
 import type { ClientConnection } from "../../session/ClientConnection.ts"
@@ -38,7 +38,7 @@ import type { ConnectAttempt } from "./ConnectAttempt.ts"
 import type { AuthToSend } from "./EnhancedAuth.ts"
 
 /** `Awaited` and `Send` stop the list until authentication has a result. Then the same check runs again. */
-export type CheckResult = Refusal | Awaited | AuthToSend | undefined
+export type CheckResult = MqttRefusal | Awaited | AuthToSend | undefined
 
 type Check = (attempt: ConnectAttempt) => CheckResult
 
@@ -356,7 +356,7 @@ function checkConnackSize(attempt: ConnectAttempt): CheckResult {
 /** In bytes. Only `connection.response_information` can be long. */
 const roomForAnyConnack = 128 * 1024
 
-function refuse(reasonCode: number, reason: string): Refusal {
+function refuse(reasonCode: number, reason: string): MqttRefusal {
   return { reasonCode, reason }
 }
 
@@ -388,7 +388,7 @@ export interface ConnectingClient extends ClientConnection {
   translation: Translation | undefined
   receiveMaximum: number
   aliases: OutgoingAliases | undefined
-  refuse(refusal: Refusal): void
+  refuse(refusal: MqttRefusal): void
   sendAuth(bytes: Uint8Array): void
 }
 

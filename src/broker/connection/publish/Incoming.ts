@@ -182,7 +182,7 @@ export class Incoming implements PublishHandler, RateOwner {
     const decoded = this.decode(reader)
     const message = this.translated(decoded)
     const { packetIdentifier } = decoder
-    if (message === undefined) return this.passOver(decoded.qos, packetIdentifier)
+    if (message === undefined) return this.skip(decoded.qos, packetIdentifier)
     const tooFast = this.admit(message, reader)
     if (hooks !== null && hooks.takesBatches(message.topicName)) {
       return this.waiting(message, packetIdentifier, tooFast).runHooks(hooks, reader)
@@ -197,18 +197,18 @@ export class Incoming implements PublishHandler, RateOwner {
     const message = this.translated(decoded)
     const tooFast = message !== undefined && this.admit(message, reader)
     const { arrivedAt, decoder: { packetIdentifier }, digest, dup } = this
-    const isPassedOver = message === undefined
-    return { message: message ?? decoded, packetIdentifier, digest, dup, isPassedOver, tooFast, arrivedAt }
+    const isSkipped = message === undefined
+    return { message: message ?? decoded, packetIdentifier, digest, dup, isSkipped, tooFast, arrivedAt }
   }
 
   /** Part of `PublishHandler`: the second half of `onPublish`. */
   handleReceived(received: Received, hookResult: HookResult | undefined): boolean {
-    const { arrivedAt, isPassedOver, message, packetIdentifier, tooFast } = received
+    const { arrivedAt, isSkipped, message, packetIdentifier, tooFast } = received
     this.arrivedAt = arrivedAt
     this.digest = received.digest
     this.dup = received.dup
-    if (!isPassedOver) return this.handle(message, packetIdentifier, tooFast, hookResult)
-    this.passOver(message.qos, packetIdentifier)
+    if (!isSkipped) return this.handle(message, packetIdentifier, tooFast, hookResult)
+    this.skip(message.qos, packetIdentifier)
     return true
   }
 
@@ -231,7 +231,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   private waiting(message: Message, packetIdentifier: number, tooFast: boolean): WaitingPublishes {
     const { arrivedAt, digest, dup } = this
-    const first = { message, packetIdentifier, digest, dup, isPassedOver: false, tooFast, arrivedAt }
+    const first = { message, packetIdentifier, digest, dup, isSkipped: false, tooFast, arrivedAt }
     return new WaitingPublishes(this.services, this, this.owner, first)
   }
 
@@ -416,7 +416,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /** Acknowledges a message without delivering it, for example because it is a copy of an earlier one. */
-  private passOver(qos: number, packetIdentifier: number): void {
+  private skip(qos: number, packetIdentifier: number): void {
     this.count(qos)
     if (qos === 0) return
     if (qos === 2) this.session.awaitingPubrel.forgetRefusal(packetIdentifier)

@@ -20,7 +20,7 @@ export interface Received {
   readonly digest: number
   readonly dup: boolean
   /** The translation of the connection has dropped the message, so it is only acknowledged. */
-  readonly isPassedOver: boolean
+  readonly isSkipped: boolean
   readonly tooFast: boolean
   readonly arrivedAt: number
 }
@@ -90,8 +90,8 @@ export class WaitingPublishes {
     const exchanges = new Set<number>()
     let bytesLeft = this.services.settings.connection.mailboxBytes
     for (let next = this.packets[0]; next !== undefined; next = this.readNext(reader)) {
-      const { isPassedOver, message, packetIdentifier, tooFast } = next
-      if (isPassedOver || tooFast || this.services.rewriter.concern(message, handler) || !isAllowed(message, handler)) {
+      const { isSkipped, message, packetIdentifier, tooFast } = next
+      if (isSkipped || tooFast || this.services.rewriter.concern(message, handler) || !isAllowed(message, handler)) {
         break
       }
       if (message.qos === 2) {

@@ -29,8 +29,8 @@ export interface CheckedSession extends SessionView {
 }
 
 /** True if the session has nothing that the access rules could deny to a client. */
-export const hasNothingToCheck = ({ inbox, owed, subscriptions }: CheckedSession): boolean =>
-  subscriptions === null && owed === 0 && inbox.messageCount === 0
+export const hasNothingToCheck = ({ inbox, pending, subscriptions }: CheckedSession): boolean =>
+  subscriptions === null && pending === 0 && inbox.messageCount === 0
 
 export const noteChecked = (session: CheckedSession, { mountpoint, subject }: ClientIdentity): void => {
   session.checkedUnder = session.services.rules.authorization.serial
@@ -64,9 +64,9 @@ export const applyRules = (
   const isSame = checkedFor !== null && isSameClient(checkedFor, connection)
   const isAsBefore = checkedUnder === serial && isSame
   noteChecked(session, connection)
-  const owesNothing = session.owed === 0 && inbox.messageCount === 0
+  const hasNothingPending = session.pending === 0 && inbox.messageCount === 0
   // An authorizer that is still at work has the rights of the former client or token.
-  const isOver = owesNothing && (isSame || (session.lazyOutgoing?.acl ?? null) === null)
+  const isOver = hasNothingPending && (isSame || (session.lazyOutgoing?.acl ?? null) === null)
   if (denied.length === 0 && !permissions.checksMessages && (isAsBefore || isOver)) return
   const acl = session.outgoing.acl = new ReadAuthorizer(connection, permissions, () => session.subscriptions)
   if (denied.length === 0) return

@@ -125,12 +125,12 @@ export class BridgeRegister extends ReplicatedRecords<string> {
   }
 
   /** True from the time that the remote had no session until this connection has sent it all retained messages. */
-  owesRetained(clientId: string): boolean {
+  hasPendingRetained(clientId: string): boolean {
     return this.entries.has(`retained ${clientId}`)
   }
 
-  oweRetained(clientId: string, isOwed: boolean): void {
-    this.setQuietly(`retained ${clientId}`, isOwed ? "owed" : undefined)
+  setPendingRetained(clientId: string, isPending: boolean): void {
+    this.setQuietly(`retained ${clientId}`, isPending ? "owed" : undefined)
   }
 
   // --- the name at the remote brokers ------------------------------------------------------------------------------

@@ -57,7 +57,7 @@ export class BridgeSession extends Session {
 
   /** True if nothing waits for the remote broker. */
   get isEmpty(): boolean {
-    return this.owed + this.inbox.messageCount === 0
+    return this.pending + this.inbox.messageCount === 0
   }
 
   /** Notes which messages wait now. `hasPassedMark` says later whether all of them have left. */
@@ -66,7 +66,7 @@ export class BridgeSession extends Session {
   }
 
   get hasPassedMark(): boolean {
-    return this.owed + this.inbox.messageCount <= this.taken
+    return this.pending + this.inbox.messageCount <= this.taken
   }
 
   /**
@@ -75,12 +75,16 @@ export class BridgeSession extends Session {
    */
   resendRetained(isSessionLost: boolean): void {
     const { clientId, register, subscriptions } = this
-    if (subscriptions === null || !(isSessionLost || (this.resent === null && register.owesRetained(clientId)))) return
+    if (subscriptions === null || !(isSessionLost || (this.resent === null && register.hasPendingRetained(clientId)))) {
+      return
+    }
     // The messages that wait go to the remote broker anyway.
     const { inflight, queue } = this.outgoing
-    const owed = [...inflight.inOrder(), ...queue.toArray()].map(({ message }) => message)
+    const pending = [...inflight.inOrder(), ...queue.toArray()].map(({ message }) => message)
     const waiting = new Map<string, number>()
-    for (const one of [...owed, ...this.inbox.waitingMessages]) if (one?.retain) waiting.set(one.topic, one.receivedAt)
+    for (const one of [...pending, ...this.inbox.waitingMessages]) {
+      if (one?.retain) waiting.set(one.topic, one.receivedAt)
+    }
     const resent: Array<RetainedReading> = []
     for (const subscription of subscriptions.values()) {
       const cursor = this.retained(subscription.filter, waiting)
@@ -88,14 +92,14 @@ export class BridgeSession extends Session {
       if (!cursor.done) resent.push(cursor)
     }
     this.resent = resent
-    if (resent.length > 0) register.oweRetained(clientId, true)
+    if (resent.length > 0) register.setPendingRetained(clientId, true)
   }
 
   protected override receive(): void {
     super.receive()
     if (this.resent?.every(({ done }) => done) === true) {
       this.resent = null
-      if (this.register.owesRetained(this.clientId)) this.register.oweRetained(this.clientId, false)
+      if (this.register.hasPendingRetained(this.clientId)) this.register.setPendingRetained(this.clientId, false)
     }
     if (this.lazyOutgoing !== null) leaveLongQueueOnDisk(this.lazyOutgoing)
     this.spread.onTurn?.()

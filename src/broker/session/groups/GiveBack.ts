@@ -16,7 +16,7 @@ import { type DeliveryPage, DeliveryState, hasMore } from "../../../store/Engine
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { type Range, storedMessage, widened } from "../outgoing/Backlog.ts"
 import type { GroupQueue } from "./GroupQueue.ts"
-import type { Return } from "./Lines.ts"
+import type { Return } from "./SubQueues.ts"
 import type { MemberSession } from "./Members.ts"
 
 const pageSize = 512

@@ -25,15 +25,15 @@ import { sumOf } from "../../../base/std/collections.ts"
 import type { StoredSession } from "../../../store/Engine.ts"
 import { sessionLost } from "../alerts.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
-import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
 import type { EvictableQueue } from "../outgoing/planEviction.ts"
 import { capacityOf } from "../outgoing/queueCapacity.ts"
 import { type Audience, reportDrops, unwantedEnd } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { hasFailed } from "./attempts.ts"
 import type { QueueStatus } from "./Groups.ts"
-import { type Line, routeTo } from "./Line.ts"
-import { Lines, type Return } from "./Lines.ts"
+import { routeTo, type SubQueue } from "./SubQueue.ts"
+import { type Return, SubQueues } from "./SubQueues.ts"
 import {
   accepts,
   type Connected,
@@ -86,7 +86,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   readonly key: string
   readonly route: Route
   readonly members: Members
-  readonly lines: Lines
+  readonly subQueues: SubQueues
   readonly payer = new Payer()
   isBacklog = false
   isBusy = false
@@ -114,7 +114,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private isOver = false
   private lastAudience: (Audience & { readonly at: number }) | undefined = undefined
 
-  /** `services` are those of the node. `stored` has the lines from before a restart. */
+  /** `services` are those of the node. `stored` has the sub-queues from before a restart. */
   constructor(key: string, services: SessionServices, list: QueueList, stored: ReadonlyArray<StoredSession>) {
     this.key = key
     this.services = services
@@ -127,7 +127,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.payer.review(this.members, services.ledger, 0)
     // The zone of a member decides which message is dropped, and whether messages with QoS 0 wait.
     const zoned = routes.map(({ subscriber }) => subscriber).find(isSession)?.services ?? services
-    this.lines = new Lines(this, zoned, stored)
+    this.subQueues = new SubQueues(this, zoned, stored)
     this.countOthers()
     this.wake()
   }
@@ -164,22 +164,24 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   get evictable(): ReadonlyArray<EvictableQueue> {
     if (!this.members.areAutomatic) return []
-    return this.lines.all.flatMap(({ hasStored, outgoing }) => hasStored && outgoing.storedMessages > 0 ? outgoing : [])
+    return this.subQueues.all.flatMap(({ hasStored, outgoing }) =>
+      hasStored && outgoing.storedMessages > 0 ? outgoing : []
+    )
   }
 
   /** A group of sessions that end with their connections needs no store. */
   get isStored(): boolean {
-    return this.members.hadDurable || this.lines.main.hasStored || this.members.isEmpty
+    return this.members.hadDurable || this.subQueues.main.hasStored || this.members.isEmpty
   }
 
   /** Busy members here keep half of the messages, so that these do not go back and forth. */
   get spare(): number {
-    return this.isBusy ? Math.ceil(this.lines.size / 2) : Infinity
+    return this.isBusy ? Math.ceil(this.subQueues.size / 2) : Infinity
   }
 
   /** Members on other nodes bring their share of the limits. Without a member here the queue serves as an outbox. */
   private countOthers(): void {
-    const { key, lines, members, members: { elsewhere }, others, remote, services } = this
+    const { key, subQueues, members, members: { elsewhere }, others, remote, services } = this
     const { cluster, queue } = services.settings
     const shares = others.shares(key)
     const connected = others.count(key).connected > 0
@@ -188,8 +190,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const outbox = members.isEmpty ? Math.min(1, shares) * cluster.outboxMessages : 0
     const capacity = shares === 0
       ? 0
-      : Math.round(Math.max(outbox, shares * capacityOf(services, remote, lines.main.load, false)))
-    if (capacity < elsewhere.capacity) lines.main.keepLimits()
+      : Math.round(Math.max(outbox, shares * capacityOf(services, remote, subQueues.main.load, false)))
+    if (capacity < elsewhere.capacity) subQueues.main.keepLimits()
     elsewhere.capacity = capacity
     elsewhere.maxBytes = shares === 0 ? 0 : Math.round(shares * queue.maxBytes)
   }
@@ -201,15 +203,15 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
    * because a member may give it back.
    */
   holdsBack(message: Message): boolean {
-    const { lines } = this
-    if (message.qos === 0 ? !lines.hasQos0 : lines.isEmpty) return false
-    return lines.main.reserve(message) || this.makeRoom() || !lines.mayBeOvertaken
+    const { subQueues } = this
+    if (message.qos === 0 ? !subQueues.hasQos0 : subQueues.isEmpty) return false
+    return subQueues.main.reserve(message) || this.makeRoom() || !subQueues.mayBeOvertaken
   }
 
   /** A burst can fill the queue before its turn, although a member has room. Returns true if a message has left. */
   private makeRoom(): boolean {
-    const { key, lines, lines: { main, main: { first } }, services: { journal, router } } = this
-    if (first === undefined || journal.lacksLease || lines.next() !== main) return false
+    const { key, subQueues, subQueues: { main, main: { first } }, services: { journal, router } } = this
+    if (first === undefined || journal.lacksLease || subQueues.next() !== main) return false
     if (main.dropObsolete(first)) return true
     const group = router.share(key)
     const member = group?.tiesMessages === false ? memberForNew(group, first.message) : undefined
@@ -219,10 +221,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private add(message: Message): void {
     // Another member may have quota left.
     if (this.services.ledger.exceededQuota("queued_bytes", this.payer.owner, sizeOf(message))) this.settle()
-    // A line may be set to keep no messages with QoS 0.
+    // A sub-queue may be set to keep no messages with QoS 0.
     if (message.qos === 0 && this.isRefused(message)) return this.refusals.add(message, "new")
-    this.lines.main.reserve(message)
-    this.lines.main.add(message, this.isStored, true)
+    this.subQueues.main.reserve(message)
+    this.subQueues.main.add(message, this.isStored, true)
   }
 
   private isRefused(message: Message): boolean {
@@ -232,14 +234,14 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   takeOver(message: Message): void {
     if (message.qos === 0 && this.isRefused(message)) this.refusals.add(message, "new")
-    else this.lines.main.takeOver(message)
+    else this.subQueues.main.takeOver(message)
   }
 
   get isOverfull(): boolean {
-    const { key, lines, members, others, services: { settings: { cluster, queue } } } = this
+    const { key, subQueues, members, others, services: { settings: { cluster, queue } } } = this
     const all = members.list.length + others.count(key).all
-    return lines.size >= Math.max(cluster.outboxMessages, all * leastCapacity(queue)) ||
-      lines.bytes >= all * queue.maxBytes
+    return subQueues.size >= Math.max(cluster.outboxMessages, all * leastCapacity(queue)) ||
+      subQueues.bytes >= all * queue.maxBytes
   }
 
   takeRefused(message: Message, search: Search, isBacklog: boolean): void {
@@ -258,7 +260,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   beginReturn(): Return {
-    return this.lines.beginReturn(this.isStored)
+    return this.subQueues.beginReturn(this.isStored)
   }
 
   whenIdle(node: string, offer: Offer): void {
@@ -290,26 +292,26 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.countOthers()
     this.keepers.recall()
     if (served === 0 || isOrphan || this.successor !== null) this.refusals.giveBack()
-    const hadMessages = !this.lines.isEmpty
+    const hadMessages = !this.subQueues.isEmpty
     // A queue without a known member has no limits, so it must not attract new messages.
-    if (served === 0 && this.lines.size > 0) this.announce(this.hasMembers)
+    if (served === 0 && this.subQueues.size > 0) this.announce(this.hasMembers)
     const isWanted = served > 0 || isOrphan || this.successor !== null
-    this.lines.read(isWanted)
+    this.subQueues.read(isWanted)
     if (isWanted) this.giveOut(present)
     this.settle()
     this.noteLoad(present, hadMessages)
     this.respondToOffers(present)
-    if (this.lines.isEmpty) this.releaseSuccessor()
-    const isAsleep = !isWanted && others.connected === 0 && !this.lines.isUntidy &&
-      (!this.lines.isEmpty || (this.keepers.size > 0 && !this.isBacklog))
+    if (this.subQueues.isEmpty) this.releaseSuccessor()
+    const isAsleep = !isWanted && others.connected === 0 && !this.subQueues.isUntidy &&
+      (!this.subQueues.isEmpty || (this.keepers.size > 0 && !this.isBacklog))
     if (!isAsleep) this.timer ??= this.services.wheel.schedule(this.services.scheduler.now + lookMillis, this)
   }
 
   private settle(): void {
-    const { lines, lines: { all }, members, payer, payer: { owner }, services } = this
-    for (const line of all) line.settle()
-    payer.review(members, services.ledger, lines.bytes)
-    if (payer.owner !== owner) { for (const line of all) line.settle() }
+    const { subQueues, subQueues: { all }, members, payer, payer: { owner }, services } = this
+    for (const subQueue of all) subQueue.settle()
+    payer.review(members, services.ledger, subQueues.bytes)
+    if (payer.owner !== owner) { for (const subQueue of all) subQueue.settle() }
   }
 
   private present(): Present {
@@ -341,19 +343,19 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private giveOut(present: Present): void {
     const { journal, scheduler } = this.services
     // Another node may have this queue by now, and give out the same messages.
-    if (this.lines.main.isSaved && journal.lacksLease) return journal.wait(this)
+    if (this.subQueues.main.isSaved && journal.lacksLease) return journal.wait(this)
     this.awaitsNode = this.isLingering = false
-    let { deferred } = this.lines
+    let { deferred } = this.subQueues
     for (let given = 0; given < messagesPerTurn && !scheduler.spend(stepsPerMessage); given++) {
-      const line = deferred !== null && deferred.size > 0 ? deferred : this.lines.next()
-      const first = line?.first
-      if (line === undefined || first === undefined) return this.lines.read(true)
-      if (line.dropObsolete(first) || this.give(line, first, present)) continue
+      const subQueue = deferred !== null && deferred.size > 0 ? deferred : this.subQueues.next()
+      const first = subQueue?.first
+      if (subQueue === undefined || first === undefined) return this.subQueues.read(true)
+      if (subQueue.dropObsolete(first) || this.give(subQueue, first, present)) continue
       // An idle member that does not accept this message may accept the next one.
       const { group } = present
       if (group?.tiesMessages !== false) return
       if (!group.routes.some((member) => isIdle(member) && !accepts(member, first.message))) return
-      if (line !== deferred) this.lines.putAside("deferred", takeFirst(line, first), first.record !== null)
+      if (subQueue !== deferred) this.subQueues.putAside("deferred", takeFirst(subQueue, first), first.record !== null)
       deferred = null
     }
     this.wake()
@@ -361,26 +363,26 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   /** Returns false if the message has to wait. */
   private give(
-    line: Line,
-    delivery: Delivery,
+    subQueue: SubQueue,
+    delivery: QueuedDelivery,
     { connected, group, isOrphan, others: { reachable } }: Present
   ): boolean {
     const { key, successor, others, services: { groups: { jobs }, journal } } = this
     const { message } = delivery
-    if (successor !== null) return this.giveTo(successor.route, line, delivery)
+    if (successor !== null) return this.giveTo(successor.route, subQueue, delivery)
     const deadLetter = connected > 0 && !isOrphan ? jobs?.retryDeadLetter(key, message) : undefined
     if (deadLetter !== undefined) {
-      takeFirst(line, delivery)
+      takeFirst(subQueue, delivery)
       if (deadLetter === "kept") this.refusals.add(message, "over")
       return true
     }
     const isForHere = group !== undefined && connected > 0 && !others.claims(key, message, connected)
     if (isForHere) {
       const member = memberForWaiting(group, message)
-      if (member !== undefined) return this.giveTo(member, line, delivery)
+      if (member !== undefined) return this.giveTo(member, subQueue, delivery)
       if (this.isRefused(message)) {
         if (others.isCongested(key)) return false
-        this.refusals.add(takeFirst(line, delivery), "new")
+        this.refusals.add(takeFirst(subQueue, delivery), "new")
         return true
       }
       // A failed job waits until a member has no others. Nodes would pass it back and forth meanwhile.
@@ -389,14 +391,14 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
       if (reachable === 0 || group.tiesMessages || journal.failing !== null || this.waitsHere(message)) return false
     }
     this.awaitsNode = !others.give(key, message, isOrphan ? "any" : isForHere ? "accepting" : "connected")
-    if (!this.awaitsNode) line.removeFirst(false)
+    if (!this.awaitsNode) subQueue.removeFirst(false)
     return !this.awaitsNode
   }
 
   private waitsHere({ receivedAt }: Message): boolean {
     const { scheduler, wheel } = this.services
     const until = Math.min(this.givenAt, receivedAt) + lingerMillis
-    this.isLingering = scheduler.now < until && !this.members.areHalfFilledBy(this.lines.main.load)
+    this.isLingering = scheduler.now < until && !this.members.areHalfFilledBy(this.subQueues.main.load)
     if (this.isLingering && this.lingerTimer?.active !== true) {
       this.lingerTimer = wheel.schedule(until, { onTimer: () => this.wake() })
     }
@@ -404,11 +406,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   /** A session without a store uses the record of the queue, so that a crash does not lose the message. */
-  private giveTo(member: Route, line: Line, { message, record }: Delivery): true {
+  private giveTo(member: Route, subQueue: SubQueue, { message, record }: QueuedDelivery): true {
     const { subscriber } = member
     const isLent = isSession(subscriber) && subscriber.durable === null && record !== null &&
       qosFor(member, message) > 0
-    line.removeFirst(isLent)
+    subQueue.removeFirst(isLent)
     this.givenAt = this.services.scheduler.now
     if (this.successor?.route === member && this.successor.takesAll && isSession(subscriber)) {
       const kept = subscriber.durable?.deliver(message, member, member.retainAsPublished && message.retain)
@@ -422,10 +424,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   private respondToOffers({ connected, group }: Present): void {
-    const { lines, offers } = this
+    const { subQueues, offers } = this
     if (connected === 0) offers.clear()
     // Two queues whose next messages are for each other must not wait for ever.
-    if (offers.size === 0 || !(lines.isEmpty || this.awaitsNode)) return
+    if (offers.size === 0 || !(subQueues.isEmpty || this.awaitsNode)) return
     const messages = Math.ceil(messagesPerTurn / offers.size)
     for (const [node, { first, grant }] of offers) {
       const takes = (member: Route) => isIdle(member) && (first === null || accepts(member, first.head, first.bytes))
@@ -456,8 +458,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   leave(member: Subscriber): void {
     this.members.delete(member)
-    this.lines.main.keepLimits()
-    for (const line of this.lines.all) line.forget(member)
+    this.subQueues.main.keepLimits()
+    for (const subQueue of this.subQueues.all) subQueue.forget(member)
     if (isSession(member)) this.keepers.delete(member)
     if (this.successor?.route.subscriber === member) this.releaseSuccessor()
     if (!this.endIfDeserted(member)) this.membersChanged()
@@ -465,9 +467,9 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   onTimer(): void {
     this.timer = undefined
-    if (this.lines.isEmpty) this.announce(false)
+    if (this.subQueues.isEmpty) this.announce(false)
     this.refusals.tick()
-    if (this.lines.tidy() && this.keepers.size === 0 && this.offers.size === 0 && !this.isBusy) this.end()
+    if (this.subQueues.tidy() && this.keepers.size === 0 && this.offers.size === 0 && !this.isBusy) this.end()
     else this.wake()
   }
 
@@ -475,7 +477,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private endIfDeserted(last?: Subscriber): boolean {
     if (!this.list.isStarted || this.hasMembers || !this.others.areKnown) return false
     const { log } = this.services
-    const messages = this.lines.size
+    const messages = this.subQueues.size
     if (messages > 0 && !this.seemsRemoved) {
       const fields = { topic_filter: this.key, messages }
       log.warning("shared group has lost its last member: its messages are dropped", fields, raisedBeside)
@@ -487,7 +489,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   /** The messages in memory that have gone with a tenant, and the others in memory. */
   countRemoved(): { readonly removed: number; readonly others: number } {
-    const held = this.lines.all.flatMap(({ outgoing }) => outgoing.queue.toArray())
+    const held = this.subQueues.all.flatMap(({ outgoing }) => outgoing.queue.toArray())
     const removed = held.filter(({ message }) => this.services.removals.covers(message)).length
     return { removed, others: held.length - removed }
   }
@@ -502,13 +504,13 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   discard(): void {
     if (this.isOver) return
-    this.services.counters.deliveries_dropped_session_ended_total += this.lines.size
+    this.services.counters.deliveries_dropped_session_ended_total += this.subQueues.size
     this.end()
   }
 
   /** The messages share the fate of the last member's session: an end that somebody wanted raises no alert. */
   private reportEnd(last: Subscriber | undefined): void {
-    const { key, lines, services } = this
+    const { key, subQueues, services } = this
     const ended = last !== undefined && isSession(last) && last.isFinished ? last : undefined
     const end = ended && unwantedEnd(ended)
     if (ended !== undefined && end === undefined) return this.reportKeptJobs()
@@ -516,15 +518,15 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     reportDrops(services, { clientId: key, connected: false, audience }, {
       ...end,
       kind: sessionLost,
-      count: sumOf(lines.all, ({ outgoing }) => outgoing.countPromised()),
+      count: sumOf(subQueues.all, ({ outgoing }) => outgoing.countPromised()),
       reason: `the group lost its last member${end === undefined ? "" : `: ${end.reason}`}`
     })
   }
 
   /** Nobody has wanted to lose the jobs that wait for their dead letter. */
   private reportKeptJobs(): void {
-    const { key, lines, services: { groups: { jobs }, log } } = this
-    const held = jobs === null ? [] : lines.all.flatMap(({ outgoing }) => outgoing.queue.toArray())
+    const { key, subQueues, services: { groups: { jobs }, log } } = this
+    const held = jobs === null ? [] : subQueues.all.flatMap(({ outgoing }) => outgoing.queue.toArray())
     const count = held.filter(({ message }) => jobs?.isKept(key, message)).length
     if (count > 0) {
       log.alerts.report(sessionLost, key, "the group lost its last member while it kept failed jobs", count)
@@ -534,7 +536,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private end(): void {
     this.isOver = true
     for (const timer of [this.timer, this.lingerTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
-    this.lines.end()
+    this.subQueues.end()
     this.releaseSuccessor()
     this.list.ended(this)
     this.others.announceBusy(this.key, false)
@@ -544,10 +546,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
 const isIdle = (member: Route): boolean => hasRoom(member, 1)
 
-/** The members stop covering the message in this line, so that they can cover it in another one. */
-const takeFirst = (line: Line, { message }: Delivery): Message => {
-  line.removeFirst(false)
-  line.settle()
+/** The members stop covering the message in this sub-queue, so that they can cover it in another one. */
+const takeFirst = (subQueue: SubQueue, { message }: QueuedDelivery): Message => {
+  subQueue.removeFirst(false)
+  subQueue.settle()
   return message
 }
 
@@ -596,8 +598,8 @@ class Refusals implements Keeper {
   }
 
   private park(message: Message): void {
-    const { isStored, keepers, key, lines, others, services } = this.queue
-    lines.putAside("parked", message, isStored || others.count(key).all > 0)
+    const { isStored, keepers, key, subQueues, others, services } = this.queue
+    subQueues.putAside("parked", message, isStored || others.count(key).all > 0)
     keepers.add(this)
     this.parkedAt = Math.min(this.parkedAt, services.scheduler.now)
   }
@@ -606,14 +608,14 @@ class Refusals implements Keeper {
   giveBack(): void {
     this.parkedAt = Infinity
     this.queue.keepers.delete(this)
-    this.queue.lines.unpark()
+    this.queue.subQueues.unpark()
   }
 
   tick(): void {
-    const { lines, services: { scheduler } } = this.queue
+    const { subQueues, services: { scheduler } } = this.queue
     this.areRecent = false
     const backoff = backoffMillis(firstBackoffMillis, longestBackoffMillis, this.retries)
-    if (scheduler.now < this.parkedAt + Math.max(backoff, lines.size * backoffMillisPerMessage)) return
+    if (scheduler.now < this.parkedAt + Math.max(backoff, subQueues.size * backoffMillisPerMessage)) return
     this.retries++
     this.giveBack()
   }

@@ -17,7 +17,7 @@ import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueList } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
 import { JobPolicies } from "./JobPolicies.ts"
-import { hasCapacityLeft, routeTo } from "./Line.ts"
+import { hasCapacityLeft, routeTo } from "./SubQueue.ts"
 import { isMember, isSession, limitOf, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Members.ts"
 
 export class GroupQueues implements Groups, QueueList, Queues {
@@ -46,7 +46,7 @@ export class GroupQueues implements Groups, QueueList, Queues {
   }
 
   get waiting(): number {
-    return sumOf(this.byKey.values(), ({ lines }) => lines.size)
+    return sumOf(this.byKey.values(), ({ subQueues }) => subQueues.size)
   }
 
   get(key: string): GroupQueue | undefined {
@@ -112,9 +112,9 @@ export class GroupQueues implements Groups, QueueList, Queues {
 
   // --- the start of the broker -------------------------------------------------------------------------------------
 
-  restore(lines: ReadonlyMap<string, ReadonlyArray<StoredSession>>): void {
+  restore(subQueues: ReadonlyMap<string, ReadonlyArray<StoredSession>>): void {
     this.isStarted = false
-    for (const [key, stored] of lines) this.create(key, stored)
+    for (const [key, stored] of subQueues) this.create(key, stored)
   }
 
   begin(): void {
@@ -183,7 +183,7 @@ export class GroupQueues implements Groups, QueueList, Queues {
     if (this.ofMember.size > 0) { for (const queue of this.ofMember.get(session) ?? []) queue.membersChanged() }
     if (this.searches.size > 0) this.searches.get(session)?.stop()
     // Two copies of a session must not both return a message. OwnerChecks.ts asks the right one again.
-    if (session.owed === 0 || (!session.isFinished && session.inCluster?.mayBeCopy === true)) return done?.()
+    if (session.pending === 0 || (!session.isFinished && session.inCluster?.mayBeCopy === true)) return done?.()
     // Most restored sessions have no `Outgoing`, and must not get one here.
     if (session.lazyOutgoing === null && session.subscriptions?.topicFilters().some(isShared) !== true) return done?.()
     const giveBack = new GiveBack(session, (key) => this.open(key), () => {

@@ -11,13 +11,13 @@ import type { EvictableQueue } from "../outgoing/planEviction.ts"
 export interface QueueStatus {
   readonly key: string
   /** The messages that wait, in memory and on disk. */
-  readonly lines: { readonly size: number; readonly bytes: number; readonly all: ReadonlyArray<StoredQueue> }
+  readonly subQueues: { readonly size: number; readonly bytes: number; readonly all: ReadonlyArray<StoredQueue> }
   /** The members on all nodes. */
   readonly counts: MemberCounts
   readonly payer: { readonly owner: Owner }
   /** Undefined while a member is connected. */
   readonly absentMillis: number | undefined
-  /** The stored lines that may give way when the store is short of space. */
+  /** The stored sub-queues that may give way when the store is short of space. */
   readonly evictable: ReadonlyArray<EvictableQueue>
   /** The members on this node. */
   readonly members: { readonly all: Iterable<Subscriber> }
@@ -32,8 +32,8 @@ export interface Groups {
   get(key: string): QueueStatus | undefined
   values(): Iterable<QueueStatus>
 
-  /** Takes the stored lines by the keys of their groups, once the router has all restored subscriptions. */
-  restore(lines: ReadonlyMap<string, ReadonlyArray<StoredSession>>): void
+  /** Takes the stored sub-queues by the keys of their groups, once the router has all restored subscriptions. */
+  restore(subQueues: ReadonlyMap<string, ReadonlyArray<StoredSession>>): void
   /** The node has joined its cluster. From now on a queue without members ends. */
   begin(): void
 

@@ -22,7 +22,7 @@ import { ExchangeState, type InflightEntry } from "../outgoing/InflightWindow.ts
 import type { SessionServices } from "../SessionServices.ts"
 import { attemptsOf, failedOnce, hasFailed } from "./attempts.ts"
 import type { Jobs, MemberConnection } from "./Jobs.ts"
-import type { Return } from "./Lines.ts"
+import type { Return } from "./SubQueues.ts"
 import { hasRoom, isSession, type MemberSession, qosFor } from "./Members.ts"
 import { publishDeadLetter } from "./publishDeadLetter.ts"
 
@@ -198,7 +198,7 @@ export class JobPolicies implements Jobs {
     const worker = this.lookMillis === 0 ? undefined : this.workers.get(member)
     if (worker === undefined || worker.timer?.active === true) return
     const { session } = worker
-    if (!session.connected || session.owed + session.inbox.messageCount === 0) return
+    if (!session.connected || session.pending + session.inbox.messageCount === 0) return
     const { scheduler: { now }, wheel } = this.services
     // The session's turn first takes the acknowledgements that have arrived.
     const onTimer = () => session.command({ _tag: "Step", run: () => this.look(worker, now) })
@@ -317,13 +317,13 @@ export class JobPolicies implements Jobs {
   private requeue(jobs: ReadonlyArray<Returned>): void {
     const { counters, journal } = this.services
     for (const [queue, ofQueue] of Map.groupBy(jobs, ({ queue }) => queue)) {
-      const line = queue.beginReturn()
+      const subQueue = queue.beginReturn()
       for (const { message, record } of ofQueue) {
-        line.add(message, record)
+        subQueue.add(message, record)
         if (record !== null) journal.done(record)
         counters.shared_redispatched_total++
       }
-      line.close()
+      subQueue.close()
     }
   }
 

@@ -143,7 +143,7 @@ export interface Member {
 
 const isDurable = ({ qos, subscriber }: Route): boolean => qos > 0 && (subscriber.durable ?? null) !== null
 
-/** How much the member may cover of a line with this load. */
+/** How much the member may cover of a sub-queue with this load. */
 export const limitOf = ({ route, services, subscriber }: Member, limit: keyof Limits, load: QueueLoad): number =>
   limit === "capacity" ? capacityOf(services, subscriber, load, isDurable(route)) : services.settings.queue.maxBytes
 
@@ -156,7 +156,7 @@ const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscribe
 export class Members {
   /** The members on other nodes add these limits. */
   readonly elsewhere: Limits = { capacity: 0, maxBytes: 0 }
-  /** A line may always hold this much. So a restart or a lost member drops nothing that was acknowledged. */
+  /** A sub-queue may always hold this much. So a restart or a lost member drops nothing that was acknowledged. */
   readonly floor: Limits = { capacity: 0, maxBytes: 0 }
   hadDurable = false
   private readonly members = new Map<Subscriber, Member>()

@@ -231,13 +231,13 @@ export class MovedMessages {
     if (this.defers(() => this.merge(state, done))) return
     if (!session.isFinished && !session.move.startedClean) {
       this.taken?.offered(from, restored)
-      let owed: SameMessages | undefined
+      let pending: SameMessages | undefined
       this.takeUnknown(state, (row, isSure) => {
-        if (!isSure) owed ??= this.owedMessages()
+        if (!isSure) pending ??= this.pendingMessages()
         if (session.keepsExchanges && row.state !== DeliveryState.Queued) return this.take(row)
         if (nameOfExchange(row) !== undefined) return this.take(row)
         if (row.state === DeliveryState.AwaitingPubcomp) return
-        if (!isSure && owed?.take(messageOf(row.stored, this.services.topics)) === true) return
+        if (!isSure && pending?.take(messageOf(row.stored, this.services.topics)) === true) return
         this.take({ ...row, state: DeliveryState.Queued, packetIdentifier: 0 })
       })
       this.note(taken, from, deliveries, false)
@@ -347,12 +347,12 @@ export class MovedMessages {
     if (!this.isHolding && !session.connected && !session.move.isOutdated) session.giveBack()
   }
 
-  private owedMessages(): SameMessages {
+  private pendingMessages(): SameMessages {
     const { inflight, queue } = this.session.outgoing
-    const owed = new SameMessages()
-    for (const { message } of inflight.inOrder()) if (message !== null) owed.add(message)
-    for (const { message } of queue.toArray()) owed.add(message)
-    return owed
+    const pending = new SameMessages()
+    for (const { message } of inflight.inOrder()) if (message !== null) pending.add(message)
+    for (const { message } of queue.toArray()) pending.add(message)
+    return pending
   }
 
   /** An open exchange keeps its packet identifier, because the client knows it. */

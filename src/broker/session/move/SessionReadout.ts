@@ -10,7 +10,7 @@ import { invariant } from "../../../base/std/invariant.ts"
 import { DeliveryState, hasMore, type StoredDelivery } from "../../../store/Engine.ts"
 import { contentOf } from "../../../store/storedMessage.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
-import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
 import type { Session } from "../Session.ts"
 import { subscriptionRow } from "../subscriptions/Subscriptions.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
@@ -65,7 +65,7 @@ export class SessionReadout {
   /** Deliveries up to this sequence are read out. */
   private marked: number
   /** For a session in memory, the last delivery that was read out, and whether there was a first page. */
-  private last: Delivery | undefined
+  private last: QueuedDelivery | undefined
   private begun = false
   private over = false
   /** The origins whose messages the session still took after an earlier move. Null: all. */
@@ -89,7 +89,7 @@ export class SessionReadout {
       if (durable === null) return reply(this.readMemory(), false)
       const { cluster, journal, reads } = this.departing.services
       const { lastSequence } = durable
-      const pageSize = this.departing.outgoing.owed > longQueue ? largePage : smallPage
+      const pageSize = this.departing.outgoing.pending > longQueue ? largePage : smallPage
       whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () => {
         // The store reads one page at a time. So many moves must not queue up there for pages that are empty.
         if (lastSequence <= this.after) return reply([], this.after < this.marked)

@@ -325,7 +325,7 @@ const finishMerge = (readout: SessionReadout, newer: Session, from: SessionState
  * `done` gets the batch that stores it.
  */
 const recreate = (session: Session, state: SessionState, done: (batch: number) => void): void => {
-  invariant(!session.connected && session.owed === 0, "an arriving session has no connection and no messages")
+  invariant(!session.connected && session.pending === 0, "an arriving session has no connection and no messages")
   const { awaitingPubrel, from, row, subscriptions } = state
   const { clientId, move, services, services: { counters, journal, log } } = session
   counters.sessions_moved_in_total++

@@ -14,10 +14,10 @@ import type { StoreReads } from "../../../store/StoreReads.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
-import type { Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
+import type { OutgoingQueue, QueuedDelivery } from "./OutgoingQueue.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 
-export interface RecordedDelivery extends Delivery {
+export interface RecordedDelivery extends QueuedDelivery {
   readonly record: DurableDelivery
 }
 

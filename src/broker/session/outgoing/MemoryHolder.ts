@@ -56,5 +56,5 @@ export interface MemoryHolder {
    */
   giveBack(keptBytes: number): void
   /** Asks a session to leave its messages on disk, if they are many and its client is away. */
-  rest?(): void
+  spillToDisk?(): void
 }

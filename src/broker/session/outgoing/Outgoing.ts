@@ -24,11 +24,11 @@ import { StreamReaders } from "../streams/StreamReaders.ts"
 import { Backlog, storedMessage } from "./Backlog.ts"
 import type { Sender } from "./Backpressure.ts"
 import { DropLog } from "./DropLog.ts"
-import { dropAbove, evictStored, mayRest, spillAbsent, spillBurst, usageOf } from "./eviction.ts"
+import { dropAbove, evictStored, maySpill, spillAbsent, spillBurst, usageOf } from "./eviction.ts"
 import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
-import { type Delivery, OutgoingQueue, surplusFactor } from "./OutgoingQueue.ts"
+import { OutgoingQueue, type QueuedDelivery, surplusFactor } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
 import {
   exceedsBurst,
@@ -41,8 +41,8 @@ import {
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 
-/** Size in bytes of the objects of a line in the queue of a shared group. */
-const lineOverhead = 3 * 1024
+/** Size in bytes of the objects of a sub-queue in the queue of a shared group. */
+const subQueueOverhead = 3 * 1024
 /** Fewer sent bytes belong to the cost of a connection. So most clients need no entry in the memory. */
 const listedFrom = 4 * 1024
 /** The store also counts messages in flight, and adds bytes to each. So a full queue looks up to this much larger. */
@@ -54,8 +54,8 @@ const limitFor = (held: number, setting: number, former: number): number =>
 
 interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
   readonly owner: Owner
-  /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
-  readonly isLine?: true
+  /** True for a sub-queue in the queue of a shared group. It has no client, so it continues no exchange. */
+  readonly isSubQueue?: true
   readonly audience?: Audience
 }
 
@@ -82,7 +82,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   /** True once `memory` knows this session, and may ask it to give memory back. */
   private isListed = false
   /** The open request of `memory`, with the bytes that may stay. The session handles it at the start of its next turn. */
-  private request: number | "rest" | null = null
+  private request: number | "spill" | null = null
   /** The present charge of this session under `queued_bytes`. */
   private chargedTo: Owner = noOwner
   private chargedBytes = 0
@@ -108,7 +108,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.exchanges = new Exchanges(services, this, this.writer)
     const { capacity, maxBytes, whenFull } = services.settings.queue
     this.queue = new OutgoingQueue(capacity, whenFull, maxBytes, services.memory)
-    if (session.isLine === true) this.list()
+    if (session.isSubQueue === true) this.list()
     if (stored === 0) return
     const { queue, queuedBytes } = this
     if (stored > capacity * restoredFactor) queue.capacity = Infinity
@@ -129,17 +129,17 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   /** The number of messages for the client: in the queue, in flight and on disk. */
-  get owed(): number {
+  get pending(): number {
     return this.queue.size + this.inflight.size + (this.backlog?.size ?? 0)
   }
 
   /** The messages with QoS 1 or 2 that the client still has to get. It reads the whole queue, so it is for its end. */
   countPromised(): number {
     const { backlog, inflight, queue, services: { scheduler: { now } } } = this
-    const isOwed = ({ message, record }: Pick<Delivery, "record"> & { readonly message: Message | null }) =>
+    const isPending = ({ message, record }: Pick<QueuedDelivery, "record"> & { readonly message: Message | null }) =>
       message !== null && !message.topicName.isSystem && !message.isExpired(now) && record?.recorded.withdrawn !== true
     const queued = queue.toArray().filter(({ message, route }) => message.qos > 0 && route.qos > 0)
-    return [...queued, ...inflight.unordered()].filter(isOwed).length + (backlog?.size ?? 0) - (backlog?.excess ?? 0)
+    return [...queued, ...inflight.unordered()].filter(isPending).length + (backlog?.size ?? 0) - (backlog?.excess ?? 0)
   }
 
   /** The messages that are on disk and not in memory. */
@@ -206,7 +206,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       this.drops.evicted(1)
       return this.backlog?.refuse(record)
     }
-    if (this.session.isLine === true) return this.keep(message, route, record)
+    if (this.session.isSubQueue === true) return this.keep(message, route, record)
     if (isNew) {
       if (connection === null && this.queue.qos0Size > baseCapacity) this.shedQos0()
       const exceeded = this.updateLimits() ?? this.makeRoom(message, record)
@@ -219,7 +219,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.updateLimits()
   }
 
-  /** Takes a message that has waited elsewhere. No quota or limit drops it, except the limits that a line sets itself. */
+  /** Takes a message that has waited elsewhere. No quota or limit drops it, except the limits of a sub-queue. */
   takeOver(message: Message, route: Route, record: DurableDelivery | null): void {
     this.deliver(message, route, record, false)
   }
@@ -291,7 +291,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (dropped !== undefined) this.drop(dropped, "queue.capacity")
   }
 
-  /** For a line that has just taken one message with QoS 0 too many. */
+  /** For a sub-queue that has just taken one message with QoS 0 too many. */
   dropQos0(): void {
     const { queue } = this
     const dropped = queue.whenFull === "drop_newest" ? queue.takeNewest() : queue.takeOldestQos0()
@@ -310,7 +310,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     return true
   }
 
-  private refuse({ message, record, route }: Delivery, setting: string): void {
+  private refuse({ message, record, route }: QueuedDelivery, setting: string): void {
     this.drops.queueFull(message, Math.min(message.qos, route.qos), setting, this.owner)
     if (this.backlog !== null && record !== null) this.backlog.refuse(record)
     else this.forget(record)
@@ -373,7 +373,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     }
   }
 
-  drop({ message, record, route }: Delivery, setting: string): void {
+  drop({ message, record, route }: QueuedDelivery, setting: string): void {
     this.forget(record)
     this.drops.queueFull(message, Math.min(message.qos, route.qos), setting, this.owner)
   }
@@ -464,7 +464,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.readOn()
     if (this.backlog === null && this.acl?.settled === true) this.acl = null
     if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
-    return connection.owesSuback === true || this.sendReplays(connection)
+    return connection.hasPendingSuback === true || this.sendReplays(connection)
   }
 
   /** These messages are read only when they can be sent at once. So the client gets the current retained one. */
@@ -524,7 +524,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   readBack(): void {
     if (this.request !== null) this.reclaimMemory(this.request)
     if (this.queue.size > baseCapacity) spillBurst(this)
-    if (this.connection === null && this.session.isLine !== true) spillAbsent(this)
+    if (this.connection === null && this.session.isSubQueue !== true) spillAbsent(this)
     const { backlog } = this
     if (backlog === null) return
     const page = backlog.take()
@@ -532,7 +532,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (page !== null) this.memory.collector?.check()
     for (const row of page ?? []) {
       const record = DurableDelivery.stored(row)
-      const isQueued = row.state === DeliveryState.Queued || this.session.isLine === true
+      const isQueued = row.state === DeliveryState.Queued || this.session.isSubQueue === true
       // An exchange that was under way is never dropped, because its client may hold the identifier.
       if (backlog.excess > 0 && isQueued) {
         backlog.excess--
@@ -564,7 +564,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   /** The limits have applied when the message came. They may be lower by now. */
-  private requeue(delivery: Delivery): void {
+  private requeue(delivery: QueuedDelivery): void {
     const { queue } = this
     queue.append(delivery)
     // Messages with QoS 0 have passed the backlog, and give its places back.
@@ -662,7 +662,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   private get overhead(): number {
-    return this.session.isLine === true ? lineOverhead : 0
+    return this.session.isSubQueue === true ? subQueueOverhead : 0
   }
 
   private list(): void {
@@ -686,16 +686,16 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.session.wake()
   }
 
-  rest(): void {
-    if (this.request !== null || !mayRest(this)) return
-    this.request = "rest"
+  spillToDisk(): void {
+    if (this.request !== null || !maySpill(this)) return
+    this.request = "spill"
     this.session.wake()
   }
 
-  private reclaimMemory(request: number | "rest"): void {
+  private reclaimMemory(request: number | "spill"): void {
     this.request = null
-    if (request === "rest") {
-      if (this.durable !== null && mayRest(this)) this.leaveOnDisk(this.durable, 0)
+    if (request === "spill") {
+      if (this.durable !== null && maySpill(this)) this.leaveOnDisk(this.durable, 0)
       return
     }
     try {

@@ -16,7 +16,7 @@ import { QueuedMemory } from "./QueuedMemory.ts"
 export type WhenFull = "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest"
 
 /** A message on its way to one client. The route has the QoS and the identifiers. */
-export interface Delivery {
+export interface QueuedDelivery {
   readonly message: Message
   readonly route: Route
   /** The record of the message in the store. Null: the store has none. */
@@ -24,7 +24,7 @@ export interface Delivery {
 }
 
 /** Shared by queues that were never used. Nothing is ever written to it. */
-const noItems: Array<Delivery | undefined> = []
+const noItems: Array<QueuedDelivery | undefined> = []
 
 /**
  * A hand-over or a lowered limit can leave a queue with a surplus: it holds more than its limit. The limit then counts
@@ -44,7 +44,7 @@ export class OutgoingQueue {
   bytes = 0
   qos0Bytes = 0
   private readonly memory: QueuedMemory
-  private items: Array<Delivery | undefined> = noItems
+  private items: Array<QueuedDelivery | undefined> = noItems
   private head = 0
   private qos0 = 0
   /** No QoS 0 message stands before this position. So a long queue is searched once, not for each drop. */
@@ -70,9 +70,9 @@ export class OutgoingQueue {
   }
 
   /** Appends a message. Returns the message that was dropped for it (which may be the same one), or undefined. */
-  push(message: Message, route: Route, record: DurableDelivery | null = null): Delivery | undefined {
+  push(message: Message, route: Route, record: DurableDelivery | null = null): QueuedDelivery | undefined {
     const delivery = { message, route, record }
-    let dropped: Delivery | undefined
+    let dropped: QueuedDelivery | undefined
     if (this.live >= this.capacity) {
       const isSpared = this.dropsQos0First && effectiveQos(delivery) > 0 && this.qos0 > 0
       const yields = this.dropsQos0First && effectiveQos(delivery) === 0 && this.qos0 === 0
@@ -84,7 +84,7 @@ export class OutgoingQueue {
   }
 
   /** Appends a message that has passed the limits before. */
-  append(delivery: Delivery): void {
+  append(delivery: QueuedDelivery): void {
     const { message } = delivery
     if (this.items === noItems) this.items = [delivery]
     else this.items.push(delivery)
@@ -100,13 +100,13 @@ export class OutgoingQueue {
    * Removes and returns the next message to drop, while the queue has more than `atMost` bytes and more than `fewest`
    * messages.
    */
-  takeExcess(atMost: number, fewest: number): Delivery | undefined {
+  takeExcess(atMost: number, fewest: number): QueuedDelivery | undefined {
     if (this.bytes <= atMost || this.live <= fewest) return undefined
     const isMixed = this.dropsQos0First && this.qos0 > 0 && this.qos0 < this.live
     return this.whenFull === "drop_newest" && !isMixed ? this.takeNewest() : this.takeOldest()
   }
 
-  shift(): Delivery | undefined {
+  shift(): QueuedDelivery | undefined {
     while (this.head < this.items.length) {
       const delivery = this.items[this.head]
       this.items[this.head++] = undefined
@@ -118,7 +118,7 @@ export class OutgoingQueue {
     return undefined
   }
 
-  peek(): Delivery | undefined {
+  peek(): QueuedDelivery | undefined {
     while (this.head < this.items.length) {
       const delivery = this.items[this.head]
       if (delivery !== undefined) return delivery
@@ -128,13 +128,13 @@ export class OutgoingQueue {
   }
 
   /** The oldest message comes first. */
-  toArray(): Array<Delivery> {
+  toArray(): Array<QueuedDelivery> {
     return this.items.slice(this.head).filter((delivery) => delivery !== undefined)
   }
 
   /** Returns the next messages to be sent, at most `count`. */
-  first(count: number): Array<Delivery> {
-    const found: Array<Delivery> = []
+  first(count: number): Array<QueuedDelivery> {
+    const found: Array<QueuedDelivery> = []
     for (let at = this.head; at < this.items.length && found.length < count; at++) {
       const delivery = this.items[at]
       if (delivery !== undefined) found.push(delivery)
@@ -143,9 +143,9 @@ export class OutgoingQueue {
   }
 
   /** Removes and returns every message for which `gone` returns true, oldest first. */
-  removeWhere(gone: (delivery: Delivery) => boolean): Array<Delivery> {
-    const removed: Array<Delivery> = []
-    const kept: Array<Delivery> = []
+  removeWhere(gone: (delivery: QueuedDelivery) => boolean): Array<QueuedDelivery> {
+    const removed: Array<QueuedDelivery> = []
+    const kept: Array<QueuedDelivery> = []
     for (let i = this.head; i < this.items.length; i++) {
       const delivery = this.items[i]
       if (delivery !== undefined) (gone(delivery) ? removed : kept).push(delivery)
@@ -156,7 +156,7 @@ export class OutgoingQueue {
     return removed
   }
 
-  private left(delivery: Delivery): void {
+  private left(delivery: QueuedDelivery): void {
     this.live--
     this.bytes -= sizeOf(delivery.message)
     this.memory.release(delivery.message)
@@ -165,12 +165,12 @@ export class OutgoingQueue {
     this.qos0Bytes -= sizeOf(delivery.message)
   }
 
-  takeOldest(): Delivery | undefined {
+  takeOldest(): QueuedDelivery | undefined {
     const prefersQos0 = this.dropsQos0First || this.whenFull === "drop_oldest_qos0_first"
     return prefersQos0 && this.qos0 > 0 ? this.takeOldestQos0() : this.shift()
   }
 
-  takeNewest(): Delivery | undefined {
+  takeNewest(): QueuedDelivery | undefined {
     while (this.items.length > this.head) {
       const delivery = this.items.pop()
       this.qos0From = Math.min(this.qos0From, this.items.length)
@@ -182,15 +182,15 @@ export class OutgoingQueue {
     return undefined
   }
 
-  takeOldestQos0(): Delivery | undefined {
+  takeOldestQos0(): QueuedDelivery | undefined {
     return this.qos0 === 0 ? undefined : this.takeFirst(true)
   }
 
-  takeOldestAboveQos0(): Delivery | undefined {
+  takeOldestAboveQos0(): QueuedDelivery | undefined {
     return this.qos0 === this.live ? undefined : this.takeFirst(false)
   }
 
-  private takeFirst(isQos0: boolean): Delivery | undefined {
+  private takeFirst(isQos0: boolean): QueuedDelivery | undefined {
     for (let i = Math.max(this.head, isQos0 ? this.qos0From : this.othersFrom); i < this.items.length; i++) {
       const delivery = this.items[i]
       if (delivery === undefined || (effectiveQos(delivery) === 0) !== isQos0) continue
@@ -209,11 +209,11 @@ export class OutgoingQueue {
    */
   private compact(): void {
     if (this.items.length < 64 || this.live * 2 > this.items.length) return
-    const kept: Array<Delivery | undefined> = []
+    const kept: Array<QueuedDelivery | undefined> = []
     for (let i = this.head; i < this.items.length; i++) if (this.items[i] !== undefined) kept.push(this.items[i])
     this.items = kept
     this.head = this.qos0From = this.othersFrom = 0
   }
 }
 
-const effectiveQos = (delivery: Delivery): number => Math.min(delivery.message.qos, delivery.route.qos)
+const effectiveQos = (delivery: QueuedDelivery): number => Math.min(delivery.message.qos, delivery.route.qos)

@@ -23,7 +23,7 @@ import {
 const stepShare = 1 / 16
 
 /** Whenever the memory has grown by this many bytes, the sessions of absent clients leave their messages on disk. */
-const restingGrowth = 64 * 1024 * 1024
+const spillGrowth = 64 * 1024 * 1024
 
 const shrinkEveryMillis = 10_000
 
@@ -40,7 +40,7 @@ export class QueuedMemory {
   readonly backpressure: Backpressure = new Backpressure(this)
   readonly unfinished: UnfinishedPackets = new UnfinishedPackets(this)
   private bytes = 0
-  /** The lowest value of `bytes` that `watch` has seen since the sessions last rested. */
+  /** The lowest value of `bytes` that `watch` has seen since the sessions last spilled to disk. */
   private lowest = 0
   readonly holders = new Set<MemoryHolder>()
   /** Inflight windows that have grown for a burst. */
@@ -173,9 +173,9 @@ export class QueuedMemory {
     if (this.bytes < this.reclaimedAt) this.reclaimedAt = this.bytes
     if (this.isFull) return this.reclaim()
     if (this.bytes < this.lowest) this.lowest = this.bytes
-    if (this.bytes - this.lowest < restingGrowth) return
+    if (this.bytes - this.lowest < spillGrowth) return
     this.lowest = this.bytes
-    for (const holder of this.holders) holder.rest?.()
+    for (const holder of this.holders) holder.spillToDisk?.()
   }
 
   private reclaim(): void {

@@ -14,7 +14,7 @@ import type { DropLog } from "./DropLog.ts"
 import type { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, MemoryUsage, partOf } from "./MemoryHolder.ts"
-import type { Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
+import type { OutgoingQueue, QueuedDelivery } from "./OutgoingQueue.ts"
 import { burstBytes, type QueueLoad } from "./queueCapacity.ts"
 
 const fewMessages = 32
@@ -33,7 +33,7 @@ interface Holder extends QueueLoad, Sender {
   readonly inflight: InflightWindow
   readonly exchanges: Exchanges
   readonly drops: DropLog
-  drop(delivery: Delivery, setting: string): void
+  drop(delivery: QueuedDelivery, setting: string): void
   forget(record: DurableDelivery | null): void
   leaveOnDisk(durable: DurableState, kept: number): void
 }
@@ -70,7 +70,7 @@ export const usageOf = (holder: Holder, overhead: number): MemoryUsage | null =>
 }
 
 /** A few messages are not worth a read from the store. Bridges and message rules have `leaveLongQueueOnDisk`. */
-export const mayRest = ({ backlog, connection, durable, inflight, queue, session }: Holder): boolean => {
+export const maySpill = ({ backlog, connection, durable, inflight, queue, session }: Holder): boolean => {
   if (connection !== null || durable === null || !isOfClient(session.clientId)) return false
   const stored = queue.size - queue.qos0Size + (backlog?.held ?? 0)
   const bytes = queue.bytes + (backlog?.heldBytes ?? 0) + inflight.bytes

@@ -6,7 +6,7 @@ import { baseCapacity } from "../../../config/sections/queue.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { levelOf } from "./FairShares.ts"
 
-/** The sending half of a session, or a line in the queue of a group. */
+/** The sending half of a session, or a sub-queue in the queue of a group. */
 export interface EvictableQueue {
   readonly storedMessages: number
   readonly storedBytes: number

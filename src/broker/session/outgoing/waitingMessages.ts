@@ -12,7 +12,7 @@ import { DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
 import { storedMessage } from "./Backlog.ts"
 import type { InflightEntry } from "./InflightWindow.ts"
 import type { Outgoing } from "./Outgoing.ts"
-import type { Delivery } from "./OutgoingQueue.ts"
+import type { QueuedDelivery } from "./OutgoingQueue.ts"
 
 /** The number of the last stored message, and that of the last message that is only in memory. */
 export interface Position {
@@ -28,7 +28,7 @@ export interface WaitingMessage {
   readonly qos: number
   readonly isInFlight: boolean
   readonly place:
-    | { readonly _tag: "Queue"; readonly delivery: Delivery }
+    | { readonly _tag: "Queue"; readonly delivery: QueuedDelivery }
     | { readonly _tag: "Window"; readonly entry: InflightEntry }
     | { readonly _tag: "Disk"; readonly row: StoredDelivery }
 }
@@ -40,16 +40,16 @@ interface Part {
   readonly hasMore: boolean
 }
 
-const numbers = new WeakMap<Delivery, number>()
+const numbers = new WeakMap<QueuedDelivery, number>()
 /** Messages in flight come first. Their numbers are their `order`. */
 let lastNumber = 2 ** 40
 
-const numberOf = (delivery: Delivery): number => {
+const numberOf = (delivery: QueuedDelivery): number => {
   if (!numbers.has(delivery)) numbers.set(delivery, ++lastNumber)
   return numbers.get(delivery) ?? lastNumber
 }
 
-const inQueue = (kind: keyof Position, number: number, delivery: Delivery): WaitingMessage => {
+const inQueue = (kind: keyof Position, number: number, delivery: QueuedDelivery): WaitingMessage => {
   const { message, route } = delivery
   const qos = Math.min(message.qos, route.qos)
   return { kind, number, message, qos, isInFlight: false, place: { _tag: "Queue", delivery } }
@@ -79,7 +79,7 @@ const storedPart = (outgoing: Outgoing, rows: ReadonlyArray<StoredDelivery>): Re
   backlog?.leaveFreshOnDisk()
   return rows.flatMap((row): WaitingMessage | ReadonlyArray<WaitingMessage> => {
     if (backlog?.has(row) !== true) return inMemory.get(row.sequence) ?? []
-    const isInFlight = row.state !== DeliveryState.Queued && session.isLine !== true
+    const isInFlight = row.state !== DeliveryState.Queued && session.isSubQueue !== true
     if (isInFlight && row.state === DeliveryState.AwaitingPubcomp) return []
     const message = storedMessage(row, session.clientId, services)
     if (message === undefined) return []
@@ -137,7 +137,7 @@ export const isDeletable = ({ connection }: Outgoing, { isInFlight }: WaitingMes
 /** The messages must have been found in this turn, in a page that the backlog counts as current. */
 export const deleteWaiting = (outgoing: Outgoing, messages: ReadonlyArray<WaitingMessage>): void => {
   const { backlog, exchanges, queue, services: { counters, journal, memory } } = outgoing
-  const queued = new Set<Delivery>()
+  const queued = new Set<QueuedDelivery>()
   for (const { isInFlight, place, qos } of messages) {
     const needsPubrel = isInFlight && qos === 2
     if (place._tag === "Queue") queued.add(place.delivery)

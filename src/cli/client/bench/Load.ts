@@ -5,7 +5,7 @@ import { performance } from "node:perf_hooks"
 import type { BrokerAccess } from "../../../manage/mqttClient/BrokerAccess.ts"
 import { BrokerClient } from "../../../manage/mqttClient/BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../../../manage/mqttClient/BrokerFailed.ts"
-import type { Delivery } from "../../../mqtt/Delivery.ts"
+import type { ReceivedPublish } from "../../../mqtt/ReceivedPublish.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../../mqtt/Packet.ts"
 import { messageOf } from "../brokerOf.ts"
@@ -169,7 +169,7 @@ export class Load {
     this.publishers.push(publisher)
   }
 
-  private onDelivery(topic: Topic, { payload }: Delivery): void {
+  private onDelivery(topic: Topic, { payload }: ReceivedPublish): void {
     this.received++
     topic.received++
     topic.outstanding--

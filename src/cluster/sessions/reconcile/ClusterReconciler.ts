@@ -243,7 +243,7 @@ export class Resync implements BusPart {
   private pause = { from: 0, until: -Infinity }
   private readonly responded = new Set<string>()
   /** The responses that wait until their peers have all connection records. */
-  private readonly owed = new Map<string, () => void>()
+  private readonly pending = new Map<string, () => void>()
   private readonly waiting: Array<() => void> = []
 
   constructor(options: ResyncOptions) {
@@ -296,7 +296,7 @@ export class Resync implements BusPart {
     // An absent member can return during a pause. Only a node without members has nobody to ask.
     const { absences, bus } = this.options
     this.tickedAt = bus.peers.size + absences.absent.size > 0 ? now : Infinity
-    for (const [peer, respond] of this.owed) this.respond(peer, respond)
+    for (const [peer, respond] of this.pending) this.respond(peer, respond)
     if (this.endsAt === Infinity) this.endsAt = now + longestMillis
     if (this.endsAt > 0 && (now >= this.endsAt || this.hasAllResponses)) this.end()
   }
@@ -336,8 +336,8 @@ export class Resync implements BusPart {
   }
 
   private respond(peer: string, respond: () => void): void {
-    if (!this.options.records.hasSentAll(peer)) return void this.owed.set(peer, respond)
-    this.owed.delete(peer)
+    if (!this.options.records.hasSentAll(peer)) return void this.pending.set(peer, respond)
+    this.pending.delete(peer)
     respond()
   }
 }

@@ -1,7 +1,7 @@
 // Issues a client certificate. Only the response has its key, so a certificate whose response is lost is revoked.
 import { newSerial } from "../../../broker/listener/certificates/newSerial.ts"
 import type { ClientCertificateIssued } from "../api.ts"
-import { messageOf, Refusal, send } from "../../../dashboard/state/api.ts"
+import { messageOf, RequestRefused, send } from "../../../dashboard/state/api.ts"
 
 export const issueClient = async (wanted: object): Promise<ClientCertificateIssued> => {
   const serial = newSerial()
@@ -12,7 +12,7 @@ export const issueClient = async (wanted: object): Promise<ClientCertificateIssu
       () => null,
       (why) => why
     )
-    if (error instanceof Refusal && failure instanceof Refusal) throw error
+    if (error instanceof RequestRefused && failure instanceof RequestRefused) throw error
     const outcome = failure === null
       ? "The key is lost, so its certificate is revoked."
       : `If the list of client certificates has the serial number ${serial}, revoke it: its key is lost.`

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks"
 import { InactiveNote, offerActivation, withAccessRules } from "../../../dashboard/access/Activation.tsx"
 import { toBase64 } from "../../../dashboard/format/payload.ts"
 import { issueClient } from "../../certificates/dashboard/issueClient.ts"
-import { mayChange, messageOf, Refusal, send } from "../../../dashboard/state/api.ts"
+import { mayChange, messageOf, RequestRefused, send } from "../../../dashboard/state/api.ts"
 import { change } from "../../../dashboard/state/live.ts"
 import { Shared, useShared } from "../../../dashboard/state/Shared.ts"
 import { texts } from "../../../dashboard/texts.ts"
@@ -114,7 +114,7 @@ const runImport = (plan: ImportPlan, { certificates, existing }: Options): Promi
     const issuedBefore = issued.length
     addEventListener("beforeunload", askToStay)
     const error = await sendRest().then(() => undefined, (thrown) => {
-      isInDoubt ||= !(thrown instanceof Refusal)
+      isInDoubt ||= !(thrown instanceof RequestRefused)
       return messageOf(thrown)
     })
     if (issued.length > issuedBefore) {

@@ -137,7 +137,7 @@ function* findTraces(
     logins,
     others: [...others].flatMap(([name, ids]) => Array.from(ids, (client_id) => ({ name, client_id }))),
     peer,
-    session: session ? { subscriptions: session.subscriptions?.size ?? 0, messages: session.owed } : null,
+    session: session ? { subscriptions: session.subscriptions?.size ?? 0, messages: session.pending } : null,
     will_topic: will === undefined ? null : scope.shownTopic(will.topic),
     delayed,
     has_entry: entry !== undefined

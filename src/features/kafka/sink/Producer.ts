@@ -17,7 +17,7 @@ import { Sequences } from "./Sequences.ts"
 import type { TopicAccess } from "./TopicAccess.ts"
 
 /** The outcome of one `write`. Kafka has each record that is neither left nor refused. */
-export interface Delivery {
+export interface WriteOutcome {
   /** In their order. */
   readonly left: Set<Outgoing>
   readonly refused: Map<Outgoing, SinkFailed>
@@ -25,7 +25,7 @@ export interface Delivery {
   failure: SinkFailed | undefined
 }
 
-interface Attempt extends Delivery {
+interface Attempt extends WriteOutcome {
   /** The most records in the next batch of a partition, while it is bisected. */
   readonly counts: Map<string, number>
 }
@@ -106,7 +106,7 @@ export class Producer {
   /** One call at a time. After a failure, the next call has the records that were left, unless they have expired. */
   readonly write = Effect.fnUntraced(
     { self: this },
-    function* (this: Producer, records: ReadonlyArray<Outgoing>): Effect.fn.Return<Delivery> {
+    function* (this: Producer, records: ReadonlyArray<Outgoing>): Effect.fn.Return<WriteOutcome> {
       const attempt: Attempt = { left: new Set(records), refused: new Map(), counts: new Map(), failure: undefined }
       if (this.unsettled.size > 0) this.adopt(records)
       const deadline = performance.now() + this.settings.timeoutMillis
@@ -365,12 +365,12 @@ const inRequests = (batches: ReadonlyArray<Batch>): ReadonlyArray<ReadonlyArray<
   return requests
 }
 
-const refuse = ({ left, refused }: Delivery, record: Outgoing, reason: SinkFailed): void => {
+const refuse = ({ left, refused }: WriteOutcome, record: Outgoing, reason: SinkFailed): void => {
   left.delete(record)
   refused.set(record, reason)
 }
 
 /** A failure that needs the operator hides one that passes. */
-const fail = (delivery: Delivery, failure: SinkFailed): void => {
+const fail = (delivery: WriteOutcome, failure: SinkFailed): void => {
   if (delivery.failure?.kind !== "setting") delivery.failure = failure
 }

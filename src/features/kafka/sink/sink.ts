@@ -5,10 +5,10 @@ import { openKafka } from "../client/KafkaClient.ts"
 import { isAvailable } from "../client/recordBatch.ts"
 import { catching } from "../../../base/std/errors.ts"
 import type { Envelope } from "../../messageRules/Envelope.ts"
-import { type OpenSink, type Refusal, SinkFailed, wrongSetting } from "../../messageRules/Sink.ts"
+import { type OpenSink, SinkFailed, type SinkRefusal, wrongSetting } from "../../messageRules/Sink.ts"
 import { parseTemplate } from "../../messageRules/template.ts"
 import { Unfit } from "../../messageRules/sinks/writeFitting.ts"
-import { asSinkFailed, type Delivery, Producer } from "./Producer.ts"
+import { asSinkFailed, Producer, type WriteOutcome } from "./Producer.ts"
 import { RecordPaths } from "./RecordPaths.ts"
 import { type Outgoing, parseTemplates, recordsOf } from "./recordsOf.ts"
 import { TopicAccess } from "./TopicAccess.ts"
@@ -17,9 +17,9 @@ import { TopicAccess } from "./TopicAccess.ts"
 const outcome = (
   table: string,
   formed: ReadonlyArray<Outgoing | string | undefined>,
-  delivery: Delivery
+  delivery: WriteOutcome
 ): SinkFailed => {
-  const [refused, left] = [new Map<number, Refusal>(), new Set<number>()]
+  const [refused, left] = [new Map<number, SinkRefusal>(), new Set<number>()]
   formed.forEach((one, index) => {
     if (one === undefined) return
     const refusal = typeof one === "string" ? one : delivery.refused.get(one)

@@ -6,7 +6,7 @@ import type { FetchedPartition } from "../client/wire.ts"
 import { backoffMillis } from "../../../base/std/backoff.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { committedBatches, sizeOf } from "./batches.ts"
-import { type Entry, type RecordPublisher, sliceLength } from "./RecordPublisher.ts"
+import { type RecordPublisher, sliceLength, type SourceRecord } from "./RecordPublisher.ts"
 import { earliest, latest, type Layout, type TopicRequests } from "./TopicRequests.ts"
 
 export class Partition {
@@ -51,7 +51,7 @@ export class Fetcher {
   private readonly parts: FetcherParts
   private readonly leader: number
   private readonly partitions: Array<Partition>
-  private entries: Array<Entry> = []
+  private entries: Array<SourceRecord> = []
   private bytes = 0
 
   constructor(parts: FetcherParts, leader: number, partitions: ReadonlyArray<Partition>) {
@@ -130,7 +130,7 @@ export class Fetcher {
     })
   }
 
-  private add(partition: Partition, { offset, record }: Pick<Entry, "offset" | "record">, next: number): void {
+  private add(partition: Partition, { offset, record }: Pick<SourceRecord, "offset" | "record">, next: number): void {
     const onDone = () => {
       partition.offset = next
       this.parts.onProgress()

@@ -7,7 +7,7 @@ import { sumOf } from "../../../base/std/collections.ts"
 import { RateMeter } from "../../../base/std/RateMeter.ts"
 import { kafkaSourceDown } from "./alerts.ts"
 import type { CheckedSource } from "./checkSource.ts"
-import { type Entry, type PublisherParts, RecordPublisher, sliceLength } from "./RecordPublisher.ts"
+import { type PublisherParts, RecordPublisher, sliceLength, type SourceRecord } from "./RecordPublisher.ts"
 import { SourceLetters } from "./SourceLetters.ts"
 import { type SourceStatus, SourceTally } from "./SourceStatus.ts"
 import { type ReaderParts, TopicReader } from "./TopicReader.ts"
@@ -94,7 +94,7 @@ export class KafkaSource {
   readonly retry: Effect.Effect<number> = Effect.gen({ self: this }, function* () {
     const { letters, publisher } = this
     let count = 0
-    const entries = letters.slice(0, Infinity).flatMap((letter): ReadonlyArray<Entry> => {
+    const entries = letters.slice(0, Infinity).flatMap((letter): ReadonlyArray<SourceRecord> => {
       const onDone = (isRefused: boolean) => {
         if (isRefused) return
         letters.remove(letter.id)

@@ -29,7 +29,7 @@ import { type Receiver, SlowSubscribers } from "./SlowSubscribers.ts"
 import type { DeadLetter, SourceLetters } from "./SourceLetters.ts"
 import type { SourceTally } from "./SourceStatus.ts"
 
-export interface Entry extends Place {
+export interface SourceRecord extends Place {
   /** An error stands for an unreadable batch. Undefined: there is nothing to publish at these offsets. */
   readonly record: KafkaRecord | InputError | undefined
   /** The dead letter that is tried again. */
@@ -61,7 +61,7 @@ const defect = refusedWith(ReasonCode.UnspecifiedError)
 type Outcome = "nothing" | "published" | "loop" | "again" | InputError
 
 interface Slice {
-  readonly entries: ReadonlyArray<Entry>
+  readonly entries: ReadonlyArray<SourceRecord>
   readonly outcomes: Array<Outcome>
   /** The messages without an acknowledgement. */
   open: number
@@ -93,7 +93,7 @@ export class RecordPublisher {
   readonly settled: Effect.Effect<void> = until(() => this.slice === undefined, 5)
 
   /** Waits for as long as the broker has no room. */
-  publish(entries: ReadonlyArray<Entry>): Effect.Effect<void> {
+  publish(entries: ReadonlyArray<SourceRecord>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
       const { journal, memory } = this.parts.services
       for (let rest = entries; rest.length > 0;) {
@@ -115,7 +115,7 @@ export class RecordPublisher {
   }
 
   /** Returns the number of entries that are done, and the subscriber that the next one has to wait for. */
-  private attempt(entries: ReadonlyArray<Entry>) {
+  private attempt(entries: ReadonlyArray<SourceRecord>) {
     const attempt = Effect.callback<{ readonly done: number; readonly slow: Receiver | undefined }>((resume) => {
       const slice: Slice = { entries, outcomes: [], open: 1, isRefused: false, slow: undefined }
       this.slice = slice
@@ -198,7 +198,7 @@ export class RecordPublisher {
     return unstorable
   }
 
-  private messageOf(entry: Entry, limits: MessageLimits & { readonly retainAvailable: boolean }) {
+  private messageOf(entry: SourceRecord, limits: MessageLimits & { readonly retainAvailable: boolean }) {
     const { letter, record } = entry
     if (record === undefined) return "nothing"
     if (record instanceof InputError) return record
@@ -249,7 +249,7 @@ export class RecordPublisher {
     return done
   }
 
-  private refuse({ letter, offset, partition, record: given }: Entry, reason: string): void {
+  private refuse({ letter, offset, partition, record: given }: SourceRecord, reason: string): void {
     const { letters, services: { log, scheduler }, settings: { name, topic }, tally } = this.parts
     if (letter !== undefined) return void letters.add({ ...letter, reason })
     const record = given instanceof InputError ? undefined : given

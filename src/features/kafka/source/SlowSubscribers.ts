@@ -17,14 +17,14 @@ export type Receiver = Session | GroupQueue
 const leastProgress = 500
 
 const lengthOf = (receiver: Receiver): number =>
-  receiver instanceof Session ? receiver.owed + receiver.inbox.messageCount : receiver.lines.size
+  receiver instanceof Session ? receiver.pending + receiver.inbox.messageCount : receiver.subQueues.size
 
 /** True from half of the queue's limits on, and from a quarter of the memory that it could get. */
 const isFilling = (receiver: Receiver): boolean => {
   const messages = lengthOf(receiver)
   if (messages === 0) return false
   const { memory, settings: { queue: { capacity, maxBytes } } } = receiver.services
-  const bytes = receiver instanceof Session ? queuedBytesOf(receiver) : receiver.lines.bytes
+  const bytes = receiver instanceof Session ? queuedBytesOf(receiver) : receiver.subQueues.bytes
   return 2 * messages >= (capacity || storedCapacity) || 2 * bytes >= maxBytes ||
     4 * costOf(bytes, messages) >= Math.min(burstBytes, memory.limit)
 }

@@ -11,7 +11,7 @@ export class SourceTally {
   refused = 0
   /** Records of this broker's own sinks that would have returned to their MQTT topic. */
   loops = 0
-  /** Offsets that were gone or passed over before the source had read them. */
+  /** Offsets that were gone or skipped before the source had read them. */
   missed = 0
   headersLeftOut = 0
   /** Requests that have failed. */

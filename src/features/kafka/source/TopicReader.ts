@@ -235,11 +235,11 @@ export class TopicReader {
     return Effect.zipWith(at(latest), at(Date.parse(start)), (ends, found) => new Map([...ends, ...found]))
   }
 
-  private tell({ areExpired, hasRival, isTopicNew, passedOver, reset }: Plan): void {
+  private tell({ areExpired, hasRival, isTopicNew, skipped, reset }: Plan): void {
     if (isTopicNew) this.changed("its topic was made again, so it reads from the beginning")
     if (areExpired) this.changed("Kafka has lost its offsets, so it goes on at its own copy of them")
     if (reset > 0) this.changed("somebody else has set its offsets, and it goes on there", { partitions: reset })
-    if (passedOver > 0) this.missed(passedOver, `somebody else has moved its offsets forward by ${passedOver}`)
+    if (skipped > 0) this.missed(skipped, `somebody else has moved its offsets forward by ${skipped}`)
     if (hasRival && ++this.rivals >= rivalSightings) {
       this.rivals = 0
       this.changed("another broker commits under its group. Give each one a group of its own")

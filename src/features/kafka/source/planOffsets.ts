@@ -39,9 +39,9 @@ export interface Plan {
   readonly isTopicNew: boolean
   /** True if Kafka has lost offsets that the source had committed. */
   readonly areExpired: boolean
-  /** The number of partitions whose offsets somebody else has set, and the offsets that this passes over. */
+  /** The number of partitions whose offsets somebody else has set, and the offsets that this skips. */
   readonly reset: number
-  readonly passedOver: number
+  readonly skipped: number
   /** True if another run of a source has committed since this one did. */
   readonly hasRival: boolean
 }
@@ -51,7 +51,7 @@ const differ = (one: string, other: string): boolean => one !== "" && other !== 
 export const planOffsets = ({ committed, hadMembers, known, run, sent, topicId }: Situation): Plan => {
   const isTopicNew = differ(known?.topicId ?? "", topicId)
   const own = isTopicNew ? [] : known?.offsets ?? []
-  const found = { areExpired: false, reset: 0, passedOver: 0, hasRival: false }
+  const found = { areExpired: false, reset: 0, skipped: 0, hasRival: false }
   const offsets = committed.map((one, partition) => {
     const position = own[partition]
     const [, ofTopic = "", ofRun] = signed.exec(one?.metadata ?? "") ?? []
@@ -70,7 +70,7 @@ export const planOffsets = ({ committed, hadMembers, known, run, sent, topicId }
     }
     if (sent.some((offsets) => offsets[partition] === one.offset)) return position
     if (one.offset !== position) found.reset++
-    found.passedOver += Math.max(0, one.offset - position)
+    found.skipped += Math.max(0, one.offset - position)
     return one.offset
   })
   return { ...found, offsets, isTopicNew }

@@ -1,7 +1,7 @@
 // A sink first converts each result to the format of its target. A value that the target would change is refused there,
 // and the other results of the batch are written.
 import { Effect, Result } from "effect"
-import { type Refusal, SinkFailed } from "../Sink.ts"
+import { SinkFailed, type SinkRefusal } from "../Sink.ts"
 
 /** Thrown for a value that would not arrive unchanged. The message reaches the log, so it never quotes the value. */
 export class Unfit extends Error {
@@ -22,7 +22,7 @@ export const writeFitting = <A, Formed>(
   write: (formed: ReadonlyArray<Formed>) => Effect.Effect<void, SinkFailed>
 ): Effect.Effect<void, SinkFailed> => {
   const formed: Array<Formed> = []
-  const refused = new Map<number, Refusal>()
+  const refused = new Map<number, SinkRefusal>()
   results.forEach((result, index) => {
     try {
       formed.push(form(result))

@@ -150,7 +150,7 @@ function* ofStreams({ services: { streams } }: SettingsHost, next: Settings) {
 function* ofBridgesAndRules({ currentSettings: former, messageRules, sessions }: SettingsHost, next: Settings) {
   const queued = (zone: string) =>
     [...sessions.ofBridgesAndRules()].filter(({ services }) => services.zone === zone)
-      .map((session) => ({ messages: session.owed, bytes: queuedBytesOf(session) }))
+      .map((session) => ({ messages: session.pending, bytes: queuedBytesOf(session) }))
   const removed = (zone: string, owner: string) =>
     lineOf(queued(zone), (amount) => `deletes ${amount} in the queue of ${owner} after 7 days, unless it returns`)
   for (const { name, topics } of former.bridges) {
@@ -190,7 +190,7 @@ function* ofQueues(host: SettingsHost, next: Settings): Work<ReadonlyArray<strin
   const full: Array<Amount> = []
   for (const session of [...sessions.all()]) {
     yield 1
-    const { owed: messages, services: { zone } } = session
+    const { pending: messages, services: { zone } } = session
     if (messages === 0) continue
     const limit = getOrInsert(byZone, zone, lowerLimits)
     const bytes = queuedBytesOf(session)

@@ -60,7 +60,9 @@ export const groups = (run: Run): Load => {
     },
     unrest: () => {
       const busy = run.running.find(({ broker }) =>
-        [...broker.sessions.services.groups.values()].some(({ key, lines }) => lines.size > 0 && !hasLostMembers(key))
+        [...broker.sessions.services.groups.values()].some(({ key, subQueues }) =>
+          subQueues.size > 0 && !hasLostMembers(key)
+        )
       )
       return busy && `messages of a shared group wait on ${busy.name}`
     },

@@ -65,7 +65,7 @@ const databaseOf = (type: string, connector: Section, details: Section): Record<
   }
 }
 
-/** A value is a parameter, so it needs no quotes. The other branches pass over longer texts and names. */
+/** A value is a parameter, so it needs no quotes. The other branches skip longer texts and names. */
 const quotedPlaceholder = /(["'])(\$\{[^{}]*\})\1(?!\1)|'(?:[^']|'')*'|"(?:[^"]|"")*"/g
 
 const sql = (type: "postgres" | "mysql"): Convert => ({ connector, parameters }) => {

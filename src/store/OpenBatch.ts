@@ -34,7 +34,7 @@ interface SubscriptionChange {
   readonly row: SubscriptionRow | null
 }
 
-export class FormingBatch {
+export class OpenBatch {
   /** An estimate, never less than the size of messages and retained messages. */
   bytes = 0
   private readonly sessions = new Map<number, SessionRow>()
@@ -302,7 +302,7 @@ export class GatheredRetained {
   }
 
   /** Call this before the batch gets a newer change of the topic. Returns false if no message of it waits. */
-  release(topic: string, batch: FormingBatch): boolean {
+  release(topic: string, batch: OpenBatch): boolean {
     const gathered = this.topics.get(topic)
     if (gathered === undefined) return false
     const { message, timestamp } = gathered
@@ -313,7 +313,7 @@ export class GatheredRetained {
     return true
   }
 
-  releaseAll(batch: FormingBatch): void {
+  releaseAll(batch: OpenBatch): void {
     for (const topic of this.topics.keys()) this.release(topic, batch)
   }
 }

@@ -1,8 +1,8 @@
-// One line of messages in the queue of a shared group. It is the sending half of a session without a client, so it has
-// the limits of a session, and leaves a long backlog on disk. Plain state of one GroupQueue.
-// In the store a line is a session without subscriptions. Its id is that of a message rule, so that no client can open
-// it, and an earlier release keeps its messages.
-// Invariant: a line has a row in the store from its first stored message to its end.
+// One part of the queue of a shared group. It is the sending half of a session without a client, so it has the limits
+// of a session, and leaves a long backlog on disk. Plain state of one GroupQueue.
+// In the store a sub-queue is a session without subscriptions. Its id is that of a message rule, so that no client can
+// open it, and an earlier release keeps its messages.
+// Invariant: a sub-queue has a row in the store from its first stored message to its end.
 import { baseCapacity } from "../../../config/sections/queue.ts"
 import { ruleZone } from "../../../config/sessionIds.ts"
 import type { Owner } from "../../../metrics/ledger/Owner.ts"
@@ -17,7 +17,7 @@ import { DurableState } from "../DurableState.ts"
 import { spillAbsent } from "../outgoing/eviction.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
-import { type Delivery, surplusFactor } from "../outgoing/OutgoingQueue.ts"
+import { type QueuedDelivery, surplusFactor } from "../outgoing/OutgoingQueue.ts"
 import { type QueueLoad, storedSizeOf } from "../outgoing/queueCapacity.ts"
 import type { Audience } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -32,36 +32,36 @@ export const groupOfRow = (row: SessionRow): string | undefined =>
 export const routeTo = (subscriber: Subscriber, key: string): Route =>
   Route.stored(subscriber, { qos: 2, retain: true, topicFilter: key, subscriptionIdentifiers: [] })
 
-/** The queue, as its lines see it. */
-export interface LineQueue extends Waiter {
+/** The queue, as its sub-queues see it. */
+export interface ParentQueue extends Waiter {
   readonly key: string
   readonly members: Members
   readonly payer: { readonly owner: Owner }
   readonly audience: Audience
 }
 
-export class Line implements Subscriber, Waiter {
+export class SubQueue implements Subscriber, Waiter {
   /** The key of the group. The log shows it with each dropped message. */
   readonly clientId: string
   readonly connected = false
-  readonly isLine = true
-  /** True once the store has a row for the line. */
+  readonly isSubQueue = true
+  /** True once the store has a row for the sub-queue. */
   isSaved: boolean
   private endsStored: boolean
   private isOver = false
-  /** The limits under which the line was last seen without a surplus. Null: it may have one. */
+  /** The limits under which the sub-queue was last seen without a surplus. Null: it may have one. */
   private fittedUnder: Limits | null
   private readonly services: SessionServices
-  private readonly queue: LineQueue
-  private readonly allowedMessages: Allowance
-  private readonly allowedBytes: Allowance
+  private readonly queue: ParentQueue
+  private readonly allpendingMessages: Allowance
+  private readonly allpendingIntes: Allowance
   private readonly state: DurableState | null
   readonly outgoing: Outgoing
   private readonly route: Route
   /** Deliveries that sessions without a store have taken. They stay on disk until their clients acknowledge them. */
   private loans: Array<DurableDelivery> = []
 
-  constructor(queue: LineQueue, services: SessionServices, stored?: StoredSession) {
+  constructor(queue: ParentQueue, services: SessionServices, stored?: StoredSession) {
     const { key, members } = queue
     const { journal } = services
     this.clientId = key
@@ -70,13 +70,13 @@ export class Line implements Subscriber, Waiter {
     this.isSaved = this.endsStored = stored !== undefined
     this.fittedUnder = stored === undefined ? services.settings.queue : null
     this.state = stored !== undefined
-      ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.owedBytes)
+      ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.pendingBytes)
       : journal.enabled
       ? new DurableState(journal, journal.nextSession(), 0)
       : null
-    this.outgoing = new Outgoing(services, this, this.state, stored?.owed)
-    this.allowedMessages = new Allowance("capacity", members, this.outgoing)
-    this.allowedBytes = new Allowance("maxBytes", members, this.outgoing)
+    this.outgoing = new Outgoing(services, this, this.state, stored?.pending)
+    this.allpendingMessages = new Allowance("capacity", members, this.outgoing)
+    this.allpendingIntes = new Allowance("maxBytes", members, this.outgoing)
     this.route = routeTo(this, key)
     this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
     this.keepLimits()
@@ -96,7 +96,7 @@ export class Line implements Subscriber, Waiter {
   }
 
   get size(): number {
-    return this.outgoing.owed
+    return this.outgoing.pending
   }
 
   get bytes(): number {
@@ -123,14 +123,14 @@ export class Line implements Subscriber, Waiter {
   // --- limits ------------------------------------------------------------------------------------------------------
 
   /**
-   * Sets the limits for one more message, and returns true if it fits. They never fall below what the line holds,
-   * because that would drop messages that were acknowledged. Without this call a line has no limits.
+   * Sets the limits for one more message, and returns true if it fits. They never fall below what the sub-queue holds,
+   * because that would drop messages that were acknowledged. Without this call a sub-queue has no limits.
    */
   reserve(message: Message, isSponsor?: (member: Member) => boolean): boolean {
     const { bytes, outgoing: { queue }, size } = this
     const wanted = bytes + sizeOf(message)
-    queue.maxBytes = Math.max(this.allowedBytes.request(wanted, isSponsor), Math.min(queue.maxBytes, bytes))
-    const capacity = this.allowedMessages.request(size + 1, isSponsor)
+    queue.maxBytes = Math.max(this.allpendingIntes.request(wanted, isSponsor), Math.min(queue.maxBytes, bytes))
+    const capacity = this.allpendingMessages.request(size + 1, isSponsor)
     // An empty queue would take one message of any size.
     queue.capacity = Math.max(queue.maxBytes === 0 ? 0 : capacity, Math.min(queue.capacity, size))
     if (this.fittedUnder !== this.services.settings.queue) this.keepSurplus()
@@ -149,28 +149,28 @@ export class Line implements Subscriber, Waiter {
     if (size <= capacity && bytes <= maxBytes) this.fittedUnder = settings.queue
   }
 
-  /** The members cover what the line holds, as far as they can. */
+  /** The members cover what the sub-queue holds, as far as they can. */
   cover(): void {
-    this.allowedMessages.request(this.size)
-    this.allowedBytes.request(this.bytes)
+    this.allpendingMessages.request(this.size)
+    this.allpendingIntes.request(this.bytes)
   }
 
   /** Brings the ledger and the accounts of the members up to date. */
   settle(): void {
     this.outgoing.settle()
-    this.allowedMessages.release(this.size)
-    this.allowedBytes.release(this.bytes)
+    this.allpendingMessages.release(this.size)
+    this.allpendingIntes.release(this.bytes)
   }
 
-  /** From now on the queue may hold as much as this line has now. */
+  /** From now on the queue may hold as much as this sub-queue has now. */
   keepLimits(): void {
     const { capacity, maxBytes } = this.outgoing.queue
     this.queue.members.raiseFloor(Math.min(this.size, capacity), Math.min(this.bytes, maxBytes))
   }
 
   forget(member: Subscriber): void {
-    this.allowedMessages.forget(member)
-    this.allowedBytes.forget(member)
+    this.allpendingMessages.forget(member)
+    this.allpendingIntes.forget(member)
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
@@ -188,7 +188,7 @@ export class Line implements Subscriber, Waiter {
     this.keepLimits()
   }
 
-  /** Returns false if the line has ended. A quota refuses only a new message. */
+  /** Returns false if the sub-queue has ended. A quota refuses only a new message. */
   add(message: Message, isStored: boolean, isNew = false): boolean {
     if (this.isOver) return false
     const { outgoing, route, state } = this
@@ -227,13 +227,13 @@ export class Line implements Subscriber, Waiter {
     else if (this.hasStored) spillAbsent(outgoing)
   }
 
-  /** Undefined: the line is empty, or its next message is on disk. */
-  get first(): Delivery | undefined {
+  /** Undefined: the sub-queue is empty, or its next message is on disk. */
+  get first(): QueuedDelivery | undefined {
     return this.outgoing.queue.peek()
   }
 
   /** Drops the first message if no member may get it any more. Returns true if it did. */
-  dropObsolete({ message, record }: Delivery): boolean {
+  dropObsolete({ message, record }: QueuedDelivery): boolean {
     const { counters, scheduler } = this.services
     const state = record?.state
     // [MQTT5-4.8.2-5] Before a crash, the message was sent with QoS 2 to a session that has ended with the broker.
@@ -258,7 +258,7 @@ export class Line implements Subscriber, Waiter {
 
   // --- the end -----------------------------------------------------------------------------------------------------
 
-  /** Forgets the loans that are acknowledged. Returns true if nothing is left of the line. */
+  /** Forgets the loans that are acknowledged. Returns true if nothing is left of the sub-queue. */
   tidy(): boolean {
     this.loans = this.loans.filter(({ done }) => !done)
     return this.size === 0 && this.loans.length === 0
@@ -283,7 +283,7 @@ export class Line implements Subscriber, Waiter {
 
 type Limit = "capacity" | "maxBytes"
 
-/** The amount that each member covers, by line. */
+/** The amount that each member covers, by sub-queue. */
 const accounts: Record<Limit, WeakMap<Subscriber, Tally<Allowance | null>>> = {
   capacity: new WeakMap(),
   maxBytes: new WeakMap()
@@ -292,14 +292,14 @@ const accounts: Record<Limit, WeakMap<Subscriber, Tally<Allowance | null>>> = {
 /** An amount of this size is not split among the members. */
 const smallestPart: Record<Limit, number> = { capacity: 1, maxBytes: 64 * 1024 }
 
-/** True if the member could cover one message in a new line. */
+/** True if the member could cover one message in a new sub-queue. */
 export const hasCapacityLeft = (member: Subscriber, capacity: number): boolean =>
   accounts.capacity.get(member)?.admits(null, 1, capacity) !== false
 
 /**
- * Decides how many messages, or how many bytes, one line of a group's queue may hold. The members on this node cover
- * the line in turns, each from its own `queue.capacity` or `queue.max_bytes`. Plain state of one Line.
- * Invariant: a member's limit counts once over all lines of all its groups.
+ * Decides how many messages, or how many bytes, one sub-queue may hold. The members on this node cover
+ * the sub-queue in turns, each from its own `queue.capacity` or `queue.max_bytes`. Plain state of one SubQueue.
+ * Invariant: a member's limit counts once over all sub-queues of all its groups.
  */
 export class Allowance {
   private readonly limit: Limit
@@ -308,7 +308,7 @@ export class Allowance {
   private readonly sponsors = new Set<Tally<Allowance | null>>()
   private covered = 0
   private turn = 0
-  /** True until the next `release`, so that a full line does not ask all members for each message. */
+  /** True until the next `release`, so that a full sub-queue does not ask all members for each message. */
   private isExhausted = false
 
   constructor(limit: Limit, members: Members, load: QueueLoad) {
@@ -317,7 +317,7 @@ export class Allowance {
     this.members = members
   }
 
-  /** Asks the members to cover `wanted`. Returns how much the line may hold. */
+  /** Asks the members to cover `wanted`. Returns how much the sub-queue may hold. */
   request(wanted: number, isSponsor?: (member: Member) => boolean): number {
     const { limit, members: { elsewhere, floor, list } } = this
     const part = Math.max(smallestPart[limit], Math.ceil((wanted - this.covered) / list.length))
@@ -344,7 +344,7 @@ export class Allowance {
     return true
   }
 
-  /** Returns to the members what the line does not hold any more. */
+  /** Returns to the members what the sub-queue does not hold any more. */
   release(held: number): void {
     this.isExhausted = false
     for (const account of this.sponsors) {

@@ -10,7 +10,7 @@ import { malformed } from "./ProtocolError.ts"
  * empty topic with a topic alias. Topic and properties are decoded when somebody reads them.
  * `payload` is a view of the received chunk, which nobody writes to again.
  */
-export class Delivery {
+export class ReceivedPublish {
   readonly qos: QoS
   readonly dup: boolean
   readonly retain: boolean
