@@ -8,7 +8,7 @@ import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
 import { formatError } from "../config/decodeSettings.ts"
 import { filesOf, type LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
-import { tlsFindings } from "../features/certificates/tlsFindings.ts"
+import { tlsFindings } from "../broker/listener/certificates/tlsFindings.ts"
 import {
   accessErrors,
   certificateErrors,

@@ -1,6 +1,6 @@
 // The warnings that follow from the values of the settings, wherever these come from.
 import { hostname, networkInterfaces } from "node:os"
-import { jwtWarnings } from "../access/authenticators/jwt/declaration.ts"
+import { jwtWarnings } from "./sections/authenticators/jwt.ts"
 import { isLoopback } from "../base/platform/addresses.ts"
 import { dialAddress } from "../base/platform/outbound/dialAddress.ts"
 import { InputError } from "../base/std/InputError.ts"

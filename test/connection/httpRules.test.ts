@@ -2,7 +2,7 @@
 // without one.
 import { Effect, Exit, Scope } from "effect"
 import { afterEach, assert, describe, it } from "vitest"
-import type { AuthHttpSettings } from "../../src/access/authenticators/http/declaration.ts"
+import type { AuthHttpSettings } from "../../src/config/sections/authenticators/http.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { type Asked, TestServer } from "../access/http/TestServer.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"

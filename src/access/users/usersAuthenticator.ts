@@ -14,7 +14,7 @@ import { hashToCheck } from "../authentication/passwords/verifyPassword.ts"
 import { iterations } from "./makeUser.ts"
 import { byStoredUser, loginOf } from "./User.ts"
 import type { UserDatabase } from "./UserDatabase.ts"
-import type { AuthUsersSettings } from "../authenticators/users/declaration.ts"
+import type { AuthUsersSettings } from "../../config/sections/authenticators/users.ts"
 
 const decoyWith = (count: number) => ({ ...pbkdf2Template("pbkdf2-sha256", count), hash: new Uint8Array(32) })
 

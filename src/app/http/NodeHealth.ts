@@ -3,7 +3,7 @@
 // nodes out of service.
 import { Effect } from "effect"
 import { encryptedListeners } from "../../config/httpListeners.ts"
-import { usesAcme } from "../../features/certificates/settings/acme.ts"
+import { usesAcme } from "../../config/sections/acme.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { listenersExamined } from "../../features/certificates/examinedInForce.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"

@@ -3,7 +3,7 @@
 // written, 78 if the settings have errors.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { keyTypes } from "../../features/certificates/settings/acme.ts"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { type ExitWith, failIfInterrupted } from "../../base/terminal/Exit.ts"
 import { choiceFlag, switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import type { SharedFlags } from "./newFiles.ts"

@@ -1,5 +1,5 @@
 // The texts of the forms for settings, and of the parts that have such forms. Explanations come from the broker.
-import type { KeyType } from "../../features/certificates/settings/acme.ts"
+import type { KeyType } from "../../config/sections/acme.ts"
 import { counted } from "../format/numbers.ts"
 
 const keepsQueue = "The broker keeps its waiting messages for some days, in case it comes back."

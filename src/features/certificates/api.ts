@@ -3,7 +3,7 @@
 // The only private key in a response is that of a new client certificate.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { keyTypes } from "./settings/acme.ts"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, Missing, missing } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"

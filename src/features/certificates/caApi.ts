@@ -1,7 +1,7 @@
 // The endpoints for the broker's own CAs. They are a part of the group in api.ts.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { keyTypes } from "./settings/acme.ts"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, mergedPages, Missing, missing } from "../../manage/combining.ts"
 import { declared } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"

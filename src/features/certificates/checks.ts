@@ -19,8 +19,8 @@ import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
 import { type ManagedNode, nodeName, oncePerNode } from "../../manage/server/ManagedNode.ts"
 import { ownCaChecks } from "./ownCaChecks.ts"
 import { examinedInForce } from "./examinedInForce.ts"
-import type { OutboundInForce } from "./examineSettings.ts"
-import { examinationCode } from "./tlsFindings.ts"
+import type { OutboundInForce } from "../../broker/listener/certificates/examineSettings.ts"
+import { examinationCode } from "../../broker/listener/certificates/tlsFindings.ts"
 
 interface LastProbe {
   settings?: ManagedNode["currentSettings"]

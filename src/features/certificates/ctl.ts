@@ -1,7 +1,7 @@
 // `emqttd ctl certificates`: certificates for TLS listeners and clients from the broker's own CAs.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
-import { keyTypes } from "./settings/acme.ts"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import {
   choiceFlag,

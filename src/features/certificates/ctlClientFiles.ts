@@ -3,7 +3,7 @@
 import { Effect, Exit, Predicate } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import type { KeyType } from "./settings/acme.ts"
+import type { KeyType } from "../../config/sections/acme.ts"
 import { newSerial } from "../../broker/listener/certificates/newSerial.ts"
 import { errorCode, tryOr } from "../../base/std/errors.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../base/terminal/Exit.ts"

@@ -4,7 +4,7 @@
 // type has its own CA, because a device that needs RSA may be unable to verify an ECDSA signature.
 import { Effect, Result } from "effect"
 import { X509Certificate } from "node:crypto"
-import type { KeyType } from "./settings/acme.ts"
+import type { KeyType } from "../../config/sections/acme.ts"
 import { buildDate } from "../../base/otp/SteadyClock.ts"
 import { pemBlocks } from "../../base/platform/pem.ts"
 import { isSignedBy, rotationsIn, type Side, withRotations } from "../../access/certificates/rotations.ts"

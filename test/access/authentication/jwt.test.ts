@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync, type KeyObject, sign as signBytes } from "node:crypto"
 import { KeySet, keySetOfPem, parseKeySet } from "../../../src/access/tokens/KeySet.ts"
-import { jwtAlgorithms } from "../../../src/access/authenticators/jwt/declaration.ts"
+import { jwtAlgorithms } from "../../../src/config/sections/authenticators/jwt.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import {
   ask,

@@ -6,7 +6,7 @@ import { makeBackend } from "./makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import { InputError } from "../../../src/base/std/InputError.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
-import type { AuthRedisSettings } from "../../../src/access/authenticators/redis/declaration.ts"
+import type { AuthRedisSettings } from "../../../src/config/sections/authenticators/redis.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
 import { attacks, type Host, host, made, names, pooled } from "./backendLog.ts"
 

@@ -20,7 +20,7 @@ import {
   validating
 } from "../../../src/features/certificates/renewal/Attempts.ts"
 import { filesFolder } from "../../../src/config/guard/filesFolder.ts"
-import type { AcmeSettings } from "../../../src/features/certificates/settings/acme.ts"
+import type { AcmeSettings } from "../../../src/config/sections/acme.ts"
 import { defaultListener, defaultSettings } from "../../../src/config/Settings.ts"
 import { issueCertificate } from "../../../src/features/certificates/issueCertificate.ts"
 import { makeCa, makeCertificate } from "../../../src/broker/listener/certificates/makeCertificate.ts"

@@ -9,7 +9,7 @@ import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFac
 import { AddressRange } from "../../rules/AddressRange.ts"
 import { type FileError, type LineParser } from "../passwordFileParser.ts"
 import { readLineFile } from "../readLineFile.ts"
-import type { AuthClientIdFileSettings } from "./declaration.ts"
+import type { AuthClientIdFileSettings } from "../../../config/sections/authenticators/clientIdFile.ts"
 
 interface ParsedClientIds {
   /** An empty list means any address. */

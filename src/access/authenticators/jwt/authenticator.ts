@@ -26,7 +26,7 @@ import { claimAt, type Claims } from "../../tokens/claims.ts"
 import type { KeysHost } from "../../tokens/RemoteKeys.ts"
 import { quoted, readToken, type TokenRefusal, tokenRefusal, whyNoToken } from "../../tokens/Token.ts"
 import { mismatch, type Verification, type VerifiedToken } from "../../tokens/TokenVerifier.ts"
-import type { AuthJwtSettings } from "./declaration.ts"
+import type { AuthJwtSettings } from "../../../config/sections/authenticators/jwt.ts"
 import { type Issuer, makeIssuers } from "./makeIssuers.ts"
 
 export interface JwtOptions extends Pick<AuthJwtSettings, "from" | "maxTokenLength"> {

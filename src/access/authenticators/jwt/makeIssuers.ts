@@ -11,7 +11,11 @@ import { keySetOfPem, parseKeySet, secretKey, type SigningKey } from "../../toke
 import { type KeyAddress, type KeysHost, RemoteKeys } from "../../tokens/RemoteKeys.ts"
 import { quoted } from "../../tokens/Token.ts"
 import { TokenVerifier, type VerifierOptions } from "../../tokens/TokenVerifier.ts"
-import { type AuthJwtSettings, type IssuerSettings, jwtAlgorithms } from "./declaration.ts"
+import {
+  type AuthJwtSettings,
+  type IssuerSettings,
+  jwtAlgorithms
+} from "../../../config/sections/authenticators/jwt.ts"
 
 export interface Issuer {
   /** "auth_jwt" or "jwt_issuers.NAME". */

@@ -21,7 +21,7 @@ import { cutTemplate, fill, type Names, type Template, valueOf } from "../../bac
 import { readReachSettings } from "../../backends/transport.ts"
 import { withTenant } from "../../tenants/namedTenant.ts"
 import { denyWhenBusy, namesOf } from "../databaseAuthenticator.ts"
-import type { AuthLdapSettings } from "./declaration.ts"
+import type { AuthLdapSettings } from "../../../config/sections/authenticators/ldap.ts"
 import type { LdapConnection, LdapEntry } from "./openLdap.ts"
 
 const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, reason)

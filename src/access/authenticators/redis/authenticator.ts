@@ -25,7 +25,7 @@ import {
 import { type AclRow, rowsOfHash } from "../../backends/rulesOfRows.ts"
 import { readReachSettings } from "../../backends/transport.ts"
 import { fromDatabase } from "../databaseAuthenticator.ts"
-import type { AuthRedisSettings } from "./declaration.ts"
+import type { AuthRedisSettings } from "../../../config/sections/authenticators/redis.ts"
 
 interface CommandTemplate {
   readonly words: ReadonlyArray<Template>

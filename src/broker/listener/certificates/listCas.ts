@@ -9,7 +9,7 @@ import {
   stepFrom
 } from "../../../access/certificates/rotations.ts"
 import { caNames, type Upload } from "../../../access/uploads/Upload.ts"
-import type { KeyType } from "../../../features/certificates/settings/acme.ts"
+import type { KeyType } from "../../../config/sections/acme.ts"
 import { privateKeyIn } from "../../../base/platform/pem.ts"
 import { ascending } from "../../../base/std/collections.ts"
 

@@ -8,7 +8,7 @@ import { maxUploads } from "../../../access/uploads/Uploads.ts"
 import { readUpload, type Upload } from "../../../access/uploads/Upload.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import { uploadsFolder } from "../../../config/guard/filesFolder.ts"
-import { type AcmeSettings, directoryUrl, domainsOf } from "../settings/acme.ts"
+import { type AcmeSettings, directoryUrl, domainsOf } from "../../../config/sections/acme.ts"
 import { renewalFailing } from "../../../broker/listener/alerts.ts"
 import {
   accountStem,

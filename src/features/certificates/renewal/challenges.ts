@@ -3,7 +3,7 @@
 // tokens. The response proves nothing for another account.
 import { Effect, Scope } from "effect"
 import { createHash, createPrivateKey } from "node:crypto"
-import { type AcmeSettings } from "../settings/acme.ts"
+import { type AcmeSettings } from "../../../config/sections/acme.ts"
 import { defaultListener } from "../../../config/Settings.ts"
 import { HttpServer } from "../../../broker/http/HttpServer.ts"
 import { bind } from "../../../broker/listener/bind.ts"

@@ -14,7 +14,7 @@ import {
   valuesInEffect,
   withStored
 } from "../../../config/stored/withStored.ts"
-import { addedTlsErrors } from "../../../features/certificates/tlsFindings.ts"
+import { addedTlsErrors } from "../../../broker/listener/certificates/tlsFindings.ts"
 import type { Foreseen, Reloaded, ReloadPreview } from "../../node/api.ts"
 import { reloadFailed, settingsNotApplied } from "../alerts.ts"
 import type { NodeOutcome, NodeRevision } from "../api.ts"

@@ -17,7 +17,7 @@ import type { Settings } from "../../../config/Settings.ts"
 import { readCertificates } from "../../../broker/listener/certificateFiles.ts"
 import { decodePem } from "../../../base/platform/decodeText.ts"
 import { tlsContexts } from "../../../base/platform/TlsContext.ts"
-import { tlsFindings } from "../../../features/certificates/tlsFindings.ts"
+import { tlsFindings } from "../../../broker/listener/certificates/tlsFindings.ts"
 
 /** `onWarning` gets the warnings about access rules. */
 export const accessErrors = Effect.fnUntraced(

@@ -1,6 +1,6 @@
 // `[delayed]`: messages to `$delayed/SECONDS/TOPIC`.
-import { integer, size, trueOrFalse } from "../../config/settingCodecs.ts"
-import { inCategory, section, setting } from "../../config/table.ts"
+import { integer, size, trueOrFalse } from "../settingCodecs.ts"
+import { inCategory, section, setting } from "../table.ts"
 
 const delayed = section({
   isLive: true,

@@ -1,6 +1,6 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
 // requests are the original's auth_req, super_req and acl_req.
-import { authenticatorType, backendFields } from "../../../config/sections/authenticatorType.ts"
+import { authenticatorType, backendFields } from "../authenticatorType.ts"
 import {
   addressText,
   choice,
@@ -12,9 +12,9 @@ import {
   size,
   text,
   trueOrFalse
-} from "../../../config/settingCodecs.ts"
-import { shownParameter } from "../../../config/shownAddress.ts"
-import { setting } from "../../../config/table.ts"
+} from "../../settingCodecs.ts"
+import { shownParameter } from "../../shownAddress.ts"
+import { setting } from "../../table.ts"
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 
 const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))

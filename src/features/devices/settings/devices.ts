@@ -1,6 +1,6 @@
 // `[devices]`: how many devices the broker remembers, and for how long.
-import { duration, integer } from "../../config/settingCodecs.ts"
-import { inCategory, section, setting } from "../../config/table.ts"
+import { duration, integer } from "../../../config/settingCodecs.ts"
+import { inCategory, section, setting } from "../../../config/table.ts"
 
 const devices = section({
   isLive: true,

@@ -10,9 +10,9 @@ import {
   text,
   trueOrFalse,
   wordList
-} from "../../../config/settingCodecs.ts"
-import { onlyIf, section, setting } from "../../../config/table.ts"
-import { listenAddress } from "../../../config/sections/listener.ts"
+} from "../settingCodecs.ts"
+import { onlyIf, section, setting } from "../table.ts"
+import { listenAddress } from "./listener.ts"
 
 /** The key types of all certificates that the broker orders or issues. */
 export const keyTypes = ["ecdsa", "rsa"] as const

@@ -1,6 +1,6 @@
 // `[tenants]`: how many tenants there may be, and whether a login creates one.
-import { integer, trueOrFalse, wordList } from "../../config/settingCodecs.ts"
-import { inCategory, section, setting } from "../../config/table.ts"
+import { integer, trueOrFalse, wordList } from "../settingCodecs.ts"
+import { inCategory, section, setting } from "../table.ts"
 
 const tenants = section({
   isLive: true,

@@ -1,6 +1,6 @@
 // `[bans]`: how bans work, and when a client that reconnects too often is banned.
-import { duration, integer, trueOrFalse } from "../../config/settingCodecs.ts"
-import { inCategory, section, setting } from "../../config/table.ts"
+import { duration, integer, trueOrFalse } from "../settingCodecs.ts"
+import { inCategory, section, setting } from "../table.ts"
 
 const bans = section({
   isLive: true,

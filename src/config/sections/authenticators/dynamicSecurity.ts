@@ -1,7 +1,7 @@
 // `[auth_dynamic_security]`: the users of Mosquitto's plugin of that name.
-import { authenticatorType } from "../../../config/sections/authenticatorType.ts"
-import { filePath } from "../../../config/settingCodecs.ts"
-import { setting } from "../../../config/table.ts"
+import { authenticatorType } from "../authenticatorType.ts"
+import { filePath } from "../../settingCodecs.ts"
+import { setting } from "../../table.ts"
 
 export const declaration = authenticatorType({
   explanation: `

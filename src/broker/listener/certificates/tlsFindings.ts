@@ -1,10 +1,10 @@
 // Gives the findings about the TLS set-ups of settings. It loads the code that examines them only if the
 // settings name a certificate.
 import { Effect } from "effect"
-import { encryptedListeners } from "../../config/httpListeners.ts"
-import { outboundFiles } from "../../config/outboundFiles.ts"
-import type { Settings } from "../../config/Settings.ts"
-import type { TlsFinding } from "../../broker/listener/certificates/TlsSetup.ts"
+import { encryptedListeners } from "../../../config/httpListeners.ts"
+import { outboundFiles } from "../../../config/outboundFiles.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import type { TlsFinding } from "./TlsSetup.ts"
 
 export const examinationCode = Effect.promise(() => import("./examineSettings.ts"))
 

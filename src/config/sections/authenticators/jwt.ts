@@ -1,6 +1,6 @@
 // `[auth_jwt]` and `[jwt_issuers.<name>]`: which tokens are accepted, who signs them, and what their claims mean.
 import { Redacted } from "effect"
-import { authenticatorType } from "../../../config/sections/authenticatorType.ts"
+import { authenticatorType } from "../authenticatorType.ts"
 import {
   addressText,
   choice,
@@ -14,9 +14,9 @@ import {
   textList,
   trueOrFalse,
   wordList
-} from "../../../config/settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
-import { isTenantName } from "../../../config/tenantNames.ts"
+} from "../../settingCodecs.ts"
+import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../table.ts"
+import { isTenantName } from "../../tenantNames.ts"
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 
 export const jwtAlgorithms = [

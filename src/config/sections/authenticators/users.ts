@@ -1,7 +1,7 @@
 // `[auth_users]`: the users in the node's own store.
-import { authenticatorType } from "../../../config/sections/authenticatorType.ts"
-import { choice, integer } from "../../../config/settingCodecs.ts"
-import { setting } from "../../../config/table.ts"
+import { authenticatorType } from "../authenticatorType.ts"
+import { choice, integer } from "../../settingCodecs.ts"
+import { setting } from "../../table.ts"
 
 export const declaration = authenticatorType({
   explanation: `

@@ -6,8 +6,8 @@ import {
   clientRulesFields,
   passwordForm,
   template
-} from "../../../config/sections/authenticatorType.ts"
-import { setting } from "../../../config/table.ts"
+} from "../authenticatorType.ts"
+import { setting } from "../../table.ts"
 
 export const declaration = authenticatorType({
   database: "redis",
