@@ -45,13 +45,13 @@ run-deno: site #- start the broker on Deno
 	@exec $(DENO) run -A src/main.ts $(ARGS)
 
 # Without ARGS, tests start dist/emqttd, because it starts in half the time of the source.
-test: $(if $(ARGS),$(READY),dist/emqttd) ## run the short tests on Bun; ARGS=test/router runs any files, also long ones
+test: $(if $(ARGS),$(READY),dist/emqttd) ## run the short tests on Bun; ARGS=test/broker/router runs any files, also long ones
 	@$(if $(ARGS),,TEST_PART=short EMQTTD_BINARY=dist/emqttd) $(TEST_ON_BUN) $(ARGS)
 
 test-long: dist/emqttd ## run the other tests on Bun: browsers, packages, commands, databases, real clusters, kills
 	@TEST_PART=long EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
 
-test-deno: $(READY) ## run the tests on Deno that depend on the runtime; ARGS=test/router runs any files
+test-deno: $(READY) ## run the tests on Deno that depend on the runtime; ARGS=test/broker/router runs any files
 	@$(if $(ARGS),,TEST_PART=$${TEST_PART:-deno}) $(TEST_ON_DENO) $(ARGS)
 
 release-check: ## run the slow checks that a release needs beside CI: packages, Helm, other platforms, long chaos runs
@@ -70,11 +70,11 @@ test-platforms: dist/emqttd #- run the packages under systemd, the image under P
 # `.ci/run` installs the compilers that a machine lacks into these folders.
 test-libraries test-installation: export PATH := $(PATH):$(CACHE)/python/bin:$(CACHE)/go/bin:$(CACHE)/rust/bin:$(CACHE)/java/bin
 test-libraries: dist/emqttd #- run client libraries in Java, Go, Rust and Python, and Home Assistant; ARGS="-t 'Paho Go'"
-	@test/libraries/build.sh
+	@test/product/libraries/build.sh
 	@TEST_PART=libraries EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=1 $(ARGS)
 
 test-installation: dist/emqttd #- upgrade three nodes, switch all features on, and run them through faults; MINUTES=30 SEED=1
-	@test/libraries/build.sh go python
+	@test/product/libraries/build.sh go python
 	@TEST_PART=installation EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
 
 test-kafka: dist/emqttd #- run the tests of Kafka with 4.4 and 4.0, also three nodes that fail under load; KAFKA=4.4.0
@@ -98,13 +98,13 @@ test-deno-all: $(READY) #- run all tests on Deno
 test-node: $(READY) #- run the conformance tests against the built npm package on Node.js; TEST_NODE=/path/to/node
 	@$(BUN) scripts/release/npm/buildNpmPackage.ts
 	@EMQTTD_TEST_PACKAGE=1 $(TEST_ENVIRONMENT) $(TEST_NODE) node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) \
-	  $(or $(ARGS),test/conformance test/listener/tls.test.ts test/listener/tlsRecords.test.ts test/platform/fetchTrusting.test.ts)
+	  $(or $(ARGS),test/product/conformance test/broker/listener/tls.test.ts test/broker/listener/tlsRecords.test.ts test/base/platform/fetchTrusting.test.ts)
 
 test-crash: $(READY) #- run 30 rounds of kills and power cuts, under load and during compaction; CRASH_SEED=7 runs one again
-	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/store/model.test.ts test/bridge/outages.test.ts"
+	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/product/crash test/store/model test/features/bridges/outages"
 
 test-cluster: $(READY) #- kill, restart and split real clusters under load; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
-	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
+	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster test/features/backups $(ARGS)"
 
 test-upgrade: build #- run mixed clusters and rolling upgrades with the previous release; FORMER=/path/to/emqttd
 	@$(FIND_FORMER) && $(call find_release,OLDER,olderRelease) && \
@@ -132,10 +132,10 @@ dist/emqttd: $(READY) package.json LICENSE $(call below,src scripts/release scri
 	@$(MAKE) --no-print-directory build
 
 test-binary: build #- run the end-to-end tests on dist/emqttd
-	@EMQTTD_BINARY=dist/emqttd $(MAKE) --no-print-directory test ARGS="test/e2e test/cli test/release $(ARGS)"
+	@EMQTTD_BINARY=dist/emqttd $(MAKE) --no-print-directory test ARGS="test/product/e2e test/cli $(wildcard test/features/*/cli) test/features/compat test/product/packages $(ARGS)"
 
 test-helm: build #- check the Helm chart with a real API server, and run its pods as processes (docs/guides/kubernetes.md)
-	@HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) test/helm $(ARGS)
+	@HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) test/product/helm $(ARGS)
 
 smoke: dist/emqttd dist/smoke.js #- try dist/emqttd: start, a durable message through a kill, ctl, dashboard, manual, a plugin, clean stop
 	@BUN_BE_BUN=1 dist/emqttd dist/smoke.js

@@ -1,5 +1,5 @@
 // Writes the types of plugins as text for `emqttd plugin new`, and beside the examples, from src/features/plugins/PluginApi.ts. Run it after each change of that file: node_modules/.bin/bun scripts/pluginTypes.ts
-// Invariant: the files agree. test/plugin/pluginCommand.test.ts compares them.
+// Invariant: the files agree. test/features/plugins/cli/pluginCommand.long.test.ts compares them.
 import * as fs from "node:fs"
 import * as path from "node:path"
 

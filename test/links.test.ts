@@ -1,5 +1,5 @@
 // The checks of the manual's Markdown: links and anchors, the paths that the code names, the list of pages, the length.
-// test/web/manual.test.ts checks the built site.
+// test/manage/web/manual.long.test.ts checks the built site.
 import { assert, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"

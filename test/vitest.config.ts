@@ -1,13 +1,14 @@
 import { defineConfig } from "vitest/config"
-import { filesOfPart } from "./runner/lists.ts"
+import { filesOfPart } from "./runner/parts.ts"
 import { LongestFirst } from "./runner/times.ts"
 
+const part = process.env["TEST_PART"]
 const onBun = process.versions["bun"] !== undefined
 const onNode = !onBun && process.versions["deno"] === undefined
 
 export default defineConfig({
   test: {
-    ...filesOfPart(process.env["TEST_PART"]),
+    include: part === undefined ? ["test/**/*.test.ts"] : filesOfPart(part),
     // Bun 1.4 cannot start the pool `forks`, and Deno 2.9 cannot run `threads`.
     pool: onBun ? "threads" : "forks",
     // Many tests mostly wait, so there are more workers than a small machine has cores. On Deno and Node.js, each worker

@@ -67,7 +67,11 @@ const locations = (found: ReadonlyArray<Location>): string =>
 
 const proofs = (found: ReadonlyArray<Proof>): string =>
   cell(
-    found.map((proof) => `${link(shortFile(proof.file).replace(/\.test\.ts$/, ""), proof)} › ${escaped(proof.title)}`),
+    found.map((proof) =>
+      `${
+        link(shortFile(proof.file).replace(/^product\/|(\.(long|release|deno|deno-release))*\.test\.ts$/g, ""), proof)
+      } › ${escaped(proof.title)}`
+    ),
     2
   )
 
@@ -141,7 +145,7 @@ export const render = (conformance: Conformance, results: Results): string => {
     "",
     "The numbers are those of the standards. MQTT 5.0 has no statement 2.2.1-1.",
     "",
-    "`make conformance` runs the tests in `test/conformance` over [each transport](../internals/testing.md#other-transports) on both runtimes,",
+    "`make conformance` runs the tests in `test/product/conformance` over [each transport](../internals/testing.md#other-transports) on both runtimes,",
     "and writes its results here. It is a part of `make release-check`.",
     "",
     ...resultsTable(results),

@@ -23,7 +23,7 @@ const versionOf = (runtime: string): string | undefined => {
 
 /** A run that fails has at least one failure, whatever it has printed. */
 const run = (target: string, transport: string): Tally => {
-  const { status, stderr, stdout } = spawnSync("make", [target, "ARGS=test/conformance"], {
+  const { status, stderr, stdout } = spawnSync("make", [target, "ARGS=test/product/conformance"], {
     cwd: root,
     env: { ...process.env, EMQTTD_TEST_TRANSPORT: transport, TEST_STRICT: "1" },
     encoding: "utf8",

@@ -1,6 +1,6 @@
 // A client that keeps losing its connection at the same packet gets advice in its events and in `ctl attention`.
 import { afterEach, beforeEach, expect, it } from "vitest"
-import { get } from "../settings/calls.ts"
+import { get } from "../manage/config/calls.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { publishBytes } from "../support/packets.ts"

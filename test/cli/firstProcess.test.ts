@@ -1,4 +1,4 @@
-// The program as process 1 of a container: signals without a handler, and orphans. e2e/watchdog.test.ts has the hang.
+// The program as process 1 of a container: signals without a handler, and orphans. product/e2e/watchdog.long.deno-release.test.ts has the hang.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
 import { once } from "node:events"

@@ -1,4 +1,4 @@
-// A program for startSignals.test.ts: the real broker, whose start stands still after the listener has opened.
+// A program for startSignals.long.test.ts: the real broker, whose start stands still after the listener has opened.
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
 import { startNode } from "../../src/app/startNode.ts"

@@ -1,4 +1,4 @@
-// A program for start.test.ts: the real start of the command line over a broker that misbehaves as its first argument
+// A program for start.long.deno-release.test.ts: the real start of the command line over a broker that misbehaves as its first argument
 // says.
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"

@@ -1,8 +1,8 @@
 // A cluster under load whose nodes are killed, stopped and restarted while clients move. It also checks the healed
 // cluster. Invariants: a client opens one connection at a time. The seed decides all choices of the test.
 import { setTimeout as delay } from "node:timers/promises"
-import { type Publisher, RetainedUpdater, type Subscriber } from "../crash/clients.ts"
-import { MiniClient } from "../crash/MiniClient.ts"
+import { type Publisher, RetainedUpdater, type Subscriber } from "../product/crash/clients.ts"
+import { MiniClient } from "../product/crash/MiniClient.ts"
 import type { ClusterNode } from "./ClusterNode.ts"
 import { ClusterRun, enough } from "./ClusterRun.ts"
 

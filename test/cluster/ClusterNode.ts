@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import type { Door } from "../crash/MiniClient.ts"
+import type { Door } from "../product/crash/MiniClient.ts"
 import { EmqttdProcess, type Ended, run } from "../cli/EmqttdProcess.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { eventually } from "../support/eventually.ts"

@@ -2,9 +2,9 @@
 // decides all choices of the test.
 import { setTimeout as delay } from "node:timers/promises"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
-import { Publisher, Subscriber } from "../crash/clients.ts"
-import { ConnectRefused } from "../crash/MiniClient.ts"
-import { seeded } from "../otp/turns.ts"
+import { Publisher, Subscriber } from "../product/crash/clients.ts"
+import { ConnectRefused } from "../product/crash/MiniClient.ts"
+import { seeded } from "../base/otp/turns.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 import { check, type Findings } from "./History.ts"
 

@@ -5,7 +5,7 @@ import { RemoteGroup } from "../../src/cluster/routes/RemoteTable.ts"
 import { groupState } from "../../src/cluster/routes/routeRows.ts"
 import { here, SharedPick } from "../../src/cluster/routes/SharedPick.ts"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
-import { messageOn, randomOf } from "../router/recorder.ts"
+import { messageOn, randomOf } from "../broker/router/recorder.ts"
 
 /** Three nodes, "a" to "c", each with its own view of one group. */
 const setup = (

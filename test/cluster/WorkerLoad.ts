@@ -1,7 +1,7 @@
 // Publishers and durable subscribers on the port of a node with workers. They reconnect when they lose their
 // connection, and record their messages. Invariant: a client has one connection at a time.
 import type { WorkerNode } from "../cli/WorkerNode.ts"
-import { Publisher, Subscriber } from "../crash/clients.ts"
+import { Publisher, Subscriber } from "../product/crash/clients.ts"
 import { check, type Findings } from "./History.ts"
 
 type Client = Publisher | Subscriber

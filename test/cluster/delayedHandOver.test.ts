@@ -3,7 +3,7 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { awaitBatch } from "../../src/store/whenCommitted.ts"
-import { passTime, topicsOf } from "../publish/rewriteBroker.ts"
+import { passTime, topicsOf } from "../broker/publish/rewriteBroker.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 
 let cluster: BrokerCluster

@@ -14,7 +14,7 @@ import { accountStem, acmeAccount, readRenewed } from "../../src/broker/listener
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { workerSettings } from "../../src/config/workerSettings.ts"
 import { storedMemberRecord } from "../../src/store/workers/storedMember.ts"
-import { get, patch } from "../settings/calls.ts"
+import { get, patch } from "../manage/config/calls.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { releaseOnly } from "../support/releaseCheck.ts"

@@ -1,4 +1,4 @@
-// Tokens and kept memberships, with brokers in this process. inviteProcesses.test.ts has the restart of a single node.
+// Tokens and kept memberships, with brokers in this process. inviteProcesses.long.test.ts has the restart of a single node.
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"

@@ -1,4 +1,4 @@
-// A program with brokers inside, for createBroker.test.ts. It never calls process.exit.
+// A program with brokers inside, for createBroker.deno.test.ts. It never calls process.exit.
 import mqtt from "mqtt"
 import { createBroker } from "../../src/library/index.ts"
 

@@ -3,7 +3,7 @@ import { afterAll, assert, beforeAll, it, vi } from "@effect/vitest"
 import { streamDefaults } from "../../src/config/sections/streams.ts"
 import { EmptyColumns } from "../../src/manage/streams/EmptyColumns.ts"
 import { commonFilter } from "../../src/manage/streams/fieldTable.ts"
-import { encoded } from "../sparkplug/eclipse.ts"
+import { encoded } from "../mqtt/sparkplug/eclipse.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
 

@@ -3,7 +3,7 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { BaseSequencer, type TestModule, type TestSpecification } from "vitest/node"
-import { root } from "./lists.ts"
+import { root } from "./parts.ts"
 
 /** Seconds by file, the largest first. */
 type Times = ReadonlyMap<string, number>

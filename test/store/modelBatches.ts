@@ -1,8 +1,8 @@
-// Makes random batches of changes such as a broker commits, for model.test.ts.
+// Makes random batches of changes such as a broker commits, for model.long.deno-release.test.ts.
 // Invariant: all choices follow from the seed and from the content of the memory engine.
 import { type Changes, DeliveryState, type GrowingChanges, growingChanges } from "../../src/store/Engine.ts"
 import type { Random } from "../mqtt/generators.ts"
-import { takeOne } from "../property/histories.ts"
+import { takeOne } from "../product/property/histories.ts"
 import type { StoreContent } from "../support/storeContent.ts"
 import { delivery, message, session, subscription, whole } from "./rows.ts"
 

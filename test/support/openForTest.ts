@@ -1,5 +1,5 @@
-// Opens an engine for the tests that compare it with the memory engine: store/model.test.ts and
-// crash/compaction.test.ts.
+// Opens an engine for the tests that compare it with the memory engine: store/model.long.deno-release.test.ts and
+// product/crash/compaction.long.test.ts.
 import { Effect } from "effect"
 import type { OpenEngine } from "../../src/store/Engine.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"

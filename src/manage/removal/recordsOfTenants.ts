@@ -1,4 +1,4 @@
-// The replicated records that go with their tenant. test/tenants/removalPolicies.ts accounts for all other kinds.
+// The replicated records that go with their tenant. test/features/tenants/removalPolicies.ts accounts for all other kinds.
 import { accountKind } from "../../access/accounts/Account.ts"
 import { loginKind } from "../../access/accounts/Logins.ts"
 import { personLoginKind } from "../../features/sso/PersonLogins.ts"

@@ -3,7 +3,7 @@ import { type Ban, banKinds, banValue, decodeBan, encodeBan } from "../../../src
 import { BanList, type Banned } from "../../../src/access/bans/BanList.ts"
 import { Flapping } from "../../../src/access/bans/Bans.ts"
 import { AddressRange } from "../../../src/access/rules/AddressRange.ts"
-import { randomOf } from "../../router/recorder.ts"
+import { randomOf } from "../../broker/router/recorder.ts"
 
 const ban = (kind: Ban["kind"], value: string, until = Infinity): Ban => {
   const written = banValue(kind, value)

@@ -1,4 +1,4 @@
-// The parts of dynamic-security.json that Debian's Mosquitto 2.0 cannot confirm. cli/import/likeMosquitto.test.ts
+// The parts of dynamic-security.json that Debian's Mosquitto 2.0 cannot confirm. features/compat/import/likeMosquitto.long.test.ts
 // compares the others with it.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"

@@ -11,7 +11,7 @@ import { Scheduler } from "../../../src/base/otp/Scheduler.ts"
 import { InputError } from "../../../src/base/std/InputError.ts"
 import type { Changes } from "../../../src/store/Engine.ts"
 import { Journal } from "../../../src/store/Journal.ts"
-import { randomOf } from "../../router/recorder.ts"
+import { randomOf } from "../../broker/router/recorder.ts"
 import { topicCount } from "../../support/innerState.ts"
 
 const setup = () => {

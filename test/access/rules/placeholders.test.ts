@@ -8,7 +8,7 @@ import { rulesFromJson } from "../../../src/access/rules/rulesFromJson.ts"
 import { substitute } from "../../../src/access/rules/substitute.ts"
 import { settingsWarnings } from "../../../src/config/settingsWarnings.ts"
 import { InputError } from "../../../src/base/std/InputError.ts"
-import { decodeToml } from "../../publish/rewriteBroker.ts"
+import { decodeToml } from "../../broker/publish/rewriteBroker.ts"
 import { parseRules } from "../../support/parseAccessFiles.ts"
 
 const ofFile = (...args: Parameters<typeof parseRules>): RuleFile | InputError => {

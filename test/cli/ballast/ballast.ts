@@ -1,4 +1,4 @@
-// A plugin for memorySum.test.ts. A message makes the worker of its publisher grow to the resident size in the payload.
+// A plugin for memorySum.long.deno-release.test.ts. A message makes the worker of its publisher grow to the resident size in the payload.
 import process from "node:process"
 
 const ballast: Array<Uint8Array> = []

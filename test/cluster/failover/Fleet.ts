@@ -2,8 +2,8 @@
 // some sleep when the test says so, and some sleep until the end. Publishers send to single devices and to all of them,
 // also from the bridge's remote broker.
 import { setTimeout as delay } from "node:timers/promises"
-import { Subscriber } from "../../crash/clients.ts"
-import type { Door } from "../../crash/MiniClient.ts"
+import { Subscriber } from "../../product/crash/clients.ts"
+import type { Door } from "../../product/crash/MiniClient.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type Client, Line } from "./Line.ts"
 import { Sender, type Sent } from "./Sender.ts"

@@ -1,7 +1,7 @@
 // Keeps a client connected, as the firmware of a device does. It pings, gives a silent connection up, and tries again
 // after each failure. Invariant: the client has at most one socket at a time.
 import { setTimeout as delay } from "node:timers/promises"
-import type { Door, MiniClient } from "../../crash/MiniClient.ts"
+import type { Door, MiniClient } from "../../product/crash/MiniClient.ts"
 
 export interface Client {
   readonly name: string

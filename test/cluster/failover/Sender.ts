@@ -1,6 +1,6 @@
 // A publisher that records each message. After a new CONNECT it sends its open exchanges again, as MQTT demands.
 import type { Packet } from "mqtt-packet"
-import { type Door, MiniClient } from "../../crash/MiniClient.ts"
+import { type Door, MiniClient } from "../../product/crash/MiniClient.ts"
 
 export interface Sent {
   /** The publisher and the number of its connection. Messages of one stream have to keep their order. */

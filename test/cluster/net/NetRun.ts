@@ -1,7 +1,7 @@
 // A cluster under load with faults of the network and frozen nodes. Only the links between nodes fail: clients always
 // reach every node. ChaosRun and History have the checks.
-import { MiniClient } from "../../crash/MiniClient.ts"
-import { Publisher } from "../../crash/clients.ts"
+import { MiniClient } from "../../product/crash/MiniClient.ts"
+import { Publisher } from "../../product/crash/clients.ts"
 import { ChaosRun } from "../ChaosRun.ts"
 import type { ClusterNode } from "../ClusterNode.ts"
 import type { Findings } from "../History.ts"

@@ -1,5 +1,5 @@
 // Scripted runs of three simulated nodes. Each one shows a defect that random runs meet only rarely.
-// scenarios.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
+// scenarios.long.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
 import { directoryScenarios } from "./directoryScenarios.ts"
 import { giveBackScenarios } from "./giveBackScenarios.ts"

@@ -1,6 +1,6 @@
 // Makes the files of this folder with a release that writes store format 2:
 // node_modules/.bin/bun test/support/format2/makeFixtures.ts /path/to/that/emqttd
-// Clients bring the broker into each state that it stores, and then it is killed. test/crash/format2.test.ts reads the
+// Clients bring the broker into each state that it stores, and then it is killed. test/product/crash/format2.long.test.ts reads the
 // files. They show what users have on their disks, so never make them with a later release.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"

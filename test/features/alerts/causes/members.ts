@@ -1,0 +1,115 @@
+import { Effect } from "effect"
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { onTestFinished } from "vitest"
+import { clocksDiffer, linkRefused, memberDown, memberStopped } from "../../../../src/cluster/alerts.ts"
+import { settingsDiffer } from "../../../../src/manage/config/alerts.ts"
+import { watchIncomplete } from "../../../../src/features/devices/watches/alerts.ts"
+import { patch } from "../../../manage/config/calls.ts"
+import { adminCall } from "../../../support/adminCall.ts"
+import { eventually } from "../../../support/eventually.ts"
+import { fromToml } from "../../../support/fromToml.ts"
+import type { InnerBroker } from "../../../support/innerBroker.ts"
+import type { Cause, Scene } from "../Cause.ts"
+
+/** The settings of members on socket files. */
+const newCluster = (toml = "") => {
+  const folder = mkdtempSync(join(tmpdir(), "emqttd-members-"))
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
+  const addressOf = (name: string) => `unix:${join(folder, `${name}.sock`)}`
+  return (name: string, ...peers: ReadonlyArray<string>) =>
+    fromToml(
+      `http.enabled = false\nlisteners.ws.enabled = false\ncluster.peers = ${
+        JSON.stringify(peers.map(addressOf))
+      }\n${toml}`,
+      {
+        "node.name": `${name}@t`,
+        "cluster.listen": addressOf(name),
+        "cluster.max_backoff": "200ms"
+      }
+    )
+}
+
+const linked = ({ broker }: InnerBroker) =>
+  eventually("the link is up", () => broker.clusteredNode?.introductions.details.has("b@t") === true)
+
+const startPair = async ({ start, startOther }: Scene, toml = "") => {
+  const member = newCluster(toml)
+  const [a, b] = [await start(member("a")), await startOther(member("b", "a"))]
+  await linked(a)
+  return { a, b, restart: () => startOther(() => member("b", "a")(b.broker.currentSettings)) }
+}
+
+export const causes: ReadonlyArray<Cause> = [{
+  kind: memberDown,
+  cause: async (scene) => {
+    const { b, restart } = await startPair(scene)
+    // Without a goodbye, as after a crash.
+    Object.assign(b.broker.clusteredNode?.membership ?? {}, { goAway: () => {} })
+    await b.end()
+    return { subject: "b@t", message: /^The link is down: /, end: restart }
+  }
+}, {
+  kind: memberStopped,
+  cause: async (scene) => {
+    const { b, restart } = await startPair(scene)
+    await Effect.runPromise(b.broker.shutdown)
+    await b.end()
+    return { subject: "b@t", message: /^The link is down: /, end: restart }
+  }
+}, {
+  kind: watchIncomplete,
+  cause: async (scene) => {
+    const { b, restart } = await startPair(scene, `[watches.home]\ndevices = ["pump-*"]\noffline_for = "1d"`)
+    await b.connect(5, { clientId: "pump-1", keepalive: 0 })
+    await adminCall(b, "GET", "/api/v1/watches")
+    await b.end()
+    return { subject: "home", message: /cannot see 1 device of b@t/, end: restart }
+  }
+}, {
+  kind: linkRefused,
+  cause: async ({ pass, start, startOther }) => {
+    const member = newCluster()
+    const withOwnSettings = async () => {
+      const alone = await startOther(fromToml("http.enabled = false\nlisteners.ws.enabled = false"))
+      await patch(alone, { set: { "limits.message_rate": 100 } })
+      await alone.end()
+      return alone.broker.currentSettings
+    }
+    const [ofA, ofB] = [await withOwnSettings(), await withOwnSettings()]
+    await start(() => member("a")(ofA))
+    const b = await startOther(() => member("b", "a")(ofB))
+    const end = async () => {
+      await b.end()
+      await pass(60 * 60_000)
+    }
+    return { subject: "b@t", message: /^The link is refused: .*prepare-join/, end }
+  }
+}, {
+  kind: clocksDiffer,
+  cause: async (scene) => {
+    const { a } = await startPair(scene)
+    // Both members have the system clock of this process.
+    const options = a.broker.clusteredNode?.clocks["options"]
+    const { read } = options
+    options.read = () => ({ ...read(), system: read().system + 90_000 })
+    await scene.pass(10_000)
+    const end = () => {
+      options.read = read
+      return scene.pass(10_000)
+    }
+    return { subject: "clocks of a@t and b@t", message: /^The first is \d+ seconds ahead/, end }
+  }
+}, {
+  kind: settingsDiffer,
+  cause: async (scene) => {
+    const { a, b } = await startPair(scene)
+    await patch(a, { set: { "devices.max_devices": 5_000 } })
+    // The introduction of a member of the previous release.
+    const settings = new Map([["admin.stored_settings", "on"]])
+    b.broker.clusteredNode?.cluster.post(() => b.broker.clusteredNode?.introductions.change({ settings }))
+    const end = () => adminCall(a, "PATCH", "/api/v1/config", { unset: ["devices.max_devices"] })
+    return { subject: "release of b@t", message: /^Its release does not know devices\.max_devices/, end }
+  }
+}]

@@ -1,0 +1,92 @@
+import { assert } from "@effect/vitest"
+import { Effect } from "effect"
+import { limitReached } from "../../../../src/broker/listener/alerts.ts"
+import { clockNotSet, clockStepped, partDown } from "../../../../src/manage/node/alerts.ts"
+import { defect } from "../../../../src/metrics/generalAlerts.ts"
+import { abandonedQueue, longQueue } from "../../../../src/broker/session/alerts.ts"
+import { adminCall } from "../../../support/adminCall.ts"
+import { eventually } from "../../../support/eventually.ts"
+import type { Cause, Scene } from "../Cause.ts"
+
+const day = 86_400_000
+
+const fillQueue = async ({ start }: Scene, capacity = 1_000) => {
+  const inner = await start((all) => ({ ...all, queue: { ...all.queue, capacity } }))
+  const properties = { sessionExpiryInterval: 30 * 86_400 }
+  const sleeper = await inner.connect(5, { clientId: "sleeper", clean: false, properties })
+  await sleeper.subscribe("t", 1)
+  await sleeper.disconnect()
+  const publisher = await inner.connect(4)
+  for (let messageId = 1; messageId <= 500; messageId++) {
+    publisher.send({ cmd: "publish", topic: "t", payload: "x", qos: 1, messageId })
+  }
+  const end = () => adminCall(inner, "DELETE", "/api/v1/sessions/sleeper")
+  return { subject: "sleeper", count: 500, message: /^500 messages wait, because the client is away/, end }
+}
+
+export const causes: ReadonlyArray<Cause> = [{
+  kind: defect,
+  cause: async ({ start }) => {
+    const { scheduler } = (await start()).broker.services
+    scheduler.enqueue({ run: () => assert.fail("a bug") })
+    return { count: 1 }
+  }
+}, {
+  kind: partDown,
+  cause: async ({ start }) => {
+    const { broker } = await start()
+    let isBroken = true
+    const run = Effect.suspend(() => isBroken ? Effect.die("a bug") : Effect.never)
+    broker["root"].startChild({ id: "a part", kind: "worker", restart: "permanent", start: run })
+    return { message: /a part is restarting/, end: () => isBroken = false }
+  }
+}, {
+  // All tests of a process share its system clock. test/product/state/contract.long.test.ts changes that of a broker process.
+  kind: clockNotSet,
+  cause: async ({ start }) => {
+    const { clock } = (await start()).broker.services.scheduler
+    let isSet = false
+    Object.defineProperty(clock, "isSystemSet", { get: () => isSet })
+    return { message: /^It is not set/, end: () => isSet = true }
+  }
+}, {
+  kind: clockStepped,
+  cause: async ({ pass, start }) => {
+    const { clock } = (await start()).broker.services.scheduler
+    // The system clock does not follow, so this looks like a step. The later ones of this test must not count.
+    await pass(60_000)
+    await eventually("the broker sees the step", () => clock.lastStep !== undefined)
+    const { lastStep } = clock
+    Object.defineProperty(clock, "lastStep", { get: () => lastStep, set: () => {} })
+    return { message: /^It was set back by 60 seconds/, end: () => pass(day) }
+  }
+}, {
+  kind: limitReached,
+  cause: async ({ pass, start }) => {
+    const { connect } = await start((all) => ({
+      ...all,
+      listeners: all.listeners.map((one) => ({ ...one, maxConnections: 1 }))
+    }))
+    const first = await connect(5, { keepalive: 0 })
+    await connect(5).catch(() => {})
+    const end = async () => {
+      await first.disconnect()
+      await pass(60_000)
+    }
+    return { subject: "listeners.tcp.max_connections", message: /^The broker has refused 1 client/, end }
+  }
+}, {
+  kind: longQueue,
+  cause: fillQueue
+}, {
+  kind: abandonedQueue,
+  name: "a phone that is away",
+  cause: (scene) => fillQueue(scene, 0)
+}, {
+  kind: abandonedQueue,
+  cause: async (scene) => {
+    const caused = await fillQueue(scene)
+    await scene.pass(8 * day)
+    return caused
+  }
+}]

@@ -1,0 +1,38 @@
+import { watchDefaults, type WatchSettings } from "../../../../src/features/devices/settings/watches.ts"
+import type { Settings } from "../../../../src/config/Settings.ts"
+import { deviceMissing, topicSilent, watchFull } from "../../../../src/features/devices/watches/alerts.ts"
+import type { Cause } from "../Cause.ts"
+
+const watching = (watch: Partial<WatchSettings>) => (settings: Settings): Settings => ({
+  ...settings,
+  watches: [{ ...watchDefaults, name: "home", ...watch }]
+})
+
+export const causes: ReadonlyArray<Cause> = [{
+  kind: deviceMissing,
+  cause: async ({ pass, start }) => {
+    const inner = await start(watching({ devices: ["pump"], offlineMillis: 30_000 }))
+    await (await inner.connect(5, { clientId: "pump" })).disconnect()
+    await pass(60_000)
+    const end = () => inner.connect(5, { clientId: "pump", keepalive: 0 })
+    return { subject: "pump", message: /^The device pump is offline since /, end }
+  }
+}, {
+  kind: topicSilent,
+  cause: async ({ pass, start }) => {
+    const inner = await start(watching({ topics: ["home/+"], silentMillis: 30_000 }))
+    const gateway = await inner.connect(5, { keepalive: 0 })
+    await gateway.publish("home/door", "open", { qos: 1, retain: true })
+    await pass(60_000)
+    const end = () => gateway.publish("home/door", "", { qos: 1, retain: true })
+    return { subject: "home/door", message: /^The topic home\/door has had no message since /, end }
+  }
+}, {
+  kind: watchFull,
+  cause: async ({ start }) => {
+    const inner = await start(watching({ topics: ["#"], silentMillis: 86_400_000, maxTopics: 1 }))
+    const gateway = await inner.connect(5)
+    for (const topic of ["a", "b", "a", "c"]) await gateway.publish(topic, "x", { qos: 1 })
+    return { subject: "home", message: /max_topics/, count: 2 }
+  }
+}]

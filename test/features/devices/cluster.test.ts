@@ -1,0 +1,73 @@
+// A device is in the list of one node: after a move, a split, a restart and a leave.
+import { Effect } from "effect"
+import { expect, it, onTestFinished } from "vitest"
+import { leave } from "../alerts/logins.ts"
+import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
+import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
+
+const start = async (...names) => {
+  const cluster = new BrokerCluster(withHttp)
+  onTestFinished(() => cluster.stop())
+  const holders = (clientId) =>
+    [...cluster.nodes.values()].filter(({ broker }) => broker.devices.find(clientId)).map(({ name }) => name).join()
+  const isOnlyOn = (name, clientId = "meter") => until(`only ${name} has ${clientId}`, () => holders(clientId) === name)
+  return { cluster, isOnlyOn, nodes: await cluster.start(...names) }
+}
+
+const visit = async (node, clientId = "meter", topic = "t") => {
+  const client = await node.connect(5, { clientId })
+  await client.publish(topic, "x", { qos: 1 })
+  await leave(node, client)
+}
+
+it("a device that moves is listed once, with its first time and its last message", async () => {
+  const { isOnlyOn, nodes: [a, b, c] } = await start("a", "b", "c")
+  const api = new ApiClient(c.broker)
+  await visit(a)
+  const { firstSeenAt } = a.broker.devices.find("meter")
+  await b.connect(5, { clientId: "meter" })
+  await isOnlyOn("b")
+  await api.call("PUT", "/api/v1/devices/meter", { body: { display_name: "Boiler" } })
+  await isOnlyOn("b")
+  const { devices } = (await api.call("GET", "/api/v1/devices")).body
+  expect(devices).toMatchObject([{ node: "b", state: "online", last_topic: "t" }])
+  expect(Math.abs(devices[0].first_seen_at - firstSeenAt)).toBeLessThan(1_000)
+  await a.connect(5, { clientId: "meter" })
+  await isOnlyOn("a")
+  const csv = await fetch(`${api.url}/api/v1/devices/export/csv`, {
+    headers: { authorization: `Basic ${btoa("viewer:secret")}` }
+  })
+  expect(await csv.text()).toMatch(/^client_id,.*\r\nmeter,\w*,online,.*\r\n$/)
+})
+
+it("a named device moves to the node of its first connection, and a refusal finds it", async () => {
+  const { isOnlyOn, nodes: [a, b] } = await start("a", "b")
+  await new ApiClient(a.broker).call("PUT", "/api/v1/devices/meter", { body: { note: "new" } })
+  await visit(b)
+  await isOnlyOn("b")
+  a.broker.services.log.history.recordByAddress("meter", "", { event: "refused", peer: "127.0.0.1:1", reason: "no" })
+  await until("it is refused", () => b.broker.devices.find("meter").isRefused)
+})
+
+it("the later connection wins after a split", async () => {
+  const { cluster, isOnlyOn, nodes: [a, b] } = await start("a", "b")
+  const heal = await cluster.part("a", "b")
+  await visit(a, "to-b", "old")
+  await visit(b, "to-a", "old")
+  await until("time has passed", ((from) => () => performance.now() > from + 20)(performance.now()))
+  await visit(b, "to-b", "new")
+  await visit(a, "to-a", "new")
+  await heal()
+  await isOnlyOn("a", "to-a")
+  await isOnlyOn("b", "to-b")
+  expect(b.broker.devices.find("to-b").record(0)).toMatchObject({ topic: "new", is_established: true })
+})
+
+it("a leave moves the devices, also the connected ones", async () => {
+  const { cluster, isOnlyOn, nodes: [a] } = await start("a", "b")
+  await a.connect(5, { clientId: "meter" })
+  expect(await Effect.runPromise(a.broker.clusteredNode.leave([]))).toEqual([])
+  await isOnlyOn("b")
+  await cluster.kill("b")
+  expect((await cluster.startOne("b")).broker.devices.find("meter").isOnline).toBe(false)
+})

@@ -1,0 +1,132 @@
+// The pages about topics, sessions, limits and migration work as they stand there.
+import { assert, it } from "@effect/vitest"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { expect } from "vitest"
+import { mosquittoMissing } from "../../../support/Mosquitto.ts"
+import { canRunGuides, Guide } from "./Guide.ts"
+
+const withMosquitto = mosquittoMissing === undefined ? canRunGuides : { skip: true, ...canRunGuides }
+
+const write = (guide: Guide, files: Readonly<Record<string, string>>): void => {
+  for (const [name, text] of Object.entries(files)) {
+    const file = path.join(guide.folder, name)
+    fs.mkdirSync(path.dirname(file), { recursive: true })
+    fs.writeFileSync(file, text)
+  }
+}
+
+/** Starts Mosquitto with a retained message of ann, and defines the shell function `stop`. */
+const oldBroker = (guide: Guide, settings: string, topic: string, stop: string) =>
+  guide.shell(`mosquitto -c ${settings} &
+    old=$!
+    ${stop}() { kill $old; wait $old; }
+    eventually mosquitto_pub -u ann -P PASSWORD -q 1 -r -t ${topic} -m kept`)
+
+it("Mosquitto's users, access rules and retained messages move", withMosquitto, async () => {
+  const guide = new Guide("docs/guides/from-mosquitto.md")
+  write(guide, {
+    "old/mosquitto.conf": `user root
+persistence true
+persistence_location ${guide.folder}/old/
+include_dir /etc/mosquitto/conf.d
+`,
+    "old/conf.d/home.conf": "listener 1883\npassword_file /etc/mosquitto/passwd\nacl_file /etc/mosquitto/acl\n",
+    "old/acl": "user ann\ntopic readwrite home/#\n"
+  })
+  // Only the guide's shell sees this mount.
+  await guide.shell("mosquitto_passwd -c -b old/passwd ann PASSWORD; mount --bind old /etc/mosquitto")
+  await oldBroker(guide, "/etc/mosquitto/mosquitto.conf", "home/lamp", "stop_mosquitto")
+  const output = await guide.run()
+  assert.include(output, "home/lamp kept")
+  assert.notInclude(output, "CLOSED")
+  await expect(guide.shell("emqttd pub -t home/a -m 1")).rejects.toThrow("ends with 5")
+  await expect(guide.shell("emqttd pub -u ann -P wrong -t home/a -m 1")).rejects.toThrow("ends with 4")
+  assert.include(await guide.shell("emqttd pub -V 5 -q 1 -u ann -P PASSWORD -t a -m 1 || true"), "not authorized")
+})
+
+it("the settings, access rules and retained messages of EMQX move", withMosquitto, async () => {
+  const guide = new Guide("docs/guides/from-emqx.md")
+  write(guide, {
+    "emqx/etc/emqx.conf": `node { name = "emqx@127.0.0.1", cookie = "secret", data_dir = "data" }\n`,
+    "emqx/data/configs/cluster.hocon": `authentication = [{ mechanism = password_based, backend = built_in_database }]
+authorization { no_match = deny, sources = [{ type = file, path = "data/authz/acl.conf" }] }
+`,
+    "emqx/data/authz/acl.conf": `{allow, {username, "ann"}, all, ["plant/#"]}.\n{deny, all}.\n`,
+    "old.conf": "user root\nlistener 1883\nallow_anonymous true\n"
+  })
+  await oldBroker(guide, "old.conf", "plant/valve", "stop_old_broker")
+  const output = await guide.run()
+  assert.include(output, "no client can connect: users are not converted; write authentication.links")
+  assert.include(output, "plant/valve kept")
+  await expect(guide.shell("emqttd pub -t plant/a -m 1")).rejects.toThrow("ends with 5")
+  assert.include(await guide.shell("emqttd pub -V 5 -q 1 -u ann -P PASSWORD -t a -m 1 || true"), "not authorized")
+})
+
+it("tenants have their own topics, sessions and quotas", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/tenants.md")
+  assert.include(await guide.run("Suspend or remove a tenant"), "tenants/acme/plant/temp 21")
+  await guide.shell("device pub -u acme/dev1 -P PASSWORD -q 1 -r -t tenants/globex/plant/temp -m 0")
+  assert.include(await guide.shell("device sub -u globex/dev1 -P PASSWORD -t plant/temp -v -C 1"), "plant/temp 35")
+  const subscribe = (tenant: string) =>
+    guide.shell(`device sub -d -V 5 -u ${tenant}/dev1 -P PASSWORD $(printf -- '-t t%s ' {1..201}) -E`)
+  assert.match(await subscribe("acme"), /Subscribed.* 151/)
+  assert.notMatch(await subscribe("globex"), /Subscribed.* 151/)
+  const shown = await guide.shell("emqttd ctl tenants show globex")
+  assert.match(shown, /^defaults .*connections=100/m)
+  assert.notInclude(shown, "subscriptions=200")
+  assert.match(await guide.shell("cat usage.csv"), /,acme,/)
+  await guide.run()
+  await expect(guide.shell("device pub -u globex/dev1 -P PASSWORD -t a -m 1")).rejects.toThrow("ends with 4")
+})
+
+it("a delayed message arrives, and a cancelled one is gone", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/delayed-messages.md")
+  assert.include(await guide.run(), "pump/set off")
+  assert.notInclude(await guide.shell("emqttd ctl delayed list"), "/set")
+})
+
+it("a missing device is found, and a stolen one is gone", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/devices.md")
+  assert.include(await guide.run(), "Delete 1 retained message")
+  assert.notInclude(await guide.shell("emqttd ctl devices list"), "meter-17")
+})
+
+it("the tests with the library pass on Node.js", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/test-with-library.md")
+  // In place of `npm install`: the package's own bundle, without its types and the manual.
+  await guide.shell(`package=$PWD/node_modules/emqttd
+    mkdir -p "$package/packaging"
+    cp "$REPOSITORY/package.json" "$package"
+    cp -r "$REPOSITORY/packaging/npm" "$package/packaging"
+    ln -s "$REPOSITORY/node_modules/mqtt" node_modules/
+    (cd "$REPOSITORY" && node_modules/.bin/bun -e "
+      import { writeBundle } from './scripts/release/npm/writeBundle.ts'
+      await writeBundle('$package/dist/npm')")`)
+  assert.include(await guide.run(), "fail 0")
+})
+
+it.for([
+  ["docs/concepts/topics.md", "retained", "home/hall/temp"],
+  ["docs/concepts/sessions.md", "sessions", "valve-7"]
+])("%s makes an entry and deletes it", canRunGuides, async ([page = "", list, name = ""]) => {
+  const guide = new Guide(page)
+  await guide.shell("emqttd")
+  assert.include(await guide.run(), name)
+  assert.notInclude(await guide.shell(`emqttd ctl ${list} list`), name)
+})
+
+it("the commands for troubleshooting run", canRunGuides, async () => {
+  const guide = new Guide("docs/operate/troubleshoot.md")
+  await guide.shell("emqttd")
+  await guide.run()
+  assert.isTrue(fs.existsSync(path.join(guide.folder, "emqttd-diagnostics.json")))
+  assert.include(await guide.shell("emqttd ctl log show"), "is ready")
+})
+
+it("the limits are valid, and a ban refuses its client", canRunGuides, async () => {
+  const guide = new Guide("docs/operate/limits.md")
+  await guide.run()
+  await guide.shell("emqttd pub -i meter-17 -t a -m 1")
+  await expect(guide.shell("emqttd pub -u bob -t a -m 1")).rejects.toThrow("ends with 5")
+})

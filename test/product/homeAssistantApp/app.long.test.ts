@@ -1,0 +1,189 @@
+// The glue in the process of a real broker, against the mock of the Supervisor. test/product/platforms/ runs the image.
+import { assert, describe, it } from "@effect/vitest"
+import { spawn } from "node:child_process"
+import { pbkdf2Sync } from "node:crypto"
+import { once } from "node:events"
+import * as fs from "node:fs"
+import { connect } from "node:net"
+import { tmpdir } from "node:os"
+import { dirname } from "node:path"
+import * as tls from "node:tls"
+import { onTestFinished } from "vitest"
+import packageJson from "../../../package.json" with { type: "json" }
+import { brokerSettings } from "../../../packaging/home-assistant/src/brokerSettings.ts"
+import type { Container } from "../../../packaging/home-assistant/src/Container.ts"
+import { passwordFile } from "../../../packaging/home-assistant/src/passwordFile.ts"
+import { onlyIf } from "../../support/applicable.ts"
+import { brokerProgram } from "../../support/brokerCommand.ts"
+import { certificates } from "../../support/certificates.ts"
+import { eventually } from "../../support/eventually.ts"
+import { freePort } from "../../support/freePort.ts"
+import { ended } from "../../support/serverProcess.ts"
+import { connack, connectAs, retainedOf, roleOf } from "./clients.ts"
+import { appConfig, appFolder, MockSupervisor } from "./MockSupervisor.ts"
+
+const prepare = async () => {
+  const root = fs.mkdtempSync(`${tmpdir()}/emqttd-app-`)
+  const supervisor = new MockSupervisor()
+  const port = await freePort(5)
+  const container: Container = {
+    data: `${root}/data`,
+    ssl: `${root}/ssl`,
+    share: `${root}/share`,
+    memory: root,
+    emqttd: [brokerProgram.command, ...brokerProgram.args],
+    supervisorUrl: supervisor.server.url.origin,
+    ingressAddress: "127.0.0.2",
+    host: "localhost",
+    address: "127.0.0.1",
+    ports: { tcp: port, ws: port + 1, tls: port + 2, wss: port + 3, http: port + 4 }
+  }
+  const put = (name: string, text: string | Buffer) => {
+    fs.mkdirSync(dirname(`${root}/${name}`), { recursive: true })
+    fs.writeFileSync(`${root}/${name}`, text)
+  }
+  put("main.ts", `await (await import("${appFolder}/src/startApp.ts")).startApp(${JSON.stringify(container)})`)
+  onTestFinished(() => {
+    void supervisor.server.stop(true)
+    fs.rmSync(root, { recursive: true })
+  })
+  const launch = (options: object) => {
+    put("data/options.json", JSON.stringify({ ...appConfig().options, ...options }))
+    const env = {
+      BUN_OPTIONS: `--preload=${root}/main.ts`,
+      EMQTTD_CONFIG: `${root}/emqttd.yaml`,
+      SUPERVISOR_TOKEN: supervisor.token
+    }
+    const app = { child: spawn(brokerProgram.command, [...brokerProgram.args], { env }), log: "" }
+    for (const stream of [app.child.stdout, app.child.stderr]) stream.on("data", (chunk) => app.log += chunk)
+    onTestFinished(() => ended(app.child, "SIGKILL"))
+    return app
+  }
+  const start = async (options: object = {}, awaited = "find the broker at") => {
+    const app = launch(options)
+    await eventually(awaited, () => app.log.includes(awaited) || (assert.isNull(app.child.exitCode, app.log), false))
+    return app
+  }
+  const mqtt = () => connect(port, "127.0.0.1")
+  const httpFrom = (localAddress: string) => () => connect({ port: port + 4, host: "127.0.0.1", localAddress })
+  return { container, httpFrom, launch, mqtt, put, start, supervisor }
+}
+
+describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "Bun" in globalThis), () => {
+  it("has the version of the broker", () => assert.strictEqual(appConfig().version, packageJson.version))
+
+  it("announces itself, and follows Home Assistant's users, roles and outages", async () => {
+    const { container, httpFrom, mqtt, start, supervisor } = await prepare()
+    supervisor.service = { host: "core-mosquitto" }
+    await start({ logins: [{ username: "meter", password: "meter-password" }] })
+    for (
+      const [found, username] of [[supervisor.discovery, "homeassistant"], [supervisor.service, "addons"]] as const
+    ) {
+      assert.include(found, { host: "localhost", port: container.ports.tcp, username })
+      assert.strictEqual(await connack(mqtt, username, found!.password), 0)
+    }
+    assert.deepStrictEqual(
+      [await connack(mqtt, "plug"), await connack(mqtt, "lamp", "wrong"), await connack(mqtt)],
+      [0, 0x86, 0x87]
+    )
+
+    const ingress = httpFrom("127.0.0.2")
+    const hasRole = (user: string, role: string) =>
+      eventually(`${user}: ${role}`, async () => await roleOf(ingress, user) === role)
+    await hasRole("admin", "administrator")
+    assert.strictEqual(await roleOf(ingress, "owner"), "administrator")
+    for (const user of ["plug", "former", "unknown"]) assert.strictEqual(await roleOf(ingress, user), "401")
+    assert.strictEqual(await roleOf(ingress, "plug", "x-remote-user-id: id-admin"), "401")
+    assert.strictEqual(await roleOf(httpFrom("127.0.0.3"), "admin"), "closed")
+    supervisor.setGroup("admin", "system-users")
+    await hasRole("admin", "401")
+
+    supervisor.setCoreRunning(false)
+    await hasRole("owner", "401")
+    assert.deepStrictEqual(
+      [await connack(mqtt, "lamp"), await connack(mqtt, "plug"), await connack(mqtt, "meter")],
+      [0x88, 0, 0]
+    )
+    supervisor.afterAuth = () => supervisor.setCoreRunning(true)
+    assert.strictEqual(await connack(mqtt, "lamp"), 0x88, "Home Assistant came back after the Supervisor's refusal")
+    assert.strictEqual(await connack(mqtt, "lamp"), 0)
+    await hasRole("owner", "administrator")
+    supervisor.isReady = false
+    assert.strictEqual(await connack(mqtt, "admin"), 0x88)
+  })
+
+  it("applies require_certificate, a pre-hashed password and Mosquitto's ACL file", async () => {
+    const { container, mqtt, put, start, supervisor } = await prepare()
+    const pem = (name: string) => fs.readFileSync(certificates().file(name))
+    put("ssl/fullchain.pem", pem("server.crt"))
+    put("ssl/privkey.pem", pem("server.key"))
+    put("ssl/ca.pem", pem("ca.crt"))
+    put("share/mosquitto/acl.conf", `\uFEFF# ACL\r\nacl_file ${container.share}/acl\r\nlog_type all\r\n`)
+    put("share/acl", "user plug\ntopic readwrite plug/#\n")
+    const hash = pbkdf2Sync("meter-password", "salt-salt-salt-1", 1000, 64, "sha512")
+    const password = `PBKDF2$sha512$1000$${btoa("salt-salt-salt-1")}$${hash.toString("base64")}`
+    await start({
+      logins: [{ username: "meter", password, password_pre_hashed: true }],
+      require_certificate: true,
+      cafile: "ca.pem",
+      customize: { active: true, folder: "mosquitto" }
+    })
+    const overTls = (more: object) => () =>
+      tls.connect({ port: container.ports.tls, host: "127.0.0.1", servername: "localhost", ca: pem("ca.crt"), ...more })
+    const certified = overTls({ cert: pem("client.crt"), key: pem("client.key") })
+    assert.strictEqual(await connack(certified, "meter"), 0)
+    assert.strictEqual(await connack(certified, "meter", "wrong"), 0x86)
+    assert.notStrictEqual(await connack(overTls({}), "meter"), 0)
+
+    const plug = await connectAs(mqtt, { username: "PLUG", password: "plug-password" })
+    const home = await connectAs(mqtt, supervisor.discovery!)
+    await plug.publishAsync("plug/state", "on", { qos: 1 })
+    assert.strictEqual(await plug.publishAsync("door/set", "", { qos: 1 }).catch(({ code }) => code), 0x87)
+    await home.publishAsync("door/set", "", { qos: 1 })
+    await Promise.all([plug.endAsync(), home.endAsync()])
+  })
+
+  it("copies the retained messages of the app that provides the service, once", async () => {
+    const [former, next] = [await prepare(), await prepare()]
+    const refused = next.launch({ copy_retained: true })
+    assert.strictEqual((await once(refused.child, "close"))[0], 78)
+    assert.include(refused.log, "no other app provides the service")
+
+    await former.start()
+    const source = await connectAs(former.mqtt, former.supervisor.service!)
+    await source.publishAsync("door/state", "open", { qos: 1, retain: true })
+    await source.endAsync()
+    next.supervisor.service = { ...former.supervisor.service, host: "127.0.0.1" }
+    await ended((await next.start({ copy_retained: true })).child, "SIGTERM")
+    const login = next.supervisor.discovery!
+    await next.start({ copy_retained: true })
+    assert.deepStrictEqual(await retainedOf(await connectAs(next.mqtt, login), "door/#"), { "door/state": "open" })
+  })
+
+  it("refuses options that it cannot honour, and maps the log options", async () => {
+    const { container, put } = await prepare()
+    const settings = (options: object) => brokerSettings({ ...appConfig().options, ...options }, container, "")
+    assert.throws(() => settings({ require_certificate: true }), /fullchain.pem is missing/)
+    assert.hasAllKeys(settings({}).listeners, ["tcp", "ws"])
+    for (const name of ["fullchain", "privkey"]) put(`ssl/${name}.pem`, "")
+    assert.throws(() => settings({ require_certificate: true }), /needs the option cafile/)
+
+    const customize = { active: true, folder: "own" }
+    assert.throws(() => settings({ customize }), /does not exist/)
+    put("share/own/a.conf", "acl_file a\ncrlfile /ssl/crl.pem\n")
+    assert.throws(() => settings({ customize }), /a\.conf:2: crlfile is not supported/)
+    put("share/own/a.conf", "acl_file a\nacl_file b\n")
+    assert.throws(() => settings({ customize }), /a\.conf:2: acl_file occurs twice/)
+
+    const levels = [{}, { debug: true }, { log_type: ["error", "warning"] }, { log_dest: ["none"] }]
+    assert.deepStrictEqual(levels.map((one) => settings(one).log.level), [undefined, "debug", "warning", "error"])
+    assert.deepStrictEqual(settings({}).home_assistant, { discovery: true })
+    assert.deepStrictEqual(settings({ broker_entities: false }).home_assistant, { discovery: false })
+
+    const hashed = { password: "$6$a$b:superuser", password_pre_hashed: true }
+    for (const wrong of [{ username: "addons" }, { username: "#a" }, { username: "a\nb" }, { password: "" }, hashed]) {
+      const logins = [{ username: "a", password: "b", ...wrong }]
+      assert.throws(() => passwordFile({ homeassistant: "1", addons: "2" }, logins), /^option logins/)
+    }
+  })
+})

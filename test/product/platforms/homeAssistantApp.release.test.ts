@@ -1,0 +1,220 @@
+// The app for Home Assistant: its branch with the Supervisor's schemas, and its image under Podman. The container has
+// the Supervisor's network, inside the enclosure. There the Supervisor's address leads to the mock.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import * as fs from "node:fs"
+import { connect } from "node:net"
+import { setTimeout as delay } from "node:timers/promises"
+import * as tls from "node:tls"
+import { connack, connectAs, type Dial, httpGet, retainedOf, roleOf } from "../homeAssistantApp/clients.ts"
+import { type AppConfig, appConfig, appFolder, MockSupervisor } from "../homeAssistantApp/MockSupervisor.ts"
+import { projectRoot } from "../../support/brokerCommand.ts"
+import { eventually } from "../../support/eventually.ts"
+import { condaProgram, untilSocket } from "../../support/serverProcess.ts"
+import { certify } from "../../support/TestPki.ts"
+import { supervisorSource } from "./support/cached.ts"
+import { canEnclose, Enclosure, outputOf } from "./support/Enclosure.ts"
+import { login, losesNothing } from "./support/losesNothing.ts"
+import { setUpPodman } from "./support/setUpPodman.ts"
+
+const addresses = { gateway: "172.30.32.1", supervisor: "172.30.32.2", app: "172.30.33.1", otherApp: "172.30.33.2" }
+const host = "0123abcd-emqttd"
+
+/** Anonymous memory, with TLS and the entities. The app has about 45 MiB, and the rest is for the noise of the collector. */
+const idleMiB = 52
+
+describe("the app for Home Assistant", canEnclose, () => {
+  let config: AppConfig
+  let enclosure: Enclosure
+  let supervisor: MockSupervisor
+  let environment: Record<string, string> = {}
+  let ingress: Dial
+  const run = (command: string) => outputOf(enclosure.spawn(command, environment))
+  const put = (name: string, text: string) => fs.writeFileSync(`${enclosure.folder}/${name}`, text)
+  const mqtt = () => connect(enclosure.mqttSocket)
+  const inspect = (field: string) => run(`podman inspect --format '{{${field}}}' app`)
+
+  const relay = async (port: number, from: keyof typeof addresses): Promise<Dial> => {
+    const socket = `${enclosure.folder}/${from}-${port}.sock`
+    const target = `TCP:${addresses.app}:${port},bind=${addresses[from]}`
+    await untilSocket(enclosure.spawn(`socat UNIX-LISTEN:${socket},fork ${target} 2>/dev/null`), socket)
+    return () => connect(socket)
+  }
+  const putCertificate = (name: string) => {
+    const { cert, key } = certify(name, { isCa: false })
+    put("ssl/fullchain.pem", cert)
+    put("ssl/privkey.pem", key)
+  }
+  /** Like the Supervisor, this makes a new container for each start. */
+  const start = async () => {
+    supervisor.service = undefined
+    put("data/options.json", JSON.stringify({ ...config.options, logins: [login] }))
+    const maps = config.map.map(({ type }) => `-v "$PWD/${type}:/${type}:ro"`).join(" ")
+    const ports = Object.entries(config.ports).map(([inner, outer]) => `-p ${outer}:${inner}`).join(" ")
+    await run(`podman run -d --name app --init --hostname ${host} --network hassio --ip ${addresses.app} ${ports} \
+      --add-host supervisor:${addresses.supervisor} -e SUPERVISOR_TOKEN=${supervisor.token} \
+      ${config.tmpfs ? "--tmpfs /tmp" : ""} -v "$PWD/data:/data" ${maps} app`)
+    await eventually("the app provides the service", () => supervisor.service !== undefined)
+      .catch(async () => assert.fail(await run("podman logs app")))
+  }
+  const stop = async () => {
+    await run(`podman stop --time ${config.timeout} app`)
+    assert.strictEqual(await inspect(".State.ExitCode"), "0", await run("podman logs app"))
+    await run("podman rm app")
+  }
+  const kill = () => run("podman kill app; podman rm --force app")
+  const hook = (name: "backup_pre" | "backup_post") => run(`podman exec app ${config[name]}`)
+  const archive = () =>
+    run(`tar -cf backup.tar --exclude=${config.backup_exclude.join(" --exclude=")} data || [ $? = 1 ]`)
+  const restore = () => run("rm -r data; tar -xf backup.tar")
+  const setDoor = async (state: string) => {
+    const client = await connectAs(mqtt, login)
+    await client.publishAsync("door", state, { qos: 1, retain: true })
+    await client.endAsync()
+  }
+  const door = async () => (await retainedOf(await connectAs(mqtt, login), "door"))["door"]
+
+  beforeAll(async () => {
+    config = appConfig()
+    enclosure = await Enclosure.open()
+    environment = await setUpPodman(enclosure)
+    supervisor = new MockSupervisor(`${enclosure.folder}/supervisor.sock`)
+    const build = "podman build --pull-never --network=none --format docker"
+    await run(`mkdir data ssl share
+      ${build} -f '${projectRoot}/packaging/Dockerfile' -t broker '${projectRoot}'
+      ${build} --build-arg BASE=localhost/broker --build-arg VERSION=${config.version} -t app '${appFolder}'
+      podman network create --disable-dns --subnet 172.30.32.0/23 --gateway ${addresses.gateway} hassio
+      ip address add ${addresses.supervisor}/32 dev lo
+      ip address add ${addresses.otherApp}/32 dev lo`)
+    enclosure.spawn(`socat TCP-LISTEN:80,bind=${addresses.supervisor},fork UNIX:supervisor.sock 2>/dev/null`)
+    ingress = await relay(config.ingress_port, "supervisor")
+    putCertificate("first")
+    await start()
+  }, 1_800_000)
+  afterAll(async () => {
+    await supervisor?.server.stop(true)
+    await enclosure?.close()
+  })
+
+  it("publishes a branch that the Supervisor's schemas accept", async () => {
+    const source = await supervisorSource()
+    const page = fs.readFileSync(`${projectRoot}/docs/reference/home-assistant-app.md`, "utf8")
+    const [, url, branch] = /`(https:\S+#(\S+))`/.exec(page) ?? []
+    const { jobs } = Bun.YAML.parse(fs.readFileSync(`${projectRoot}/.github/workflows/release.yml`, "utf8")) as {
+      readonly jobs: Record<string, { readonly steps: ReadonlyArray<{ readonly run?: string }> }>
+    }
+    await run(`git init -q --bare remote.git
+      git config --global safe.directory '*'
+      gh() { :; }
+      GITHUB_SERVER_URL=$PWD GITHUB_REPOSITORY=remote.git
+      (cd '${projectRoot}'; ${jobs["home-assistant"]?.steps.at(-1)?.run})
+      git clone -q --depth 1 --branch ${branch} "file://$PWD/remote.git" store`)
+    const options = await run(`PYTHONPATH='${source}:${source}/packages' '${condaProgram("python", "python")}' \
+      '${import.meta.dirname}/checkAppRepository.py' store '${url}'`)
+    assert.deepStrictEqual(JSON.parse(options), config.options)
+  })
+
+  it("has the label of its version, and neither a health check nor a volume", async () => {
+    const [{ Config }] = JSON.parse(await run("podman inspect app --type container"))
+    assert.strictEqual(Config.Labels["io.hass.version"], config.version)
+    assert.isNotOk(Config.Healthcheck)
+    assert.notInclude(await inspect("json .Mounts"), "/var/lib/emqttd")
+  })
+
+  it("announces logins that work, and asks a device to retry while Home Assistant is down", async () => {
+    for (const found of [supervisor.discovery!, supervisor.service!]) {
+      assert.include(found, { host, port: 1883 })
+      assert.strictEqual(await connack(mqtt, found.username, found.password), 0)
+    }
+    assert.deepStrictEqual([await connack(mqtt, "plug"), await connack(mqtt, "lamp", "wrong")], [0, 0x86])
+    supervisor.setCoreRunning(false)
+    assert.strictEqual(await connack(mqtt, "lamp"), 0x88)
+    await eventually("the dashboard asks for a login", async () => await roleOf(ingress, "admin") === "401")
+    supervisor.setCoreRunning(true)
+    assert.strictEqual(await connack(mqtt, "lamp"), 0)
+  })
+
+  it("opens the dashboard only for administrators, and only through ingress", async () => {
+    await eventually("the role is known", async () => await roleOf(ingress, "admin") === "administrator")
+    assert.strictEqual(await roleOf(ingress, "plug"), "401")
+    assert.match(await httpGet(ingress, "/", "Host: my-home.example"), /^HTTP\/1.1 200[^]*frame-ancestors 'self'/)
+    for (const from of ["otherApp", "gateway"] as const) {
+      assert.strictEqual(await roleOf(await relay(config.ingress_port, from), "admin"), "closed")
+    }
+  })
+
+  it("responds to the watchdog", async () => {
+    const [, port, path = ""] = /^http:\/\/\[HOST\]:(\d+)(.*)$/.exec(config.watchdog) ?? []
+    assert.strictEqual(Number(port), config.ingress_port)
+    assert.match(await httpGet(ingress, path), /^HTTP\/1.1 200/)
+  })
+
+  it("serves WebSocket and TLS on Mosquitto's ports, and takes a renewed certificate", async () => {
+    const [ws, secure, wss] = await Promise.all([1884, 8883, 8884].map((port) => relay(port, "gateway")))
+    const overTls = (dial: Dial) => () => tls.connect({ socket: dial(), rejectUnauthorized: false })
+    for (const dial of [ws!, overTls(wss!)]) assert.match(await httpGet(dial, "/mqtt", "Host: a"), /^HTTP\/1.1 4\d\d/)
+    assert.strictEqual(await connack(overTls(secure!), login.username, login.password), 0)
+    putCertificate("renewed")
+    const subject = `openssl s_client -connect ${addresses.app}:8883 </dev/null 2>&1 | grep subject=`
+    await eventually("the new certificate is served", async () => (await run(subject)).includes("renewed"))
+  })
+
+  it("stays within the memory of a small machine, and writes nothing while it is idle", async () => {
+    await stop()
+    await start()
+    const home = await connectAs(mqtt, supervisor.discovery!)
+    const topics = new Set<string>()
+    home.on("message", (topic) => topics.add(topic))
+    await home.subscribeAsync(["homeassistant/#", "emqttd/emqttd/state"])
+    await delay(30_000)
+    const pid = await run(`pgrep --parent ${await inspect(".State.Pid")}`)
+    const traces = () => run("find data -printf '%p %s %T@\\n'; podman logs app; podman diff app")
+    const before = await traces()
+    // Each timer of the glue runs in this time.
+    await delay(70_000)
+    assert.strictEqual(await traces(), before)
+    await home.endAsync()
+    assert.includeMembers([...topics], ["homeassistant/device/emqttd/config", "emqttd/emqttd/state"])
+    assert.strictEqual(await run(`pgrep --parent ${pid} || true`), "")
+    const usedMiB = Number(await run(`awk '/^RssAnon/ { print $2 }' /proc/${pid}/status`)) / 1024
+    assert.isBelow(usedMiB, idleMiB)
+  })
+
+  it("registers the service again after Mosquitto's app has deleted it", async () => {
+    supervisor.service = undefined
+    await eventually("the service is back", () => supervisor.service !== undefined)
+  })
+
+  it("stops cleanly under load", () => losesNothing(enclosure, () => stop().then(start)))
+
+  it("makes a backup under load, and restores it although the copy of the live store is torn", async () => {
+    const { password } = supervisor.discovery!
+    await setDoor("in the backup")
+    await losesNothing(enclosure, () => hook("backup_pre").then(archive).then(() => hook("backup_post")))
+    await setDoor("later")
+    await stop()
+    await restore()
+    await run("head -c 8192 /dev/urandom | dd of=data/broker/store.sqlite conv=notrunc")
+    await start()
+    assert.strictEqual(await door(), "in the backup")
+    assert.strictEqual(supervisor.discovery!.password, password)
+  })
+
+  it("rolls nothing back after a kill during a backup", async () => {
+    await hook("backup_pre")
+    await setDoor("after the snapshot")
+    await kill()
+    await start()
+    assert.strictEqual(await door(), "after the snapshot")
+  })
+
+  it("restores the backup of a stopped app", async () => {
+    await hook("backup_pre")
+    await setDoor("before the stop")
+    await stop()
+    await archive()
+    await restore()
+    await start()
+    assert.strictEqual(await door(), "before the stop")
+    await stop()
+  })
+})
