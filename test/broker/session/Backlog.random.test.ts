@@ -66,7 +66,7 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
   }
   const add = (one: RecordedDelivery) => {
     expected.push(one.message)
-    if (backlog === null) queue.push(one.message, route, one.record)
+    if (backlog === null) queue.push({ message: one.message, route, record: one.record })
     else backlog.add(one)
   }
   const commit = () => {
@@ -77,10 +77,10 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
   }
   const read = () => {
     for (const row of backlog?.take() ?? []) {
-      queue.push(messageOf(row.stored, topics), route, DurableDelivery.stored(row))
+      queue.push({ message: messageOf(row.stored, topics), route, record: DurableDelivery.stored(row) })
     }
     if (backlog?.rest) {
-      for (const { message, record } of backlog.rest) queue.push(message, route, record)
+      for (const { message, record } of backlog.rest) queue.push({ message, route, record })
       backlog.release()
       backlog = null
     }

@@ -28,7 +28,9 @@ const drain = (queue: OutgoingQueue) => {
 describe("OutgoingQueue", () => {
   it("[MQTT-4.6.0-6] first in, first out", () => {
     const queue = new OutgoingQueue(10, "drop_oldest")
-    for (const topic of ["a", "b", "c"]) assert.isUndefined(queue.push(message(topic), route))
+    for (const topic of ["a", "b", "c"]) {
+      assert.isUndefined(queue.push({ message: message(topic), route, record: null }))
+    }
     assert.strictEqual(queue.peek()?.message.topic, "a")
     assert.deepStrictEqual(drain(queue), ["a", "b", "c"])
     assert.strictEqual(queue.size, 0)
@@ -36,19 +38,19 @@ describe("OutgoingQueue", () => {
 
   it("drop_oldest_qos0_first gives up QoS 0 before anything that is owed, then the oldest", () => {
     const queue = new OutgoingQueue(3, "drop_oldest_qos0_first")
-    queue.push(message("a", 1), route)
-    queue.push(message("b", 0), route)
-    queue.push(message("c", 1), route)
-    assert.strictEqual(queue.push(message("d", 1), route)?.message.topic, "b")
+    queue.push({ message: message("a", 1), route, record: null })
+    queue.push({ message: message("b", 0), route, record: null })
+    queue.push({ message: message("c", 1), route, record: null })
+    assert.strictEqual(queue.push({ message: message("d", 1), route, record: null })?.message.topic, "b")
     assert.strictEqual(queue.qos0Size, 0)
-    assert.strictEqual(queue.push(message("e", 1), route)?.message.topic, "a")
+    assert.strictEqual(queue.push({ message: message("e", 1), route, record: null })?.message.topic, "a")
     assert.deepStrictEqual(drain(queue), ["c", "d", "e"])
   })
 
   it("drop_newest keeps what it has", () => {
     const queue = new OutgoingQueue(1, "drop_newest")
-    queue.push(message("a"), route)
-    assert.strictEqual(queue.push(message("b"), route)?.message.topic, "b")
+    queue.push({ message: message("a"), route, record: null })
+    assert.strictEqual(queue.push({ message: message("b"), route, record: null })?.message.topic, "b")
     assert.deepStrictEqual(drain(queue), ["a"])
   })
 
@@ -59,14 +61,14 @@ describe("OutgoingQueue", () => {
       undefined
     )
     const queue = new OutgoingQueue(2, "drop_oldest_qos0_first")
-    queue.push(message("a", 1), route)
-    queue.push(message("b", 2), qos0)
-    assert.strictEqual(queue.push(message("c", 1), route)?.message.topic, "b")
+    queue.push({ message: message("a", 1), route, record: null })
+    queue.push({ message: message("b", 2), route: qos0, record: null })
+    assert.strictEqual(queue.push({ message: message("c", 1), route, record: null })?.message.topic, "b")
   })
 
   it("removeWhere takes out what is not wanted and keeps the order of the rest", () => {
     const queue = new OutgoingQueue(10, "drop_oldest")
-    for (const topic of ["a", "b", "c", "d"]) queue.push(message(topic), route)
+    for (const topic of ["a", "b", "c", "d"]) queue.push({ message: message(topic), route, record: null })
     queue.shift()
     const removed = queue.removeWhere((delivery) => delivery.message.topic === "c")
     assert.deepStrictEqual(removed.map((delivery) => delivery.message.topic), ["c"])
@@ -84,7 +86,7 @@ describe("OutgoingQueue", () => {
         for (let step = 0; step < 150; step++) {
           if (random(3) > 0) {
             const next = message(`t${step}`, random(2) as QoS)
-            const dropped = queue.push(next, route)?.message
+            const dropped = queue.push({ message: next, route, record: null })?.message
             let expected: Message | undefined
             if (model.length < capacity) model.push(next)
             else if (policy === "drop_newest") expected = next

@@ -444,7 +444,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const subscription = session.subscriptions?.get(members.filterOf(session) ?? "")
     if (!isLocalGroup(key) || this.successor !== null || subscription?.group === undefined) return false
     for (const member of members.all) if (!isSession(member) || !(member.isLeaving || member.isFinished)) return false
-    const takesAll = session.outgoing.updateLimits() === undefined
+    const takesAll = session.outgoing.takesNewMessages()
     this.successor = { route: Route.of(session, subscription, { name: subscription.group }), takesAll, done }
     this.wake()
     return true

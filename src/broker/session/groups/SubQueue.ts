@@ -17,7 +17,7 @@ import { DurableState } from "../DurableState.ts"
 import { spillAbsent } from "../outgoing/eviction.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
-import { type QueuedDelivery, surplusFactor } from "../outgoing/OutgoingQueue.ts"
+import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
 import { type QueueLoad, storedSizeOf } from "../outgoing/queueCapacity.ts"
 import type { Audience } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -53,8 +53,8 @@ export class SubQueue implements Subscriber, Waiter {
   private fittedUnder: Limits | null
   private readonly services: SessionServices
   private readonly queue: ParentQueue
-  private readonly allpendingMessages: Allowance
-  private readonly allpendingIntes: Allowance
+  private readonly allowedMessages: Allowance
+  private readonly allowedBytes: Allowance
   private readonly state: DurableState | null
   readonly outgoing: Outgoing
   private readonly route: Route
@@ -75,10 +75,10 @@ export class SubQueue implements Subscriber, Waiter {
       ? new DurableState(journal, journal.nextSession(), 0)
       : null
     this.outgoing = new Outgoing(services, this, this.state, stored?.pending)
-    this.allpendingMessages = new Allowance("capacity", members, this.outgoing)
-    this.allpendingIntes = new Allowance("maxBytes", members, this.outgoing)
+    this.allowedMessages = new Allowance("capacity", members, this.outgoing)
+    this.allowedBytes = new Allowance("maxBytes", members, this.outgoing)
     this.route = routeTo(this, key)
-    this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
+    this.outgoing.queue.liftLimits()
     this.keepLimits()
   }
 
@@ -122,44 +122,33 @@ export class SubQueue implements Subscriber, Waiter {
 
   // --- limits ------------------------------------------------------------------------------------------------------
 
-  /**
-   * Sets the limits for one more message, and returns true if it fits. They never fall below what the sub-queue holds,
-   * because that would drop messages that were acknowledged. Without this call a sub-queue has no limits.
-   */
+  /** Asks the members to cover one more message. Returns true if it fits. Without this call there are no limits. */
   reserve(message: Message, isSponsor?: (member: Member) => boolean): boolean {
-    const { bytes, outgoing: { queue }, size } = this
-    const wanted = bytes + sizeOf(message)
-    queue.maxBytes = Math.max(this.allpendingIntes.request(wanted, isSponsor), Math.min(queue.maxBytes, bytes))
-    const capacity = this.allpendingMessages.request(size + 1, isSponsor)
-    // An empty queue would take one message of any size.
-    queue.capacity = Math.max(queue.maxBytes === 0 ? 0 : capacity, Math.min(queue.capacity, size))
+    const { outgoing, outgoing: { queue }, size } = this
+    const wanted = this.bytes + sizeOf(message)
+    const bytes = this.allowedBytes.request(wanted, isSponsor)
+    queue.followAllowance(outgoing, this.allowedMessages.request(size + 1, isSponsor), bytes)
     if (this.fittedUnder !== this.services.settings.queue) this.keepSurplus()
     return size < queue.capacity && wanted <= queue.maxBytes
   }
 
-  /** See `surplusFactor`. */
   private keepSurplus(): void {
-    const { bytes, outgoing: { queue }, queue: { members }, services: { settings }, size } = this
-    const [capacity, maxBytes] = [members.sum("capacity", this.load), members.sum("maxBytes", this.load)]
-    if (size > capacity) queue.capacity = Math.max(queue.capacity, surplusFactor * capacity)
-    if (bytes > maxBytes) queue.maxBytes = Math.max(queue.maxBytes, surplusFactor * maxBytes)
-    const isBeyond = size > surplusFactor * capacity + (this.outgoing.backlog?.excess ?? 0) ||
-      bytes > surplusFactor * maxBytes
-    queue.whenFull = isBeyond ? "drop_newest" : settings.queue.whenFull
-    if (size <= capacity && bytes <= maxBytes) this.fittedUnder = settings.queue
+    const { load, outgoing, queue: { members } } = this
+    if (outgoing.queue.allowSurplus(outgoing, members.sum("capacity", load), members.sum("maxBytes", load))) return
+    this.fittedUnder = this.services.settings.queue
   }
 
   /** The members cover what the sub-queue holds, as far as they can. */
   cover(): void {
-    this.allpendingMessages.request(this.size)
-    this.allpendingIntes.request(this.bytes)
+    this.allowedMessages.request(this.size)
+    this.allowedBytes.request(this.bytes)
   }
 
   /** Brings the ledger and the accounts of the members up to date. */
   settle(): void {
     this.outgoing.settle()
-    this.allpendingMessages.release(this.size)
-    this.allpendingIntes.release(this.bytes)
+    this.allowedMessages.release(this.size)
+    this.allowedBytes.release(this.bytes)
   }
 
   /** From now on the queue may hold as much as this sub-queue has now. */
@@ -169,8 +158,8 @@ export class SubQueue implements Subscriber, Waiter {
   }
 
   forget(member: Subscriber): void {
-    this.allpendingMessages.forget(member)
-    this.allpendingIntes.forget(member)
+    this.allowedMessages.forget(member)
+    this.allowedBytes.forget(member)
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
@@ -181,7 +170,7 @@ export class SubQueue implements Subscriber, Waiter {
 
   /** Takes a message from the queue of another node, also above the limits. */
   takeOver(message: Message): void {
-    this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
+    this.outgoing.queue.liftLimits()
     this.fittedUnder = null
     this.add(message, true)
     this.cover()

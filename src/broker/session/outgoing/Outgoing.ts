@@ -3,7 +3,7 @@
 // handles the acknowledgements of QoS 1 and 2, and eviction.ts frees memory and disk.
 // Messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
 // [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
-import { baseCapacity, storedCapacity } from "../../../config/sections/queue.ts"
+import { baseCapacity } from "../../../config/sections/queue.ts"
 import { isOfClient } from "../../../config/sessionIds.ts"
 import { noOwner, type Owner } from "../../../metrics/ledger/Owner.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -21,23 +21,17 @@ import type { DurableState } from "../DurableState.ts"
 import type { Audience } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { StreamReaders } from "../streams/StreamReaders.ts"
-import { Backlog, storedMessage } from "./Backlog.ts"
+import { admit, admitBytes, type Verdict } from "./admit.ts"
+import { Backlog, type RecordedDelivery, storedMessage } from "./Backlog.ts"
 import type { Sender } from "./Backpressure.ts"
 import { DropLog } from "./DropLog.ts"
 import { dropAbove, evictStored, maySpill, spillAbsent, spillBurst, usageOf } from "./eviction.ts"
 import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
-import { OutgoingQueue, type QueuedDelivery, surplusFactor } from "./OutgoingQueue.ts"
+import { OutgoingQueue, type QueuedDelivery } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
-import {
-  exceedsBurst,
-  isPresent,
-  mayGrow,
-  type QueueClient,
-  type QueueLoad,
-  storedCapacityOf
-} from "./queueCapacity.ts"
+import { isPresent, mayGrow, type QueueClient, type QueueLoad, storedCapacityOf } from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 
@@ -45,12 +39,8 @@ import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 const subQueueOverhead = 3 * 1024
 /** Fewer sent bytes belong to the cost of a connection. So most clients need no entry in the memory. */
 const listedFrom = 4 * 1024
-/** The store also counts messages in flight, and adds bytes to each. So a full queue looks up to this much larger. */
-const restoredFactor = 1.1
 
-/** Returns the limit for the next message. A surplus never raises it above the `former` one. */
-const limitFor = (held: number, setting: number, former: number): number =>
-  held > setting ? Math.max(setting, Math.min(former, surplusFactor * setting)) : setting
+const isRecorded = (delivery: QueuedDelivery): delivery is RecordedDelivery => delivery.record !== null
 
 interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
   readonly owner: Owner
@@ -110,9 +100,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.queue = new OutgoingQueue(capacity, whenFull, maxBytes, services.memory)
     if (session.isSubQueue === true) this.list()
     if (stored === 0) return
-    const { queue, queuedBytes } = this
-    if (stored > capacity * restoredFactor) queue.capacity = Infinity
-    if (queuedBytes > maxBytes) queue.maxBytes = queuedBytes > maxBytes * restoredFactor ? Infinity : queuedBytes
+    this.queue.allowRestored(stored, this.queuedBytes)
     this.settle()
   }
 
@@ -206,17 +194,17 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       this.drops.evicted(1)
       return this.backlog?.refuse(record)
     }
-    if (this.session.isSubQueue === true) return this.keep(message, route, record)
+    const delivery = { message, route, record }
+    const { queue } = this
+    if (this.session.isSubQueue === true) return this.offer(delivery)
     if (isNew) {
-      if (connection === null && this.queue.qos0Size > baseCapacity) this.shedQos0()
-      const exceeded = this.updateLimits() ?? this.makeRoom(message, record)
-      return exceeded === undefined
-        ? this.keep(message, route, record)
-        : this.refuse({ message, route, record }, exceeded)
+      if (connection === null && queue.qos0Size > baseCapacity) this.shedQos0()
+      queue.followSettings(this)
+      return this.offer(delivery, this.kindCapacity(record))
     }
-    this.queue.capacity = this.queue.maxBytes = Infinity
-    this.keep(message, route, record)
-    this.updateLimits()
+    queue.liftLimits()
+    this.offer(delivery)
+    queue.followSettings(this)
   }
 
   /** Takes a message that has waited elsewhere. No quota or limit drops it, except the limits of a sub-queue. */
@@ -224,52 +212,20 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.deliver(message, route, record, false)
   }
 
-  /**
-   * Sets the limits for the next message. Returns the key of a limit if the surplus is too large for any new message.
-   */
-  updateLimits(): string | undefined {
-    const { queue } = this
-    const { capacity, maxBytes, whenFull } = this.services.settings.queue
-    queue.whenFull = whenFull
-    if (capacity > 0 && queue.capacity === capacity && queue.maxBytes === maxBytes) return undefined
-    const { backlog, queuedBytes, queuedMessages } = this
-    queue.maxBytes = limitFor(queuedBytes, maxBytes, queue.maxBytes)
-    if (capacity > 0) {
-      queue.capacity = limitFor(queuedMessages, capacity, queue.capacity)
-      if (queue.capacity > capacity && queuedMessages > queue.capacity) return "queue.capacity"
-    } else if (this.durable !== null) {
-      queue.capacity = Infinity // See `makeRoom`.
-      if (this.storedMessages > surplusFactor * storedCapacity) return "queue.capacity"
-    } else if (mayGrow(this.services, this.session, queuedMessages, queuedBytes)) queue.capacity = Infinity
-    else {
-      queue.capacity = Math.max(baseCapacity, queue.size)
-      if (exceedsBurst(queuedMessages, queuedBytes, surplusFactor)) return "queue.capacity"
-    }
-    const isLarge = queue.maxBytes > maxBytes && queuedBytes > queue.maxBytes
-    return isLarge && backlog?.isTooLarge !== true ? "queue.max_bytes" : undefined
+  /** Brings the limits up to date. Returns false if the surplus is too large for any new message. */
+  takesNewMessages(): boolean {
+    this.queue.followSettings(this)
+    return this.queue.closedBy === null
   }
 
-  /**
-   * With the automatic capacity, the stored messages of a durable session and those with QoS 0 have separate limits.
-   * Neither kind pushes the other out. Returns the key of the limit if the new message has to be dropped.
-   */
-  private makeRoom(message: Message, record: DurableDelivery | null): string | undefined {
+  /** The limit for stored messages, or for the others. Only a durable session with the automatic capacity has one. */
+  private kindCapacity(record: DurableDelivery | null): number {
     const { queue, services, session } = this
-    if (this.durable === null || services.settings.queue.capacity > 0) return undefined
+    if (this.durable === null || services.settings.queue.capacity > 0) return Infinity
     const held = record === null ? queue.qos0Size : this.storedMessages
-    if (held < baseCapacity) return undefined
-    const hasRoom = record === null
-      ? mayGrow(services, session, held, queue.qos0Bytes)
-      : held < storedCapacityOf(services, session, this)
-    if (hasRoom) return undefined
-    if (queue.whenFull === "drop_newest") return "queue.capacity"
-    const oldest = record === null ? queue.takeOldestQos0() : queue.takeOldestAboveQos0()
-    if (oldest !== undefined) this.drop(oldest, "queue.capacity")
-    else if (this.backlog !== null) {
-      this.drops.queueFull(message, message.qos, "queue.capacity", this.owner)
-      this.backlog.excess++
-    }
-    return undefined
+    if (held < baseCapacity) return baseCapacity
+    if (record !== null) return storedCapacityOf(services, session, this)
+    return mayGrow(services, session, held, queue.qos0Bytes) ? held + 1 : baseCapacity
   }
 
   /** Drops the oldest stored messages, because the store is short of space. */
@@ -317,42 +273,49 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   /** [MQTT-3.1.2-5] [MQTT31-8] The session keeps the message until it can go. */
-  private keep(message: Message, route: Route, record: DurableDelivery | null): void {
-    if (this.memory.isMuchUsed) message.compact()
-    else message.detach()
-    if (this.backlog === null || record === null) this.enqueue(message, route, record)
-    else this.addToBacklog(this.backlog, message, route, record)
+  private offer(delivery: QueuedDelivery, kindCapacity?: number): void {
+    const { backlog, queue } = this
+    const verdict = admit(queue, backlog, delivery, kindCapacity)
+    if (verdict === "refuseAtOnce") return this.refuse(delivery, queue.closedBy ?? "queue.capacity")
+    if (verdict === "dropOldestOfKind") this.dropOldestOfKind(delivery)
+    if (this.memory.isMuchUsed) delivery.message.compact()
+    else delivery.message.detach()
+    if (backlog !== null && isRecorded(delivery)) this.addToBacklog(backlog, delivery, verdict)
+    else this.enqueue(delivery, verdict)
   }
 
-  private enqueue(message: Message, route: Route, record: DurableDelivery | null): void {
-    const dropped = this.queue.push(message, route, record)
+  private dropOldestOfKind({ message, record }: QueuedDelivery): void {
+    const oldest = record === null ? this.queue.takeOldestQos0() : this.queue.takeOldestAboveQos0()
+    if (oldest !== undefined) this.drop(oldest, "queue.capacity")
+    else if (this.backlog !== null) {
+      this.drops.queueFull(message, message.qos, "queue.capacity", this.owner)
+      this.backlog.excess++
+    }
+  }
+
+  private enqueue(delivery: QueuedDelivery, verdict: Verdict): void {
+    const dropped = this.queue.push(delivery, verdict)
     if (dropped !== undefined) this.drop(dropped, "queue.capacity")
     if (this.queue.bytes > this.queue.maxBytes) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
     this.watchMemory()
   }
 
   /** The message comes after those that are on disk. The bounds of the queue hold for all of them together. */
-  private addToBacklog(backlog: Backlog, message: Message, route: Route, record: DurableDelivery): void {
+  private addToBacklog(backlog: Backlog, delivery: RecordedDelivery, verdict: Verdict): void {
+    if (verdict === "refuse") return this.refuse(delivery, "queue.capacity")
     const { queue } = this
-    let isLong = queue.size + backlog.size >= queue.capacity
-    // Messages with QoS 0 pass the backlog, also beyond the capacity. Dropping one of those would free no place.
-    const isFullOfStored = this.queuedMessages - queue.qos0Size >= queue.capacity
-    const qos0 = isLong && !isFullOfStored && queue.dropsQos0First ? queue.takeOldestQos0() : undefined
-    if (qos0 !== undefined) {
-      this.drop(qos0, "queue.capacity")
-      isLong = false
-    }
-    const isLarge = queue.bytes + backlog.bytes + sizeOf(message) > queue.maxBytes
-    if ((isLong || isLarge) && queue.whenFull === "drop_newest") {
-      return this.refuse({ message, route, record }, isLong ? "queue.capacity" : "queue.max_bytes")
-    }
-    if (isLong) {
-      const oldest = isFullOfStored ? queue.takeOldestAboveQos0() : queue.takeOldest()
+    const { message, route } = delivery
+    const qos0 = verdict === "dropOldestQos0" ? queue.takeOldestQos0() : undefined
+    if (qos0 !== undefined) this.drop(qos0, "queue.capacity")
+    const byBytes = admitBytes(queue, backlog, sizeOf(message))
+    if (byBytes === "refuse") return this.refuse(delivery, "queue.max_bytes")
+    if (verdict === "dropOldest" || verdict === "dropOldestStored") {
+      const oldest = verdict === "dropOldest" ? queue.takeOldest() : queue.takeOldestAboveQos0()
       if (oldest === undefined) backlog.excess++
       this.drop(oldest ?? { message, route, record: null }, "queue.capacity")
     }
-    backlog.add({ message, route, record })
-    if (isLarge) this.dropOldestBytes(backlog)
+    backlog.add(delivery)
+    if (byBytes === "dropOldest") this.dropOldestBytes(backlog)
     this.watchMemory()
     if (backlog.excess > 0 || backlog.isTooLarge) this.readBack()
   }

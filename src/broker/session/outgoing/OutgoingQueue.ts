@@ -1,19 +1,14 @@
-// The messages that a session cannot send yet, in a bounded queue. A policy says which message is dropped when the
-// queue is full. Owned by one session. Invariant: `push` never makes it grow beyond `capacity` messages. It returns
-// every message that it drops, and the caller counts it.
+// The messages that a session cannot send yet, in a bounded queue, and the limits that apply to the next one. admit.ts
+// says which message is dropped when the queue is full. Owned by one session. Invariant: `push` never makes it grow
+// beyond `capacity` messages. It returns every message that it drops, and the caller counts it.
+import { baseCapacity, storedCapacity } from "../../../config/sections/queue.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
+import { admit, type LimitKey, type QueueState, type Verdict, type WhenFull } from "./admit.ts"
 import { sizeOf } from "./MemoryHolder.ts"
+import { type CapacityParts, exceedsBurst, mayGrow, type QueueClient, type QueueLoad } from "./queueCapacity.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
-
-/**
- * Says which message the queue drops if a new one comes while it is full:
- * - `drop_oldest_qos0_first`: the oldest QoS 0 message, or the oldest if there is none
- * - `drop_oldest`: the oldest message
- * - `drop_newest`: the message that came
- */
-export type WhenFull = "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest"
 
 /** A message on its way to one client. The route has the QoS and the identifiers. */
 export interface QueuedDelivery {
@@ -31,13 +26,30 @@ const noItems: Array<QueuedDelivery | undefined> = []
  * this many times, so that new messages do not push the surplus out. Beyond that the queue takes no new message. So
  * repeated moves cannot make it grow without end.
  */
-export const surplusFactor = 2
+const surplusFactor = 2
+/** The store also counts messages in flight, and adds bytes to each. So a full queue looks up to this much larger. */
+const restoredFactor = 1.1
 
-export class OutgoingQueue {
-  // The owner sets the limits before each new message.
+/** Returns the limit for the next message. A surplus never raises it above the `former` one. */
+const limitFor = (held: number, setting: number, former: number): number =>
+  held > setting ? Math.max(setting, Math.min(former, surplusFactor * setting)) : setting
+
+/** The parts of an Outgoing on which the limits of its queue depend. */
+interface QueueHolder extends QueueLoad {
+  readonly services: CapacityParts
+  readonly session: QueueClient
+  readonly durable: object | null
+  readonly backlog: { readonly excess: number; readonly isTooLarge: boolean } | null
+  readonly pending: number
+}
+
+export class OutgoingQueue implements QueueState {
+  // The limits for the next message. Only the queue itself changes them.
   capacity: number
   whenFull: WhenFull
   maxBytes: number
+  /** The limit whose surplus is too large for any new message. Null: there is none. */
+  closedBy: LimitKey | null = null
   /** True: QoS 0 messages are dropped before all others, whatever `whenFull` says. */
   dropsQos0First = false
   /** Size in bytes of the packets that wait, and of those among them that go out with QoS 0. */
@@ -69,16 +81,72 @@ export class OutgoingQueue {
     return this.qos0
   }
 
-  /** Appends a message. Returns the message that was dropped for it (which may be the same one), or undefined. */
-  push(message: Message, route: Route, record: DurableDelivery | null = null): QueuedDelivery | undefined {
-    const delivery = { message, route, record }
-    let dropped: QueuedDelivery | undefined
-    if (this.live >= this.capacity) {
-      const isSpared = this.dropsQos0First && effectiveQos(delivery) > 0 && this.qos0 > 0
-      const yields = this.dropsQos0First && effectiveQos(delivery) === 0 && this.qos0 === 0
-      if ((this.whenFull === "drop_newest" && !isSpared) || yields || this.capacity === 0) return delivery
-      dropped = this.takeOldest()
+  // --- limits ------------------------------------------------------------------------------------------------------
+
+  /** For messages that were accepted elsewhere. What exceeds the next limits counts as a surplus. */
+  liftLimits(): void {
+    this.capacity = this.maxBytes = Infinity
+    this.closedBy = null
+  }
+
+  /** The store has this much from before a restart. What is well above a limit counts as a surplus. */
+  allowRestored(messages: number, bytes: number): void {
+    if (messages > this.capacity * restoredFactor) this.capacity = Infinity
+    if (bytes > this.maxBytes) this.maxBytes = bytes > this.maxBytes * restoredFactor ? Infinity : bytes
+  }
+
+  /** The queue of a session takes its limits from the settings, before each new message. */
+  followSettings(holder: QueueHolder): void {
+    const { capacity, maxBytes, whenFull } = holder.services.settings.queue
+    this.whenFull = whenFull
+    this.closedBy = null
+    if (capacity > 0 && this.capacity === capacity && this.maxBytes === maxBytes) return
+    const { backlog, queuedBytes, queuedMessages } = holder
+    this.maxBytes = limitFor(queuedBytes, maxBytes, this.maxBytes)
+    let isLong = false
+    if (capacity > 0) {
+      this.capacity = limitFor(queuedMessages, capacity, this.capacity)
+      isLong = this.capacity > capacity && queuedMessages > this.capacity
+    } else if (holder.durable !== null) {
+      // Each kind of message has a limit, and their sum has none.
+      this.capacity = Infinity
+      isLong = holder.storedMessages > surplusFactor * storedCapacity
+    } else if (mayGrow(holder.services, holder.session, queuedMessages, queuedBytes)) this.capacity = Infinity
+    else {
+      this.capacity = Math.max(baseCapacity, this.live)
+      isLong = exceedsBurst(queuedMessages, queuedBytes, surplusFactor)
     }
+    const isLarge = this.maxBytes > maxBytes && queuedBytes > this.maxBytes
+    if (isLong) this.closedBy = "queue.capacity"
+    else if (isLarge && backlog?.isTooLarge !== true) this.closedBy = "queue.max_bytes"
+  }
+
+  /**
+   * A sub-queue takes its limits from what the members of its group cover. They never fall below what it holds, because
+   * that would drop messages that were acknowledged.
+   */
+  followAllowance({ pending, queuedBytes }: QueueHolder, messages: number, bytes: number): void {
+    this.maxBytes = Math.max(bytes, Math.min(this.maxBytes, queuedBytes))
+    // An empty queue would take one message of any size.
+    this.capacity = Math.max(this.maxBytes === 0 ? 0 : messages, Math.min(this.capacity, pending))
+  }
+
+  /** Protects what a sub-queue holds above the summed limits of its members. Returns false if it has no surplus. */
+  allowSurplus({ backlog, pending, queuedBytes, services }: QueueHolder, capacity: number, maxBytes: number): boolean {
+    if (pending > capacity) this.capacity = Math.max(this.capacity, surplusFactor * capacity)
+    if (queuedBytes > maxBytes) this.maxBytes = Math.max(this.maxBytes, surplusFactor * maxBytes)
+    const isBeyond = pending > surplusFactor * capacity + (backlog?.excess ?? 0) ||
+      queuedBytes > surplusFactor * maxBytes
+    this.whenFull = isBeyond ? "drop_newest" : services.settings.queue.whenFull
+    return pending > capacity || queuedBytes > maxBytes
+  }
+
+  // --- messages ----------------------------------------------------------------------------------------------------
+
+  /** Appends a message. Returns the message that was dropped for it (which may be the same one), or undefined. */
+  push(delivery: QueuedDelivery, verdict: Verdict = admit(this, null, delivery)): QueuedDelivery | undefined {
+    if (verdict === "refuse" || verdict === "refuseAtOnce") return delivery
+    const dropped = verdict === "dropOldest" || verdict === "dropOldestQos0" ? this.takeOldest() : undefined
     this.append(delivery)
     return dropped
   }
