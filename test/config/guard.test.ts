@@ -1,5 +1,5 @@
 // Settings that come over the network cannot make the broker run, read or dial what they like. No test here opens a
-// connection. test/base/platform/waysOut.test.ts does that.
+// connection. test/base/platform/waysOut.long.test.ts does that.
 import { afterAll, assert, describe, it } from "@effect/vitest"
 import { Record, Result } from "effect"
 import * as fs from "node:fs"

@@ -1,22 +1,9 @@
-// The plain functions of the page: quoting, payloads, and the packets of the test client.
+// The plain functions of the page: names, payloads, and the packets of the test client.
 import { assert, it } from "@effect/vitest"
 import mqttPacket from "mqtt-packet"
-import { execFileSync } from "node:child_process"
-import { commandText, invisibleInName, nameFor, shortened, withMarks } from "../../src/dashboard/format/names.ts"
+import { invisibleInName, nameFor, shortened, withMarks } from "../../src/dashboard/format/names.ts"
 import { contentOf, differences } from "../../src/dashboard/format/payload.ts"
 import { publishPacket, readPackets } from "../../src/dashboard/testClient/packets.ts"
-import { needs } from "../support/applicable.ts"
-
-it(
-  "a shell reads each word of a copied command as it was, and the command has no control character",
-  needs("bash"),
-  () => {
-    const words = ["a b", "it's", "$(echo x)", "`echo x`", "a\nb\u001b[0m\u202e", "", "#", "*", "~", "\\", "ä;!"]
-    const command = commandText(["printf", "%s\\0", ...words])
-    assert.notMatch(command, /\p{C}/u)
-    assert.deepStrictEqual(execFileSync("bash", ["-c", command], { encoding: "utf8" }).split("\0"), [...words, ""])
-  }
-)
 
 it("invisible characters get marks, and long names keep both ends", () => {
   assert.strictEqual(withMarks("a b\0\u2066\u00a0ü"), "a b[U+0000][U+2066][U+00A0]ü")

@@ -1,6 +1,7 @@
 // A vitest reporter that ends a run with the times of its files and with the lines that scripts read: why tests were
 // skipped, `failed: ...` for each failure, and `N passed, N failed`. A file that could not be loaded and an error outside
 // any test count as failures. With TEST_STRICT=1, so does a skipped test, unless it does not apply here.
+// Among the short tests, each skip is a failure.
 import type { Reporter, TestModule } from "vitest/node"
 import { measuredTimes, recordedTimes, saveTimes, timesReport } from "./times.ts"
 
@@ -16,6 +17,8 @@ const describe = (location: string, problem: Problem | undefined): string => {
   return [`${location}: ${message}`, ...calls].join(" at ")
 }
 
+const part = process.env["TEST_PART"]
+
 export default class Tally implements Reporter {
   onTestRunEnd(modules: ReadonlyArray<TestModule>, errors: ReadonlyArray<Problem>): void {
     let passed = 0
@@ -23,8 +26,8 @@ export default class Tally implements Reporter {
     const skipped = new Map<string, number>()
     for (const module of modules) {
       const file = module.relativeModuleId
-      for (const part of [module, ...module.children.allSuites()]) {
-        for (const error of part.errors()) failures.push(describe(file, error))
+      for (const suite of [module, ...module.children.allSuites()]) {
+        for (const error of suite.errors()) failures.push(describe(file, error))
       }
       for (const test of module.children.allTests()) {
         const result = test.result()
@@ -36,12 +39,12 @@ export default class Tally implements Reporter {
           const { isInapplicable, skipReason } = test.meta()
           const reason = result.note ?? skipReason ??
             (isInapplicable ? "does not apply to this run" : "a program may be missing")
-          if (process.env["TEST_STRICT"] === "1" && !isInapplicable) failures.push(`${location}: skipped: ${reason}`)
+          const isFailure = part === "short" || (process.env["TEST_STRICT"] === "1" && !isInapplicable)
+          if (isFailure) failures.push(`${location}: skipped: ${reason}`)
           else skipped.set(reason, (skipped.get(reason) ?? 0) + 1)
         }
       }
     }
-    const part = process.env["TEST_PART"]
     const times = measuredTimes(modules)
     console.log(timesReport(times, recordedTimes(part)))
     if (part !== undefined) saveTimes(part, times)

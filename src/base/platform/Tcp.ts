@@ -1,5 +1,5 @@
 // The TCP interface of the broker on all runtimes. TcpBun, TcpNode and Tls implement it, also for Unix sockets, and all
-// pass the same tests (test/base/platform/Tcp.test.ts).
+// pass the same tests (test/base/platform/Tcp.long.test.ts).
 // Invariant: each accepted connection gets one `open`, then any number of `data` and `drain`, then one `close`, and
 // nothing after it.
 import { Data, type Effect, type Scope } from "effect"

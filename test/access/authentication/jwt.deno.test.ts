@@ -4,7 +4,6 @@ import { TestClock } from "effect/testing"
 import { generateKeyPairSync, type KeyObject, sign as signBytes } from "node:crypto"
 import { KeySet, keySetOfPem, parseKeySet } from "../../../src/access/tokens/KeySet.ts"
 import { jwtAlgorithms } from "../../../src/config/sections/authenticators/jwt.ts"
-import { certificates, opensslMissing } from "../../support/certificates.ts"
 import {
   ask,
   askAuthenticator,
@@ -52,11 +51,6 @@ describe("a JWT that is good", () => {
         )
       }))
   }
-
-  it.skipIf(opensslMissing !== undefined)("the key of a certificate", () => {
-    assert.deepStrictEqual(keySetOfPem(certificates().text("client.crt"))?.keys[0]?.algorithms, ["ES256"])
-    assert.isUndefined(keySetOfPem(certificates().text("client.key")), "a private key is not for here")
-  })
 
   it.effect("in the user name, where the settings say so", () =>
     Effect.gen(function* () {

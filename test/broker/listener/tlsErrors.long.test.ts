@@ -270,7 +270,7 @@ describe.skipIf(opensslMissing !== undefined)("a failed handshake names its caus
 })
 
 describe.skipIf(mbedTls.isMissing)("mbedTLS and max_record_size", () => {
-  // Debian's build has full buffers, so this shows only that it can read such records. tls.test.ts checks their size.
+  // Debian's build has full buffers, so this shows only that it can read such records. tls.long.test.ts checks their size.
   it("gets a large message in small records", onlyIf(!onDeno), async (context) => {
     const { port } = await start(context, { maxRecordSize: 1_024 })
     const subscribe = Buffer.from("8206000100016100", "hex")

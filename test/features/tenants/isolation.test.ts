@@ -13,7 +13,7 @@ import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
 import { basic } from "../../support/httpBroker.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
-import { isReleaseCheck, releaseOnly } from "../../support/releaseCheck.ts"
+import { isReleaseCheck } from "../../support/releaseCheck.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import { type Operation, Party, type Place } from "./Party.ts"
 
@@ -198,10 +198,10 @@ describe("what a tenant observes does not depend on the others", () => {
   for (const seed of seeds(isReleaseCheck ? 20 : 1)) {
     it(`with restarts, seed ${seed}`, () => check(inProcess, livesOf(seed, isReleaseCheck ? 3 : 2, 100)))
   }
-  for (const seed of seeds(3)) {
+  for (const seed of isReleaseCheck ? seeds(3) : []) {
     it(
       `with workers, seed ${seed}`,
-      { ...releaseOnly, timeout: 600_000 },
+      { timeout: 600_000 },
       () => check(withWorkers, livesOf(seed, 2, 100))
     )
   }

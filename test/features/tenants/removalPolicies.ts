@@ -1,5 +1,5 @@
 // Says what the removal of a tenant does to the stored state, and to the records that `recordsOfTenants` does not list.
-// removal.test.ts fails if a kind is missing.
+// removal.long.test.ts fails if a kind is missing.
 import type { StateKind } from "../../../src/store/StoredState.ts"
 
 export const statePolicies: Readonly<Record<StateKind, string>> = {

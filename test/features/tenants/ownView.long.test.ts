@@ -1,4 +1,4 @@
-// The keys, accounts and people of a tenant: their names, limits and ends. walk.deno-release.test.ts shows the isolation.
+// The keys, accounts and people of a tenant: their names, limits and ends. walk.long.deno-release.test.ts shows the isolation.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Result, Schema } from "effect"
 import { SignJWT } from "jose"
