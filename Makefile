@@ -188,89 +188,9 @@ check-conformance: $(READY)
 
 bench: bench-$(WHAT) ## measure speed or memory: WHAT=brokers is the default, and WHAT=list shows the others
 
-# Each value of WHAT is a target `bench-WHAT`. Its description follows `#:`, so `make help` leaves it out.
-bench-list:
-	@echo 'usage: make bench WHAT=NAME'
-	@echo
-	@awk -F ':.*#: ' '/^bench-[a-z-]+:.*#: / { printf "  %-12s %s\n", substr($$1, 7), $$2 }' $(firstword $(MAKEFILE_LIST))
-
-bench-%:
-	@echo 'bench: there is no benchmark "$*". `make bench WHAT=list` shows all' >&2; exit 2
-
-bench-brokers: $(READY) #: measure the headline rows beside other brokers, into docs/reference/benchmarks.md and its chart (RUNS=3 SECS=3 QUICK=1 ONLY=qos0,fanout)
-	@$(BUN) scripts/bench/bench.ts $(ARGS)
-
-bench-more: $(READY) #: measure further rows beside other brokers, into docs/reference/benchmarks.md (RUNS=3 SECS=3)
-	@$(BUN) scripts/bench/bench.ts more
-
-bench-fleet: build #: measure a fleet that returns after a restart, into docs/reference/benchmarks.md (RUNS=3 DEVICES=10000 ONLY=fleet,tls-fleet,chosen-fleet,es256-fleet,rs256-fleet)
-	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/bench.ts fleet
-
-bench-check: $(READY) #: compare the speed of dist/emqttd with the last release (ONLY=qos0 ROUNDS=15; BASE=/path/to/emqttd adds another build)
-	@test -n "$$NEW" || $(MAKE) --no-print-directory build
-	@$(BUN) scripts/bench/benchCheck.ts
-
-bench-workers: $(READY) #: compare four workers with one process (RUNS=3 SECS=4 WARMUP=10)
-	@RUNS=$${RUNS:-3} SECS=$${SECS:-4} WARMUP=$${WARMUP:-10} BROKERS=emqttd ONLY=qos0,workers-qos0,qos1,workers-qos1,tls-qos0,workers-tls-qos0,churn,workers-churn,tls-churn,workers-tls-churn \
-	  $(BUN) scripts/bench/bench.ts $(ARGS)
-
-bench-startup: build #: measure the start time and memory of dist/emqttd, into docs/reference/benchmarks.md (RUNS=15)
-	@$(BUN) scripts/bench/startup.ts
-
-bench-costs: $(READY) #: measure what access rules and rates cost on the packet path, into docs/reference/benchmarks.md (RUNS=9 SECS=1)
-	@$(BUN) scripts/bench/costs.ts
-
-bench-rules: $(READY) #: measure what message rules cost (RUNS=5 SECS=3)
-	@$(BUN) scripts/bench/messageRules.ts
-
-bench-kafka: build #: measure the Kafka sink beside Mosquitto with a bridge in Go, into docs/reference/benchmarks.md (RUNS=3 SECS=4 WARMUP=10 MOSQUITTO=/path)
-	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/kafka.ts
-
-bench-plugins: $(READY) #: measure what plugins cost in a thread and in process (RUNS=5 SECS=3)
-	@$(BUN) scripts/bench/plugins.ts
-
-bench-library: $(READY) #: measure the built package beside aedes on Node.js, into docs/reference/benchmarks.md: AEDES=/folder/with/aedes (NODE=node RUNS=5 SECS=3)
-	@$(BUN) scripts/release/npm/buildNpmPackage.ts
-	@$(BUN) scripts/bench/library.ts
-
-bench-cluster: $(READY) #: measure take-overs, and the time to join a cluster with much data (HOPS=600)
-	@$(BUN) scripts/bench/clusterTimes.ts
-
-bench-failures: build #: measure how long clients wait when a node fails, into docs/reference/benchmarks.md (SESSIONS=10000; ONLY=storm BASE=/path/to/emqttd)
-	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/failures.ts
-
-bench-connections: build #: measure 500,000 clients on this machine, into docs/reference/benchmarks.md (CLIENTS=500000)
-	@$(BUN) scripts/bench/connections.ts
-
-bench-soak: build #: measure memory during an hour of changing load (MINUTES=60)
-	@$(BUN) scripts/bench/soak.ts
-
-bench-sizing: build #: measure memory, disk and writes for each client and message, into docs/reference/sizing.md
-	@$(BUN) scripts/bench/sizing.ts
-
-bench-devices: build #: measure the memory of an offline device, and a search on four workers (DEVICES=1000000)
-	@$(BUN) scripts/bench/devices.ts
-
-bench-tenants: build #: measure the CPU time of 100,000 devices in 10,000 tenants, and the latency beside a flooding tenant (TENANTS=10000 RUNS=3 SECS=10 ONLY=connect,flood)
-	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/tenants.ts
-
-bench-pauses: build #: measure how long a client waits while another one causes much work (RUNS=5)
-	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/pauses.ts
-
-bench-bridge: $(READY) #: measure bridges of Mosquitto and this broker (RUNS=3 SECS=3 MOSQUITTO=/path)
-	@$(BUN) scripts/bench/bridge.ts
-
-bench-store: build #: measure the store beside other brokers (RUNS=3 ONLY=drain MOSQUITTO=/path FLASHMQ=/path)
-	@$(BUN) scripts/bench/store.ts $(ARGS)
-
-bench-store-size: build #: measure a store with millions of messages, and a sleeping client (STORED=1000000 MINUTES=60)
-	@$(BUN) scripts/bench/storeSize.ts
-
-bench-streams: build #: measure ranges, charts, replay, memory and disk of a large stream (MESSAGES=10000000 TOPICS=10000 RUNS=3 SECS=3)
-	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/streams.ts
-
-bench-overload: $(READY) #: measure the latency of connected clients under attack (SECONDS=30)
-	@$(BUN) scripts/overload/overload.ts
+# MAKE_COMMAND stands for MAKE here, because `make -n` runs each line that expands MAKE.
+bench-%: $(READY)
+	@MAKE="$(MAKE_COMMAND)" $(BUN) scripts/bench/dispatch.ts $* $(ARGS)
 
 profile: $(READY) #- record a CPU profile of the broker under a scenario: make profile ARGS=qos1
 	@$(BUN) scripts/bench/profile.ts $(ARGS)
