@@ -1,6 +1,6 @@
 // The verdict on a new message, for each state of a queue and each policy.
 import { expect, it } from "vitest"
-import { admit, admitBytes } from "../../src/broker/session/outgoing/admit.ts"
+import { admit, admitBytes } from "../../../src/broker/session/outgoing/admit.ts"
 
 const empty = { capacity: 4, maxBytes: 100, closedBy: null, dropsQos0First: false, size: 0, qos0Size: 0, bytes: 0 }
 const qos1 = { message: { qos: 1 }, route: { qos: 1 }, record: null }
