@@ -19,6 +19,8 @@ import { metricsPage } from "./reference/metricsPage.ts"
 import { defaultOf, settingsPage } from "./reference/settingsPage.ts"
 import { helpDocs } from "./release/helpDocs.ts"
 import { settingsTypes } from "./settingsTypes.ts"
+import { features } from "../src/app/features.ts"
+import { loadDefinition } from "../src/manage/resources.ts"
 
 const introduction = `
   emqttd: all settings with their defaults. To change a setting, remove the "#" before its key. The other comments are
@@ -123,7 +125,7 @@ export const generatedFiles: ReadonlyMap<string, string> = new Map([
   ["etc/emqttd.toml", `${settingsFile().join("\n")}\n`],
   referencePage("settings.md", settingsPage(sorted)),
   referencePage("commands.md", commandsPage(await Effect.runPromise(helpDocs))),
-  referencePage("api.md", apiPage(openApi())),
+  referencePage("api.md", apiPage(openApi(await loadDefinition(features)))),
   referencePage("metrics.md", metricsPage()),
   referencePage("alerts.md", alertsPage()),
   ["packaging/generated/BrokerSettings.ts", `${settingsTypes().join("\n")}\n`]

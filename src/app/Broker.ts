@@ -70,6 +70,7 @@ import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
 import { reportDisplacedFiles } from "./store/reportDisplacedFiles.ts"
 import { AdoptedAt } from "./store/StoredClock.ts"
+import type { NodeApi } from "../manage/server/NodeApi.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
@@ -114,6 +115,7 @@ const startFailed = ({ exitCode = 74, message }: { readonly message: string; rea
 
 export class Broker {
   readonly features = features
+  readonly api: NodeApi = lazyApi(this)
   readonly services: ConnectionServices
   readonly sessions: Sessions
   readonly devices: Devices
@@ -318,7 +320,7 @@ export class Broker {
       core.root.startChild(clientRecheck(broker, live))
       const { curves } = recordersOf(broker)
       started = broker
-      clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
+      clusteredNode?.serveApi(broker.settingsPeers.serve(broker.api.handler("refuse")))
       // A broker that adopts a store must not go on with the curves of the dead node.
       if (store.engine !== undefined && (yield* AdoptedAt) === undefined) {
         yield* curves.restore(store.engine, store.journal)

@@ -7,7 +7,7 @@ import { alone, type Combining } from "./combining.ts"
 import { combiningOf, declarationOf, isOpenToTenants } from "./endpoint.ts"
 import { Invalid } from "./errors.ts"
 import { type CurrentPrincipal, Forbidden } from "./Principal.ts"
-import { resources } from "./resources.ts"
+import { invariant } from "../base/std/invariant.ts"
 
 /** Checks path, query and body before each endpoint. server/webHandler.ts implements it. */
 export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(
@@ -21,47 +21,67 @@ export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: 
   { error: Forbidden }
 ) {}
 
-const groups = await Promise.all(Arrays.map(resources, ({ loadGroup }) => loadGroup()))
+export const apiOf = <Group extends HttpApiGroup.Constraint>(groups: Arrays.NonEmptyReadonlyArray<Group>) =>
+  HttpApi.make("emqttd")
+    .add(...groups)
+    .middleware(RequestCheck)
+    // The last middleware runs first, so principals without the role learn nothing about the request.
+    .middleware(RoleCheck)
 
-export class Api extends HttpApi.make("emqttd")
-  .add(...groups)
-  .middleware(RequestCheck)
-  // The last middleware runs first, so principals without the role learn nothing about the request.
-  .middleware(RoleCheck) {}
+export interface ApiDefinition {
+  readonly api: HttpApi.Top
+  /** Returns the endpoints whose path fits, whatever their method is. */
+  readonly endpointsAt: (path: string) => ReadonlyArray<HttpApiEndpoint.Top>
+  /** As in the router, a fixed path wins over one with a parameter. */
+  readonly endpointAt: (method: string, path: string) => HttpApiEndpoint.Top | undefined
+  /** A node refuses an unknown request alone. */
+  readonly combiningAt: (method: string, path: string) => Combining<unknown>
+  readonly isListOfCluster: (method: string, path: string) => boolean
+  readonly openToTenants: () => ReadonlyArray<string>
+}
 
 const partsOf = (path: string): ReadonlyArray<string> => path.split("/").filter((part) => part !== "")
 
 const isParameter = (part: string): boolean => part.startsWith(":")
 
-const routes = Object.values<HttpApiGroup.Constraint>(Api.groups)
-  .flatMap(({ endpoints }) => Object.values(endpoints) as Array<HttpApiEndpoint.Top>)
-  .map((endpoint) => ({ endpoint, parts: partsOf(endpoint.path) }))
+const endpointsOf = ({ endpoints }: HttpApiGroup.Constraint) => Object.values(endpoints) as Array<HttpApiEndpoint.Top>
 
-/** Returns the endpoints whose path fits, whatever their method is. */
-export const endpointsAt = (path: string): ReadonlyArray<HttpApiEndpoint.Top> => {
-  const asked = partsOf(path)
-  return routes.filter(({ parts }) =>
-    parts.length === asked.length && parts.every((part, index) => isParameter(part) || part === asked[index])
-  ).map(({ endpoint }) => endpoint)
+/** Makes one group of those with the same identifier. */
+const joined = (groups: ReadonlyArray<HttpApiGroup.Constraint>): ReadonlyArray<HttpApiGroup.Top> =>
+  Object.values(Arrays.groupBy(groups, ({ identifier }) => identifier)).map(([first, ...others]) =>
+    others.flatMap(endpointsOf).reduce((group, endpoint) => group.add(endpoint), first as HttpApiGroup.Top)
+  )
+
+export const defineApi = (groups: ReadonlyArray<HttpApiGroup.Constraint>): ApiDefinition => {
+  const all = joined(groups)
+  invariant(Arrays.isReadonlyArrayNonEmpty(all), "the API has a resource")
+  const api = apiOf(all) as HttpApi.Constraint as HttpApi.Top
+  const routes = Object.values(api.groups).flatMap(endpointsOf)
+    .map((endpoint) => ({ endpoint, parts: partsOf(endpoint.path) }))
+  const endpointsAt = (path: string) => {
+    const asked = partsOf(path)
+    return routes.filter(({ parts }) =>
+      parts.length === asked.length && parts.every((part, index) => isParameter(part) || part === asked[index])
+    ).map(({ endpoint }) => endpoint)
+  }
+  const endpointAt = (method: string, path: string) => {
+    const fitting = endpointsAt(path).filter((endpoint) => endpoint.method === method)
+    return fitting.find((endpoint) => !partsOf(endpoint.path).some(isParameter)) ?? fitting[0]
+  }
+  return {
+    api,
+    endpointsAt,
+    endpointAt,
+    combiningAt: (method, path) => {
+      const found = endpointAt(method, path)
+      return found === undefined ? alone : combiningOf(found)
+    },
+    isListOfCluster: (method, path) => {
+      const found = endpointAt(method, path)
+      return found !== undefined && declarationOf(found).isListOfCluster === true
+    },
+    openToTenants: () =>
+      routes.filter(({ endpoint }) => isOpenToTenants(endpoint))
+        .map(({ endpoint, parts }) => `${endpoint.method} /${parts.join("/")}`)
+  }
 }
-
-/** As in the router, a fixed path wins over one with a parameter. */
-export const endpointAt = (method: string, path: string): HttpApiEndpoint.Top | undefined => {
-  const fitting = endpointsAt(path).filter((endpoint) => endpoint.method === method)
-  return fitting.find((endpoint) => !partsOf(endpoint.path).some(isParameter)) ?? fitting[0]
-}
-
-/** A node refuses an unknown request alone. */
-export const combiningAt = (method: string, path: string): Combining<unknown> => {
-  const found = endpointAt(method, path)
-  return found === undefined ? alone : combiningOf(found)
-}
-
-export const isListOfCluster = (method: string, path: string): boolean => {
-  const found = endpointAt(method, path)
-  return found !== undefined && declarationOf(found).isListOfCluster === true
-}
-
-export const openToTenants = (): ReadonlyArray<string> =>
-  routes.filter(({ endpoint }) => isOpenToTenants(endpoint))
-    .map(({ endpoint, parts }) => `${endpoint.method} /${parts.join("/")}`)

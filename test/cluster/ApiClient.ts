@@ -2,12 +2,13 @@
 import { type ApiKey, hashSecret } from "../../src/access/keys/ApiKey.ts"
 import type { Broker } from "../../src/app/Broker.ts"
 import type { Settings } from "../../src/config/Settings.ts"
-import { resources } from "../../src/manage/resources.ts"
+import { resourcesOf } from "../../src/manage/resources.ts"
+import { features } from "../../src/app/features.ts"
 
 // Vitest compiles a file at its first import. That must not count towards the time in which a node has to respond.
 await Promise.all([
   import("../../src/manage/server/webHandler.ts"),
-  ...resources.map(({ loadHandlers }) => loadHandlers())
+  ...resourcesOf(features).map(({ loadHandlers }) => loadHandlers())
 ])
 
 const roles = ["administrator", "viewer", "publisher"] as const

@@ -10,7 +10,6 @@ import { membershipFile, readMembership } from "../../src/config/KeptMembership.
 import type { Broker } from "../../src/library/LibraryApi.ts"
 import { startEmbedded } from "../../src/library/startEmbedded.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
-import { lazyApi } from "../../src/manage/server/lazyApi.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
@@ -208,7 +207,7 @@ it("has a route to invitations only on the local socket", async () => {
   assert.oneOf((await fetch(`${node.url}/invite`, post)).status, [404, 405])
   // The same router serves the requests of other nodes.
   assert.equal(
-    (await lazyApi(node.broker, "refuse")(new Request("http://localhost/invite", post), ctlPrincipal)).status,
+    (await node.broker.api.handler("refuse")(new Request("http://localhost/invite", post), ctlPrincipal)).status,
     404
   )
   const { paths } = await (await fetch(`${node.url}/openapi.json`, { headers: node.as.administrator })).json()

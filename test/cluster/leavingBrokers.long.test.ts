@@ -8,7 +8,6 @@ import { OwnPublisher } from "../../src/library/OwnPublisher.ts"
 import { handlers } from "../../src/manage/cluster/handlers.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
 import { logChange } from "../../src/manage/server/Handlers.ts"
-import { lazyApi } from "../../src/manage/server/lazyApi.ts"
 import { auditKind } from "../../src/manage/support/AuditLog.ts"
 import { deadLetterKind } from "../../src/features/messageRules/DeadLetters.ts"
 import { stateKind } from "../../src/features/plugins/PluginStates.ts"
@@ -53,7 +52,8 @@ it("a node that has left acknowledges no message of the API or the library", asy
   const [a] = await start({ a: {}, b: {} })
   const body = JSON.stringify({ topic: "a", payload: "x", qos: 1 })
   const request = { method: "POST", headers: { "content-type": "application/json" }, body }
-  const post = () => lazyApi(a.broker, "refuse")(new Request("http://localhost/api/v1/publish", request), ctlPrincipal)
+  const post = () =>
+    a.broker.api.handler("refuse")(new Request("http://localhost/api/v1/publish", request), ctlPrincipal)
   expect((await post()).status).toBe(200)
   await leave(a)
   expect((await post()).status).toBe(503)

@@ -2,17 +2,19 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { afterEach, beforeEach, expect, it } from "vitest"
-import { Api } from "../../src/manage/Api.ts"
 import { declarationOf } from "../../src/manage/endpoint.ts"
 import { Refused } from "../../src/manage/errors.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
-import { resources } from "../../src/manage/resources.ts"
+import { loadDefinition, resourcesOf } from "../../src/manage/resources.ts"
 import { changedNothing, logChange } from "../../src/manage/server/Handlers.ts"
 import { webHandler } from "../../src/manage/server/webHandler.ts"
 import { exampleRequest } from "../../src/manage/web/docsPage.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
+import { features } from "../../src/app/features.ts"
+
+const { api: Api } = await loadDefinition(features)
 
 let broker: HttpBroker
 let requests
@@ -41,10 +43,9 @@ const withEntries = async (run) => {
 
 /** Sends all requests to a server in which `handler` responds to each endpoint. */
 const entriesWith = async (handler, principal = ctlPrincipal) => {
-  const serve = webHandler(
+  const handlerOf = await webHandler(
     broker.broker,
-    "refuse",
-    resources.map(({ loadGroup }) => ({
+    resourcesOf(features).map(({ loadGroup }) => ({
       loadGroup,
       loadHandlers: async () => {
         const names = Object.keys((await loadGroup()).endpoints)
@@ -52,6 +53,7 @@ const entriesWith = async (handler, principal = ctlPrincipal) => {
       }
     }))
   )
+  const serve = handlerOf("refuse")
   const [, added] = await withEntries(async () => {
     for (const { body, method, path } of requests) {
       // An error that the endpoint does not declare is a defect.

@@ -1,11 +1,14 @@
 // The curves of a node through restarts, wrong clocks and a full store, with a clock that the test moves.
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { combiningAt } from "../../src/manage/Api.ts"
 import { Curves } from "../../src/manage/overview/Curves.ts"
 import { LoadRecorder } from "../../src/manage/overview/LoadRecorder.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { sumOf } from "../../src/base/std/collections.ts"
+import { features } from "../../src/app/features.ts"
+import { loadDefinition } from "../../src/manage/resources.ts"
+
+const { combiningAt } = await loadDefinition(features)
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
 

@@ -2,7 +2,6 @@
 // another node waits for a response.
 import type { Broker } from "../../src/app/Broker.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
-import { lazyApi } from "../../src/manage/server/lazyApi.ts"
 
 export const loadApi = (broker: Broker, path: string): Promise<Response> =>
-  lazyApi(broker, "refuse")(new Request(`http://localhost${path}`), ctlPrincipal)
+  broker.api.handler("refuse")(new Request(`http://localhost${path}`), ctlPrincipal)

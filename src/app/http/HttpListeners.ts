@@ -25,7 +25,7 @@ import {
 import { proxyLoginOf } from "../../broker/http/proxyLogin.ts"
 import { bind } from "../../broker/listener/bind.ts"
 import { encryptedTransport, type ListenerFailed, plainTransport } from "../../broker/listener/transport.ts"
-import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
+import { loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import {
@@ -345,7 +345,7 @@ export const lazySite = (node: ManagedNode, accessTokens: () => CheckAccessToken
   const tokens = new LoginTokens(keys)
   const known = new KnownPrincipals({ ...parts, tokens })
   const load = async () => {
-    await loadDefinition()
+    await node.api.definition()
     const { site } = await loadStage(() => import("../../manage/web/site.ts"))
     return site({ ...services, ...parts, accessTokens, known, tokens })
   }

@@ -9,6 +9,7 @@ import { helpGroups, Target } from "../../manage/ctl/subcommand.ts"
 import { type ExitWith, JsonErrors } from "../../base/terminal/Exit.ts"
 import { switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import type * as all from "./subcommands.ts"
+import { features } from "../../app/features.ts"
 
 export type CtlSubcommands = ReadonlyArray<(typeof all)[keyof typeof all]>
 
@@ -64,7 +65,8 @@ export const ctlCommand = <R>(
     const client = Effect.gen(function* () {
       const node = yield* findNode(flags)
       const { NodeClient } = yield* Effect.promise(() => import("../../manage/ctl/NodeClient.ts"))
-      return new NodeClient(node)
+      const { loadDefinition } = yield* Effect.promise(() => import("../../manage/resources.ts"))
+      return new NodeClient(yield* Effect.promise(() => loadDefinition(features)), node)
     })
     return { client: yield* Effect.cached(Effect.provideContext(client, yield* Effect.context<R>())) }
   })

@@ -1,3 +1,17 @@
+// Declares what alerts and their channels add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
+import { resource } from "../../manage/Resource.ts"
 
-export const management: Management = {}
+const resources = [
+  resource(30, () => import("./api.ts"), () => import("./handlers.ts")),
+  resource(40, () => import("./channels/api.ts"), () => import("./channels/handlers.ts")),
+  resource(403, () => import("./channels/dryRun/api.ts"), () => import("./channels/dryRun/handlers.ts"))
+] as const
+
+declare module "../../manage/Resource.ts" {
+  interface ResourceLists {
+    readonly alerts: typeof resources
+  }
+}
+
+export const management: Management = { resources }

@@ -20,7 +20,7 @@ import { Action } from "../../dashboard/widgets/Dialog.tsx"
 import { onDemand } from "../../dashboard/widgets/onDemand.tsx"
 import { Table } from "../../dashboard/widgets/Table.tsx"
 import { Text } from "../../dashboard/widgets/Text.tsx"
-import type { BridgeDryRun } from "../../manage/trials/api.ts"
+import type { BridgeDryRun } from "./dryRun/api.ts"
 import type { BridgesList, ListedBridge } from "./api.ts"
 
 const t = texts.bridges

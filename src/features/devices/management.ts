@@ -1,3 +1,18 @@
+// Declares what devices and their watches add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
+import { resource } from "../../manage/Resource.ts"
 
-export const management: Management = {}
+const resources = [
+  resource(50, () => import("./watches/api.ts"), () => import("./watches/handlers.ts")),
+  resource(100, () => import("./api.ts"), () => import("./handlers.ts")),
+  resource(110, () => import("./removal/api.ts"), () => import("./removal/handlers.ts")),
+  resource(260, () => import("./onboarding/api.ts"), () => import("./onboarding/handlers.ts"))
+] as const
+
+declare module "../../manage/Resource.ts" {
+  interface ResourceLists {
+    readonly devices: typeof resources
+  }
+}
+
+export const management: Management = { resources }

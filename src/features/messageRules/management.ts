@@ -1,3 +1,17 @@
+// Declares what message rules add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
+import { resource } from "../../manage/Resource.ts"
 
-export const management: Management = {}
+const resources = [
+  resource(380, () => import("./api.ts"), () => import("./handlers.ts")),
+  resource(401, () => import("./dryRun/sink/api.ts"), () => import("./dryRun/sink/handlers.ts")),
+  resource(407, () => import("./dryRun/api.ts"), () => import("./dryRun/handlers.ts"))
+] as const
+
+declare module "../../manage/Resource.ts" {
+  interface ResourceLists {
+    readonly messageRules: typeof resources
+  }
+}
+
+export const management: Management = { resources }

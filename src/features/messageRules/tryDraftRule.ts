@@ -27,7 +27,7 @@ import {
   type RuleRemark,
   type TableDraft,
   type TriedMessage
-} from "../../manage/trials/api.ts"
+} from "./dryRun/api.ts"
 
 /** A response has this many results of a message, and this many characters of each text. */
 const maxResults = 20

@@ -1,3 +1,15 @@
+// Declares what single sign-on adds to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
+import { resource } from "../../manage/Resource.ts"
 
-export const management: Management = {}
+const resources = [
+  resource(406, () => import("./api.ts"), () => import("./handlers.ts"))
+] as const
+
+declare module "../../manage/Resource.ts" {
+  interface ResourceLists {
+    readonly sso: typeof resources
+  }
+}
+
+export const management: Management = { resources }

@@ -9,7 +9,8 @@ import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import { hasDashboardClient, type SsoSettings } from "./settings/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { Invalid } from "../../manage/errors.ts"
-import type { DryRunStep, SsoDraft, SsoDryRun } from "../../manage/trials/api.ts"
+import type { DryRunStep } from "../../manage/trials/api.ts"
+import type { SsoDraft, SsoDryRun } from "./api.ts"
 
 const passed = (step: string, text: string): DryRunStep => ({ step, ok: true, text })
 const failed = (step: string, text: string): DryRunStep => ({ step, ok: false, text })

@@ -3,25 +3,33 @@
 // A request that fails prints its reason and ends the command, with 69 if the node cannot be reached.
 import { Array, Console, Context, Effect } from "effect"
 import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
-import { HttpApiClient } from "effect/http-api"
+import { type HttpApi, HttpApiClient, type HttpApiGroup } from "effect/http-api"
 import { noNodeHint } from "../../base/platform/installation.ts"
 import { isDotName } from "../../base/platform/isDotName.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
-import { Api } from "../Api.ts"
+import type { ApiDefinition, apiOf } from "../Api.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
 import { currentLogin } from "../../features/sso/cli/refreshLogin.ts"
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
+import type { ResourceLists } from "../Resource.ts"
 
 /** Sends the requests of the call that runs. */
 const Transport = Context.Reference<HttpClient.HttpClient>("emqttd/ctl/Transport", {
   defaultValue: () => HttpClient.make(() => Effect.die("a request outside of NodeClient"))
 })
 
-const makeApi = (baseUrl: string) =>
-  HttpApiClient.makeWith(Api, {
+type Declared = Awaited<ReturnType<ResourceLists[keyof ResourceLists][number]["loadGroup"]>>
+
+/** As in `defineApi`, the groups with the same identifier become one. */
+type Joined<Id extends string = Declared["identifier"]> = Id extends string
+  ? HttpApiGroup.HttpApiGroup<Id, HttpApiGroup.Endpoints<HttpApiGroup.WithIdentifier<Declared, Id>>>
+  : never
+
+const makeApi = (api: HttpApi.Constraint, baseUrl: string) =>
+  HttpApiClient.makeWith(api as ReturnType<typeof apiOf<Joined>>, {
     baseUrl,
     httpClient: HttpClient.makeWith<never, never, HttpClientError.HttpClientError, never>(
       (request) => Transport.use((transport) => Effect.flatMap(request, transport.execute)),
@@ -57,7 +65,7 @@ const refuseDotNames = (api: ApiClient): ApiClient => {
 /** On its socket, a node of an earlier release would ignore `tenant`, and act on what the operator has. */
 const requireTenants = (api: ApiClient): ApiClient => {
   const probe = Effect.catchIf(
-    api.tenants.list({ query: { limit: 0 } }),
+    Effect.suspend(() => api.tenants.list({ query: { limit: 0 } })),
     (error) => error instanceof HttpClientError.HttpClientError && error.response?.status === 404,
     () => new Invalid({ message: "the release of the running node has no tenants" })
   )
@@ -81,15 +89,17 @@ export class NodeClient {
   readonly missingWorkers: Array<MissingWorker> = []
   readonly workers: Array.NonEmptyReadonlyArray<Worker>
   readonly remote: RemoteNode | undefined
+  private readonly definition: ApiDefinition
   /** All requests share it, because it takes long to make one from the definition of the API. */
   private readonly api: Effect.Effect<ApiClient>
 
   /** A local node has one socket for each worker. */
-  constructor(node: RemoteNode | Array.NonEmptyReadonlyArray<string>) {
+  constructor(definition: ApiDefinition, node: RemoteNode | Array.NonEmptyReadonlyArray<string>) {
+    this.definition = definition
     this.remote = "url" in node ? node : undefined
     this.url = this.remote?.url
     this.workers = Array.map("url" in node ? Array.of(node.url) : node, (socket, at) => ({ worker: at + 1, socket }))
-    const api = Effect.map(makeApi(this.url ?? "http://localhost"), refuseDotNames)
+    const api = Effect.map(makeApi(definition.api, this.url ?? "http://localhost"), refuseDotNames)
     this.api = Effect.runSync(Effect.cached(this.url === undefined ? Effect.map(api, requireTenants) : api))
   }
 
@@ -137,7 +147,12 @@ export class NodeClient {
   private overSockets(workers: ReadonlyArray<Worker>): HttpClient.HttpClient {
     return HttpClient.make((request, url) => {
       const { body, headers, method } = request
-      return askWorkers(workers, { method, url, headers, body: body._tag === "Uint8Array" ? body.body : noBytes }).pipe(
+      return askWorkers(this.definition, workers, {
+        method,
+        url,
+        headers,
+        body: body._tag === "Uint8Array" ? body.body : noBytes
+      }).pipe(
         Effect.tap(({ missing }) => this.warnOf(missing)),
         Effect.map(({ response }) => HttpClientResponse.fromWeb(request, response)),
         Effect.tap((response) => namesOtherNodes(response) ? checked("the node", response) : Effect.void),

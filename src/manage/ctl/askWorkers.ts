@@ -7,7 +7,7 @@ import { requestHttpSocket } from "../../broker/http/requestHttpSocket.ts"
 import { atOnce } from "../../base/otp/inSlices.ts"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { invariant } from "../../base/std/invariant.ts"
-import { combiningAt, isListOfCluster } from "../Api.ts"
+import type { ApiDefinition } from "../Api.ts"
 import { type Combining, everyone } from "../combining.ts"
 import { linesType } from "../pages.ts"
 import {
@@ -149,6 +149,7 @@ const withWorkers = (request: WorkerRequest, count: number): WorkerRequest => ({
 const partsOf = ({ body, url }: WorkerRequest) => ({ query: url.searchParams, body: () => jsonOfBody(body) })
 
 export const askWorkers = (
+  { combiningAt, isListOfCluster }: ApiDefinition,
   workers: ReadonlyArray<Worker>,
   request: WorkerRequest
 ): Effect.Effect<Outcome, WorkersMissing> => {

@@ -1,2 +1,6 @@
 // What a feature adds to the API, the site and the command line.
-export interface Management {}
+import type { Resource } from "../Resource.ts"
+
+export interface Management {
+  readonly resources?: ReadonlyArray<Resource>
+}

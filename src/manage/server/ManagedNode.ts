@@ -43,6 +43,7 @@ import type { Reloaded, ReloadPreview } from "../node/api.ts"
 import type { PrincipalRole } from "../Principal.ts"
 import { LogTail } from "../support/LogTail.ts"
 import type { HttpAddress } from "./localUrl.ts"
+import type { NodeApi } from "./NodeApi.ts"
 
 /**
  * The interface between the management API and the program that started the broker. cli/start.ts implements it, because
@@ -115,6 +116,7 @@ export interface ManagedNode {
   readonly losses: Losses
   /** The open event streams. The broker ends them when it stops. */
   readonly streams: Set<{ readonly end: (reason: string) => void }>
+  readonly api: NodeApi
   readonly loginLinks: LoginLinks
   readonly program: HostProgram
   /** The settings in force, including the changes of reloads. */

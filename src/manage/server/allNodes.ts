@@ -5,7 +5,6 @@
 import { Effect } from "effect"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { combiningAt, endpointAt } from "../Api.ts"
 import type { Among, Missing } from "../combining.ts"
 import { isOpenToTenants } from "../endpoint.ts"
 import { linesType } from "../pages.ts"
@@ -31,6 +30,7 @@ export const allNodes = (
   nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
 ): ApiHandler =>
 async (request, principal) => {
+  const { combiningAt, endpointAt } = await node.api.definition()
   const url = new URL(request.url)
   const name = url.searchParams.get("node")
   if (principal.tenant !== undefined) {
@@ -97,6 +97,7 @@ export const withOtherNodes =
       return allNodes(own, node, { ...nodes, workers: [], members: () => others })(request, principal)
     }
     const response = await own(request, principal)
+    const { combiningAt } = await node.api.definition()
     const isComplete = combiningAt(request.method, new URL(request.url).pathname)._tag === "Holder" &&
       response.status !== 404
     return isComplete ? response : responseOf(leavingOut(await readResponse(response), others))

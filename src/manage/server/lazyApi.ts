@@ -1,9 +1,11 @@
 // Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
 import { Array as Arrays } from "effect"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { ApiHandler } from "../Principal.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
-import type { UnknownFields } from "./webHandler.ts"
+import type { NodeApi } from "./NodeApi.ts"
+import type { ApiDefinition } from "../Api.ts"
+import type { Feature } from "../feature/Feature.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 
 /** Pauses before and after `load`, so the broker can read its sockets and respond. */
 export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
@@ -15,24 +17,31 @@ export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
 
 const resourcesInStage = 4
 
-let loadedDefinition: Promise<void> | undefined
-
 /** Loads the library for HTTP APIs, and then the resources. All resources at once would take 40 ms. */
-export const loadDefinition = (): Promise<void> =>
-  loadedDefinition ??= (async () => {
-    const [{ resources }] = await loadStage(() => Promise.all([import("../resources.ts"), import("../endpoint.ts")]))
-    for (const some of Arrays.chunksOf(resources, resourcesInStage)) {
-      await loadStage(() => Promise.all(some.map(({ loadGroup }) => loadGroup())))
-    }
-    await loadStage(() => import("../Api.ts"))
-  })()
-
-export const lazyApi = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {
-  const load = async () => {
-    await loadDefinition()
-    const { webHandler } = await loadStage(() => import("./webHandler.ts"))
-    return webHandler(node, unknownFields)
+const loadInStages = async (features: ReadonlyArray<Feature>): Promise<ApiDefinition> => {
+  const { loadDefinition, resourcesOf } = await loadStage(() => import("../resources.ts"))
+  for (const some of Arrays.chunksOf(resourcesOf(features), resourcesInStage)) {
+    await loadStage(() => Promise.all(some.map(({ loadGroup }) => loadGroup())))
   }
-  let loaded: Promise<ApiHandler> | undefined
-  return async (request, principal) => (await (loaded ??= load()))(request, principal)
+  return loadStage(() => loadDefinition(features))
+}
+
+/** The brokers of one process share the definition. */
+const definitions = new Map<ReadonlyArray<Feature>, Promise<ApiDefinition>>()
+
+/** It reads nothing of the node before the first request. */
+export const lazyApi = (node: ManagedNode): NodeApi => {
+  const definition = () => getOrInsert(definitions, node.features, () => loadInStages(node.features))
+  const load = async () => {
+    await definition()
+    const { webHandler } = await loadStage(() => import("./webHandler.ts"))
+    return webHandler(node)
+  }
+  let loaded: Promise<NodeApi["handler"]> | undefined
+  return {
+    definition,
+    handler: (unknownFields) => async (request, principal) =>
+      (await (loaded ??= load()))(unknownFields)(request, principal),
+    dryRuns: { count: 0 }
+  }
 }

@@ -10,7 +10,6 @@ import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { hasPrivateSockets, probeSocket, removeSocket } from "../../base/platform/unixSocket.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { type ApiHandler, ctlPrincipal } from "../Principal.ts"
-import { lazyApi, loadDefinition } from "./lazyApi.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 
 /** The socket cannot be used. The message is one line for the operator. */
@@ -58,12 +57,11 @@ const isForAllNodes = ({ method, url }: Request): boolean =>
   method !== "GET" || new URL(url).pathname.startsWith("/api/v1/alerts")
 
 const asOwner = (node: ManagedNode) => {
-  const own = lazyApi(node, "ignore")
+  const own = node.api.handler("ignore")
   const api: ApiHandler = async (request, principal) => {
     const nodes = node.clusteredNode?.otherNodes
     if (nodes === undefined) return own(request, principal)
-    await loadDefinition()
-    const { isListOfCluster } = await import("../Api.ts")
+    const { isListOfCluster } = await node.api.definition()
     const isOfCluster = isListOfCluster(request.method, new URL(request.url).pathname)
     if (!isOfCluster && !isForAllNodes(request)) return own(request, principal)
     const { allNodes, withOtherNodes } = await import("./allNodes.ts")

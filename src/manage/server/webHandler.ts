@@ -7,11 +7,10 @@ import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup }
 import { setImmediate as nextRound } from "node:timers/promises"
 import { Decimal } from "../../base/platform/json/Json.ts"
 import { writeJson } from "../../base/platform/json/writeJson.ts"
-import { Api, endpointsAt, RequestCheck, RoleCheck } from "../Api.ts"
+import { type ApiDefinition, RequestCheck, RoleCheck } from "../Api.ts"
 import { declarationOf, isOpenToTenants, rolesFor } from "../endpoint.ts"
 import { Invalid } from "../errors.ts"
 import {
-  type ApiHandler,
   Author,
   closedToTenants,
   CurrentPrincipal,
@@ -21,10 +20,13 @@ import {
   refusalOfTenant,
   withoutPayloads
 } from "../Principal.ts"
-import { resources } from "../resources.ts"
+import { resourcesOf } from "../resources.ts"
 import { audited, type Handler } from "./Handlers.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 import { BodyError, readJsonBody } from "./readJsonBody.ts"
+import type { NodeApi, UnknownFields } from "./NodeApi.ts"
+import type { Resource } from "../Resource.ts"
+import { invariant } from "../../base/std/invariant.ts"
 
 /**
  * Building all groups at once would block the event loop. The returned function builds one layer in each round of the
@@ -38,36 +40,40 @@ const oneInEachRound = () => {
 
 type AnyHandlers = Readonly<Record<string, Handler<HttpApiEndpoint.Top>>>
 
-interface Resource {
-  readonly loadGroup: () => Promise<HttpApiGroup.Constraint>
-  readonly loadHandlers: () => Promise<{ readonly handlers: (node: ManagedNode) => object }>
-}
-
-/** Loads the handlers of one resource. resources.ts has checked that they fit its endpoints. */
-const served = (node: ManagedNode, { loadGroup, loadHandlers }: Resource) =>
+/** Loads the handlers of one group. `resource` has checked that they fit its endpoints. */
+const served = (node: ManagedNode, api: HttpApi.Top, identifier: string, resources: ReadonlyArray<Resource>) =>
   Layer.unwrap(Effect.promise(async () => {
-    const [{ identifier }, { handlers }] = [await loadGroup(), await loadHandlers()]
-    return HttpApiBuilder.group(Api as HttpApi.Constraint as HttpApi.Top, identifier, (builder) => {
-      for (const [name, handler] of Object.entries(handlers(node) as AnyHandlers)) {
+    const modules = await Promise.all(resources.map(({ loadHandlers }) => loadHandlers()))
+    return HttpApiBuilder.group(api, identifier, (builder) => {
+      for (const [name, handler] of modules.flatMap(({ handlers }) => Object.entries(handlers(node) as AnyHandlers))) {
         if ("raw" in handler) builder.handleRaw(name, handler.raw)
         else builder.handle(name, handler)
       }
       return builder as HttpApiBuilder.Handlers<never>
-    }) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
+    }) as Layer.Layer<HttpApiGroup.Service<string, string>>
   }))
 
-export const webHandler = (
+export const webHandler = async (
   node: ManagedNode,
-  unknownFields: UnknownFields,
-  all: Arrays.NonEmptyReadonlyArray<Resource> = resources
-): ApiHandler => {
-  const principals = new WeakMap<object, Principal>()
+  resources = resourcesOf(node.features)
+): Promise<NodeApi["handler"]> => {
+  const definition = await node.api.definition()
+  const { api } = definition
+  const identifiers = await Promise.all(resources.map(async ({ loadGroup }) => (await loadGroup()).identifier))
+  const askers = new WeakMap<object, { readonly principal: Principal; readonly unknownFields: UnknownFields }>()
   const defects = new WeakMap<object, unknown>()
   const later = oneInEachRound()
-  const routes = later(HttpApiBuilder.layer(Api)).pipe(
-    Layer.provide(Arrays.map(all, (resource) => later(served(node, resource)))),
-    Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
-    Layer.provide(roleCheck((request) => principals.get(request), node)),
+  const groups = Object.keys(api.groups).map((identifier) =>
+    later(served(node, api, identifier, resources.filter((_, index) => identifiers[index] === identifier)))
+  )
+  invariant(Arrays.isArrayNonEmpty(groups), "the API has a resource")
+  const routes = later(HttpApiBuilder.layer(api)).pipe(
+    Layer.provide(groups),
+    Layer.provide(checkRequest(
+      (request) => askers.get(request)?.unknownFields ?? "refuse",
+      (request, defect) => defects.set(request, defect)
+    )),
+    Layer.provide(roleCheck((request) => askers.get(request)?.principal, node)),
     Layer.provide(HttpServer.layerServices),
     // The first request runs much new code, so it gets a round of its own too.
     Layer.tap(() => Effect.sleep(2))
@@ -78,20 +84,14 @@ export const webHandler = (
     // byte may take three characters in a URL. The HTTP server limits the whole head.
     routerConfig: { maxParamLength: 3 * 65_535 }
   })
-  return async (request, principal) => {
-    principals.set(request, principal)
+  return (unknownFields) => async (request, principal) => {
+    askers.set(request, { principal, unknownFields })
     const response = await handler(request)
     // The server logs the defect and responds with 500.
     if (defects.has(request)) throw defects.get(request)
-    return withMessage(response, request)
+    return withMessage(definition, response, request)
   }
 }
-
-/**
- * "refuse" rejects unknown fields with an error, so that clients notice typing errors. "ignore" lets programs of
- * another version talk to this node.
- */
-export type UnknownFields = "refuse" | "ignore"
 
 const roleCheck = (principalOf: (request: object) => Principal | undefined, node: ManagedNode) =>
   Layer.succeed(
@@ -120,12 +120,16 @@ const roleCheck = (principalOf: (request: object) => Principal | undefined, node
  * Checks path, query and body before the endpoint runs, so an invalid request changes nothing. The response names the
  * field and the value. `onDefect` is called when an endpoint fails unexpectedly.
  */
-export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: object, defect: unknown) => void) =>
+const checkRequest = (
+  unknownFieldsOf: (request: object) => UnknownFields,
+  onDefect: (request: object, defect: unknown) => void
+) =>
   Layer.succeed(
     RequestCheck,
     RequestCheck.of(Effect.fnUntraced(function* (response, { endpoint }) {
       const request = yield* HttpServerRequest.HttpServerRequest
       const { params } = yield* HttpRouter.RouteContext
+      const unknownFields = unknownFieldsOf(request.source)
       const options = { onExcessProperty: unknownFields === "refuse" ? "error" : "ignore" } as const
       if (endpoint.params !== undefined) yield* checkValue("parameter", endpoint.params, params, {})
       const query = yield* HttpServerRequest.ParsedSearchParams
@@ -216,7 +220,7 @@ const longest = 100
 const shortened = (text: string): string => text.length > longest ? `${text.slice(0, longest)}…` : text
 
 /** Adds a message to an error that has none: an unknown path, a wrong method, or a failure of the broker. */
-const withMessage = (response: Response, request: Request): Response => {
+const withMessage = ({ endpointsAt }: ApiDefinition, response: Response, request: Request): Response => {
   if (response.status < 400 || response.headers.get("content-type")?.includes("json") === true) return response
   const { pathname } = new URL(request.url)
   const path = shortened(pathname)

@@ -5,19 +5,23 @@ import { type ApiDocument, type JsonSchema, openApi, type Operation } from "./op
 import { isKnownHost, type PageRules } from "./pageGuard.ts"
 import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest } from "./SiteRequest.ts"
+import type { NodeApi } from "../server/NodeApi.ts"
 
 /** `rules` returns the settings in force. */
-export const docsPart = (rules: () => PageRules): SitePart => (asked) => {
-  const { pathname } = asked.url
-  if (pathname !== "/openapi.json" && pathname !== "/docs") return undefined
-  const { method } = asked.request
-  if (method !== "GET" && method !== "HEAD") {
-    return Promise.resolve(errorResponse(405, "MethodNotAllowed", `${pathname} only allows GET.`, { allow: "GET" }))
+export const docsPart = (api: NodeApi, rules: () => PageRules): SitePart => {
+  let made: Promise<ApiDocument> | undefined
+  return (asked) => {
+    const { pathname } = asked.url
+    if (pathname !== "/openapi.json" && pathname !== "/docs") return undefined
+    const { method } = asked.request
+    if (method !== "GET" && method !== "HEAD") {
+      return Promise.resolve(errorResponse(405, "MethodNotAllowed", `${pathname} only allows GET.`, { allow: "GET" }))
+    }
+    if (!isKnownHost(asked.request, rules())) return Promise.resolve(unknownHost())
+    return (made ??= api.definition().then(openApi)).then((document) =>
+      pathname === "/docs" ? docsPage(document, addressOf(asked)) : Response.json(document)
+    )
   }
-  if (!isKnownHost(asked.request, rules())) return Promise.resolve(unknownHost())
-  return Promise.resolve(
-    pathname === "/docs" ? docsPage(openApi(), addressOf(asked)) : Response.json(openApi())
-  )
 }
 
 export const unknownHost = (): Response =>

@@ -4,7 +4,7 @@
 import packageJson from "../../../package.json" with { type: "json" }
 import { Context, Option, Record, SchemaAST } from "effect"
 import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"
-import { Api } from "../Api.ts"
+import type { ApiDefinition } from "../Api.ts"
 import { declarationOf, rolesFor } from "../endpoint.ts"
 import type { PrincipalRole } from "../Principal.ts"
 
@@ -105,21 +105,17 @@ const failure = (description: string, tag: string) => ({
   }
 })
 
-let made: ApiDocument | undefined
-
-export const openApi = (): ApiDocument => made ??= makeDocument()
-
-const makeDocument = (): ApiDocument => {
+export const openApi = ({ api }: ApiDefinition): ApiDocument => {
   const endpoints = new Map<string, HttpApiEndpoint.Top>()
   const titles = new Map<string, string>()
-  HttpApi.reflect(Api, {
+  HttpApi.reflect(api, {
     onGroup: ({ group }) => {
       const title = Option.getOrElse(Context.getOption(group.annotations, OpenApi.Summary), () => group.identifier)
       titles.set(group.identifier, title)
     },
     onEndpoint: ({ endpoint, group }) => void endpoints.set(`${group.identifier}.${endpoint.identifier}`, endpoint)
   })
-  const document = tidy(OpenApi.fromApi(Api)) as ApiDocument
+  const document = tidy(OpenApi.fromApi(api)) as ApiDocument
   const paths = Record.map(document.paths, (operations) =>
     Record.map(operations, (operation) => {
       const endpoint = endpoints.get(operation.operationId)

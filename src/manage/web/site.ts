@@ -6,7 +6,6 @@ import type { HttpHandler } from "../../broker/http/HttpServer.ts"
 import { upgradeOf } from "../../broker/http/Upgrade.ts"
 import { type ApiHandler, closedToTenants, type Principal } from "../Principal.ts"
 import { allNodes } from "../server/allNodes.ts"
-import { lazyApi } from "../server/lazyApi.ts"
 import { showsPayloads } from "../server/ManagedNode.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { ctlLoginPart } from "../../features/sso/ctlLoginPart.ts"
@@ -32,10 +31,10 @@ export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServic
     await recheck(request)
     return identifyAtOnce(request, ...rest)
   }
-  const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
+  const api = allNodes(parts.node.api.handler("refuse"), parts.node)
   const siteParts: ReadonlyArray<SitePart> = [
     metricsPart(parts.node, parts.settings),
-    docsPart(() => parts.settings().http),
+    docsPart(parts.node.api, () => parts.settings().http),
     dashboardPart({ ...parts, api }),
     ctlLoginPart(parts.settings),
     manualPart(parts),

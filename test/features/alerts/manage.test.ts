@@ -7,7 +7,6 @@ import { combinedActive, maxListed } from "../../../src/features/alerts/combineA
 import { isInForce, silenceKind } from "../../../src/manage/health/Silence.ts"
 import { ctlPrincipal } from "../../../src/manage/Principal.ts"
 import { allNodes } from "../../../src/manage/server/allNodes.ts"
-import { lazyApi } from "../../../src/manage/server/lazyApi.ts"
 import { isLoss } from "../../../src/metrics/Alerts.ts"
 import { defect } from "../../../src/metrics/generalAlerts.ts"
 import { queueFull } from "../../../src/broker/session/alerts.ts"
@@ -130,7 +129,7 @@ it("one node responds for the cluster, and a node that leaves hands its alerts o
   await loadApi(a.broker, "/api/v1/alerts")
   const call = async (method: string, path: string, body?: object) => {
     const init = { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) }
-    const api = allNodes(lazyApi(b.broker, "refuse"), b.broker)
+    const api = allNodes(b.broker.api.handler("refuse"), b.broker)
     return (await api(new Request(`http://localhost/api/v1/alerts${path}`, init), ctlPrincipal)).json()
   }
   for (const alerts of [ofA, ofB]) {

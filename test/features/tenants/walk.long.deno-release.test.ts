@@ -1,7 +1,6 @@
 // No endpoint shows a tenant what others have, or lets it change that. A new endpoint is covered at once.
 import { assert, it } from "@effect/vitest"
 import { onTestFinished } from "vitest"
-import { Api } from "../../../src/manage/Api.ts"
 import { declarationOf } from "../../../src/manage/endpoint.ts"
 import { WorkerNode } from "../../cli/WorkerNode.ts"
 import { skipUnless } from "../../support/applicable.ts"
@@ -9,6 +8,10 @@ import { freePort } from "../../support/freePort.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { basic, startHttpBroker } from "../../support/httpBroker.ts"
 import { ok, prepareWalk, type Site, walkSettings } from "./walkApi.ts"
+import { features } from "../../../src/app/features.ts"
+import { loadDefinition } from "../../../src/manage/resources.ts"
+
+const { api: Api } = await loadDefinition(features)
 
 const startAlone = async (): Promise<Site> => {
   const broker = await startHttpBroker(fromToml("", walkSettings))

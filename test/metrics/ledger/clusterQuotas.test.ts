@@ -2,10 +2,13 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { FrameKind } from "../../../src/cluster/Bus.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
-import { combiningAt } from "../../../src/manage/Api.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "../../cluster/BrokerCluster.ts"
 import { type ConnectOptions, TestClient } from "../../support/TestClient.ts"
 import { changeQuotas, durably, heldBy, login, withQuotas, withUsers } from "./quotaSettings.ts"
+import { features } from "../../../src/app/features.ts"
+import { loadDefinition } from "../../../src/manage/resources.ts"
+
+const { combiningAt } = await loadDefinition(features)
 
 const makeCluster = (change: (settings: Settings) => Settings) => {
   const cluster = new BrokerCluster((settings) => withUsers(change(settings)))

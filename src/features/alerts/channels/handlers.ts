@@ -4,7 +4,7 @@ import type { ChannelSettings } from "../../../config/Settings.ts"
 import { shownSecretAddress } from "../../../config/settingCodecs.ts"
 import type { ChannelStatus } from "./ChannelStatus.ts"
 import type { Handlers } from "../../../manage/server/Handlers.ts"
-import { dryRunChannel } from "../../../manage/trials/handlers.ts"
+import { dryRunChannel } from "./dryRun/handlers.ts"
 import type { ChannelsApi, ListedChannel } from "./api.ts"
 
 const targetOf = ({ chatId, to, topic, url }: ChannelSettings): string =>

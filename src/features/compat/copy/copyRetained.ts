@@ -23,6 +23,8 @@ import { ExitCode, type ExitWith, exitWith, orExit } from "../../../base/termina
 import { plain } from "../../../base/terminal/render.ts"
 import { prepareDataDirectory } from "../../../cli/dataDirectory.ts"
 import { findRetained, withOwnQoS } from "./collectRetained.ts"
+import { defineApi } from "../../../manage/Api.ts"
+import { ListenersApi } from "../../../manage/listeners/api.ts"
 
 /** The flags of the command. Undefined means that the flag is missing. */
 export interface CopyAsked {
@@ -229,7 +231,7 @@ const ownListener = Effect.fnUntraced(function* (settings: Settings) {
   const socket = adminSocketPath(settings)
   const found = socket === undefined ? "nothing" : yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")
   if (socket === undefined || found !== "alive") return undefined
-  const listeners = yield* new NodeClient([socket]).ask((api) => api.listeners.list())
+  const listeners = yield* new NodeClient(defineApi([ListenersApi.group]), [socket]).ask((api) => api.listeners.list())
   const plain = listeners.find(({ state, type }) => type === "tcp" && state === "running")
   if (plain === undefined) {
     return yield* exitWith(ExitCode.Unavailable, [

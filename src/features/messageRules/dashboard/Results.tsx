@@ -1,6 +1,6 @@
 // Shows what the message rule in the form makes of recent messages, and of a message that the user types.
 import { useEffect, useState } from "preact/hooks"
-import type { RuleDraft, RuleDryRun, RuleRemark, TriedMessage } from "../../../manage/trials/api.ts"
+import type { RuleDraft, RuleDryRun, RuleRemark, TriedMessage } from "../dryRun/api.ts"
 import type { DryRun } from "../../../dashboard/forms/useDryRun.ts"
 import { messageOf } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"

@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import type { ListedMessageRule } from "../api.ts"
-import type { ProposedTable, RuleDryRun, RuleRemark } from "../../../manage/trials/api.ts"
+import type { ProposedTable, RuleDryRun, RuleRemark } from "../dryRun/api.ts"
 import { nameFor } from "../../../dashboard/format/names.ts"
 import { type OpenDraft, useBasis, useDraft } from "../../../dashboard/forms/basis.tsx"
 import type { ControlProps } from "../../../dashboard/forms/ControlProps.ts"

@@ -1,6 +1,6 @@
 // The form for single sign-on, and its test login. The test runs in another tab, so the entries stay.
 import { useLayoutEffect } from "preact/hooks"
-import type { SsoDryRun } from "../../../manage/trials/api.ts"
+import type { SsoDryRun } from "../api.ts"
 import { type OpenDraft, useBasis, useDraft, WithBasis } from "../../../dashboard/forms/basis.tsx"
 import { changeOf } from "../../../dashboard/forms/draft.ts"
 import { Editor } from "../../../dashboard/forms/Editor.tsx"

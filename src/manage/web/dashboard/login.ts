@@ -18,7 +18,6 @@ import type { Settings } from "../../../config/Settings.ts"
 import { tenantNameOf } from "../../../config/tenantNames.ts"
 import { awaitReplicas } from "../../cluster/awaitReplicas.ts"
 import type { Principal, PrincipalRole } from "../../Principal.ts"
-import { loadDefinition } from "../../server/lazyApi.ts"
 import { showsPayloads } from "../../server/ManagedNode.ts"
 import { isObject, jsonOfBody } from "../../server/readJsonBody.ts"
 import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
@@ -204,7 +203,7 @@ export const describeLogin = async (
     : {
       ...own,
       tenant: tenantNameOf(tenant),
-      endpoints: await loadDefinition().then(async () => (await import("../../Api.ts")).openToTenants()),
+      endpoints: (await node.api.definition()).openToTenants(),
       anonymous: null,
       // The test client of a tenant reaches only this listener.
       paths: { [http.usersOf]: "" },

@@ -1,0 +1,30 @@
+// Sends a test to a channel or to its draft.
+import { Effect } from "effect"
+import { dialLimitsOf } from "../../../../config/guard/dialLimitsOf.ts"
+import { unknownKinds } from "../unknownKinds.ts"
+import { invalid } from "../../../../manage/config/draftChange.ts"
+import { type Handlers, logChange, orNotFound } from "../../../../manage/server/Handlers.ts"
+import type { ManagedNode } from "../../../../manage/server/ManagedNode.ts"
+import type { ChannelDraft } from "../../../../manage/trials/api.ts"
+import { tryChannel } from "../tryChannel.ts"
+import { bounded, hasChange, settingsOf } from "../../../../manage/trials/dryRun.ts"
+import type { ChannelTrialApi } from "./api.ts"
+
+export const dryRunChannel = Effect.fnUntraced(function* (node: ManagedNode, draft: ChannelDraft) {
+  const settings = yield* settingsOf(node, draft)
+  const channel = yield* orNotFound(
+    settings.channels.find(({ name }) => name === draft.name),
+    `there is no channel ${draft.name.slice(0, 64)}`
+  )
+  const unknown = unknownKinds(channel)
+  if (unknown.length > 0) return yield* invalid(unknown)
+  yield* logChange(node, "channel tested", { channel: channel.name })
+  if (hasChange(draft)) return yield* tryChannel(node, settings, { ...channel, dialLimits: dialLimitsOf(settings) })
+  const tested = yield* tryChannel(node, settings, channel)
+  if (tested.ok) node.notifier.current?.retryNow(channel.name)
+  return tested
+}, (dryRun, node) => bounded(node, dryRun))
+
+export const handlers: Handlers<typeof ChannelTrialApi> = (node) => ({
+  channel: ({ payload }) => dryRunChannel(node, payload)
+})

@@ -1,0 +1,56 @@
+// Tries the draft of a sink.
+import { Effect } from "effect"
+import type { SinkSettings } from "../../../../config/Settings.ts"
+import { openSink } from "../../openSink.ts"
+import { fullReason, type SinkFailed, type SinkHost } from "../../Sink.ts"
+import type { TemplateInvalid } from "../../template.ts"
+import { type Handlers, logChange } from "../../../../manage/server/Handlers.ts"
+import type { ManagedNode } from "../../../../manage/server/ManagedNode.ts"
+import type { DryRunStep, SinkDryRun } from "../../../../manage/trials/api.ts"
+import type { SinkDraft, SinkTrialApi } from "./api.ts"
+import { bounded, limited, named, settingsOf } from "../../../../manage/trials/dryRun.ts"
+
+const dryRunSink = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDraft) {
+  const settings = yield* settingsOf(node, draft)
+  const sink = yield* named("sinks", settings.sinks, draft.name)
+  yield* logChange(node, "sink tested", { sink: sink.name })
+  return yield* trySink(limited(sink, settings), settings.node, draft.template)
+})
+
+/**
+ * Tries a sink step by step: its settings, the way to its target, and the template of a message rule. No result is
+ * written.
+ */
+export const trySink = Effect.fnUntraced(function* (
+  settings: SinkSettings,
+  host: SinkHost,
+  template: string | undefined
+): Effect.fn.Return<SinkDryRun> {
+  const steps: Array<DryRunStep> = []
+  const step = <A, R>(
+    name: string,
+    work: Effect.Effect<A, SinkFailed | TemplateInvalid, R>,
+    textOf: (found: A) => string
+  ) =>
+    work.pipe(
+      Effect.tap((found) => Effect.sync(() => steps.push({ step: name, ok: true, text: textOf(found) }))),
+      Effect.mapError((failure): DryRunStep => ({
+        step: name,
+        ok: false,
+        text: failure._tag === "SinkFailed" ? fullReason(failure) : failure.message
+      }))
+    )
+  const all = Effect.gen(function* () {
+    const sink = yield* step("settings", openSink(settings, host), () => "the sink has the settings that it needs")
+    yield* step("connect", sink.probe, (finding) => finding)
+    if (template === undefined) return
+    const checked = Effect.flatMap(Effect.fromResult(sink.writer(template)), ({ check }) => check ?? Effect.undefined)
+    yield* step("template", checked, (finding) => finding ?? "the template is valid")
+  })
+  yield* Effect.catch(Effect.scoped(all), (failed) => Effect.sync(() => steps.push(failed)))
+  return { ok: steps.every(({ ok }) => ok), steps }
+})
+
+export const handlers: Handlers<typeof SinkTrialApi> = (node) => ({
+  sink: ({ payload }) => bounded(node, dryRunSink(node, payload))
+})
