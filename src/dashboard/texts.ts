@@ -1,4 +1,4 @@
-// The texts of the page. The larger parts have theirs in their folders. Reasons, events and log lines come from the broker.
+// The texts of the page. Features and the larger parts have theirs in their folders. Reasons, events and log lines come from the broker.
 import { accessTexts } from "./access/texts.ts"
 import { counted, numberText } from "./format/numbers.ts"
 import { formTexts } from "./forms/texts.ts"
@@ -10,29 +10,22 @@ export const texts = {
   ...topicTexts,
   parts: {
     overview: "Overview",
-    alerts: "Alerts",
     clients: "Clients",
     topics: "Topics",
     try: "Try it",
     access: "Access",
-    bridges: "Bridges",
     listeners: "Listeners",
-    rules: "Message rules",
     streams: "Streams",
-    plugins: "Plugins",
     cluster: "Cluster",
     settings: "Settings",
     changes: "Changes",
-    log: "Log",
-    tenants: "Tenants",
-    usage: "Usage"
+    log: "Log"
   },
   tenant: {
     label: "Tenant",
     tag: "tenant",
     none: "none",
     all: "Any tenant",
-    manage: "Add and manage tenants",
     reach: "A client without a tenant can use the topics of all tenants, unless access rules forbid that."
   },
   purge: {
@@ -52,8 +45,7 @@ export const texts = {
     menu: "Menu",
     traffic: "Traffic",
     setUp: "Set up",
-    system: "System",
-    alerts: (count: number) => counted(count, "alert")
+    system: "System"
   },
   page: {
     parts: "Parts of the dashboard",
@@ -118,10 +110,6 @@ export const texts = {
     noCookie: "The browser has not kept the cookie. Allow cookies, or open the page outside of its frame."
   },
   state: {
-    health: (state: string) => `Health: ${state}`,
-    unknown: "unknown",
-    offline: "No connection",
-    missing: (nodes: number) => `No response from ${counted(nodes, "node")}`,
     about: (version: string, nodes: number | undefined, uptime: string) =>
       `Version ${version}${nodes === undefined ? "" : ` · ${counted(nodes, "node")}`} · up ${uptime}`,
     old: (age: string) => `The data is ${age} old. The page keeps trying.`,
@@ -145,12 +133,9 @@ export const texts = {
     needsUser: "Clients need a user name and a password at this address. You can add a user under Access."
   },
   clients: {
-    devices: "Devices",
-    all: "List",
     connected: "Connections",
     away: "Sessions",
     refused: "Refusals",
-    searchDevices: "Search by name, client id, tag, user or address",
     lastClient: "Last client id",
     noneRefused: "No client was refused in the last five minutes.",
     search: "Search by client id, user or address",
@@ -164,10 +149,6 @@ export const texts = {
     connected: "Connected",
     away: "Offline",
     gone: "Not connected",
-    watch: "Trace",
-    packets: "Live packets",
-    received: (packet: string) => `Sends ${packet}`,
-    sent: (packet: string) => `Gets ${packet}`,
     events: "Events",
     noEvents: "The broker remembers no event of this client.",
     times: (times: number) => counted(times, "time"),
@@ -252,12 +233,6 @@ export const texts = {
   },
   /** The labels of the states whose names in the API are not the usual ones. */
   states: new Map([["troubled", "failing"], ["faulty", "invalid"]]),
-  plugins: {
-    none: `There is no plugin. "emqttd plugin new NAME" writes one.`,
-    calls: "Calls",
-    load: { verb: "Load", title: "Load this plugin?" },
-    unload: { verb: "Unload", title: "Unload this plugin?", effect: "Messages and clients then pass without it." }
-  },
   cluster: {
     nodes: "Nodes",
     version: "Version",

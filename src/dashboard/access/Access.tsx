@@ -1,8 +1,9 @@
 // Shows users, access rules and their test, issuers of tokens, bans, accounts and API keys.
 import { useEffect, useState } from "preact/hooks"
 import { tokenOfPairs } from "../../access/rules/claimPairs.ts"
-import type { AccessResult } from "../../manage/accessRules/api.ts"
 import { InputError } from "../../base/std/InputError.ts"
+import type { AccessResult } from "../../manage/accessRules/api.ts"
+import { accessForms } from "../slots.ts"
 import { ask, isOpen, mayChange, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
@@ -24,13 +25,13 @@ const AccessRules = onDemand(async () => (await import("./AccessRules.tsx")).Acc
 
 const Tokens = onDemand(async () => (await import("./Tokens.tsx")).Tokens)
 const IssuerPage = onDemand(async () => (await import("./Tokens.tsx")).IssuerPage)
-const SsoForm = onDemand(async () => (await import("../../features/sso/dashboard/SsoForm.tsx")).SsoForm)
 
 export const Access = () => {
   const { parameters } = useShared(route)
   if (!isOpen("config")) return <Cards />
   if (parameters.has("issuer")) return <IssuerPage />
-  return parameters.get("form") === "sso" ? <SsoForm /> : <Cards />
+  const form = accessForms.fills.find(({ name }) => name === parameters.get("form"))
+  return form ? <form.View /> : <Cards />
 }
 
 const Cards = () => (

@@ -1,5 +1,6 @@
 // The accounts with which people log in here. Only administrators see them.
 import type { AccountsPage } from "../../manage/accounts/api.ts"
+import { accessForms } from "../slots.ts"
 import { inPath, isOpen, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { go } from "../state/route.ts"
@@ -83,11 +84,11 @@ export const Accounts = () => {
         )}
       />
       <Pager pages={pages} next={response.value?.next} />
-      {isOpen("config") && (
-        <p class="inset">
-          <button class="link" onClick={() => go("access", undefined, { form: "sso" })}>{t.sso}</button>
+      {isOpen("config") && accessForms.fills.map(({ name, title }) => (
+        <p key={name} class="inset">
+          <button class="link" onClick={() => go("access", undefined, { form: name })}>{title}</button>
         </p>
-      )}
+      ))}
     </Card>
   )
 }

@@ -1,7 +1,6 @@
 export const accountTexts = {
   title: "Dashboard accounts",
   none: "There is no account. With one, you log in here by name and password.",
-  sso: "Single sign-on",
   add: {
     verb: "Add account",
     title: "Add an account",

@@ -1,14 +1,13 @@
 // Shows one client or address. It shows the events even if the client is offline or was refused.
 import { useState } from "preact/hooks"
 import type { ClientDetails as Details } from "../../manage/clients/api.ts"
-import type { DeviceRow } from "../../features/devices/api.ts"
 import type { ClientEvent, Events } from "../../manage/events/api.ts"
-import type { TraceLine } from "../../features/trace/TraceQueue.ts"
 import { addBan, BanFields } from "../access/Bans.tsx"
 import { bytesText, numberText, protocolText, spanText } from "../format/numbers.ts"
 import { Queue } from "../queues/Queue.tsx"
-import { inPath, isOpen, login, mayChange, withQuery } from "../state/api.ts"
-import { change, useLive, useResponses } from "../state/live.ts"
+import { type ClientPanel, clientPanels, clientRecords } from "../slots.ts"
+import { inPath, isOpen, mayChange } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
 import { type ClientName, clientText, inTenant, tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Properties } from "../widgets/Card.tsx"
@@ -17,9 +16,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Alert, Badge, type Tone } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
-import { StateBadge } from "../../features/devices/dashboard/DeviceList.tsx"
-import { Credentials, DeviceSummary, EditDevice, LastValues } from "../../features/devices/dashboard/DeviceSummary.tsx"
-import { RemoveDevice } from "../../features/devices/dashboard/RemoveDevice.tsx"
+import { LastValues } from "./LastValues.tsx"
 import { subscriptionTexts } from "./texts.ts"
 import { useNearMisses } from "./useNearMisses.ts"
 
@@ -37,29 +34,31 @@ export const ClientDetails = ({ id, tenant }: ClientName) => {
   const path = pathIn("clients")
   const subject = clientText({ id, tenant })
   const { error, status, value: client } = useLive<Details>(path)
-  const { value: device, ...ofDevice } = useLive<DeviceRow>(pathIn("devices"))
+  const records = clientRecords.fills.map((useRecord) => useRecord({ id, tenant }, client))
+  const known = records.find((one) => one.state !== undefined)
   const ofClient = useLive<Events>(pathIn("clients", "/events")).value?.events
   const ofAddress = useLive<Events>(`addresses/${inPath(id)}/events`).value?.events ?? []
-  const [isWatched, setWatched] = useState(false)
-  const isAddress = tenant === undefined && (client ?? device) === undefined && ofClient?.length === 0 &&
+  const [panel, setPanel] = useState<ClientPanel>()
+  const isAddress = tenant === undefined && (client ?? known) === undefined && ofClient?.length === 0 &&
     ofAddress.length > 0
   const events = [...isAddress ? ofAddress : ofClient ?? []].sort((one, other) => one.until - other.until).reverse()
-  // The user name of a tenant's client is TENANT/NAME, also if it comes from a certificate.
-  const owner = tenant ?? login.value?.tenant
-  const loginName = owner === undefined
-    ? client?.connection?.certificate_name ?? device?.user_name ?? id
-    : device?.user_name ?? `${owner}/${id}`
   const state = client?.connected ? t.connected : client ? t.away : status ? t.gone : texts.page.loading
   return (
     <>
       <div class="row bar">
         <span>
-          {device
-            ? <StateBadge of={device.state} />
-            : <Badge tone={client?.connected ? "good" : "idle"}>{isAddress ? c.address : state}</Badge>}
+          {known?.state ?? <Badge tone={client?.connected ? "good" : "idle"}>{isAddress ? c.address : state}</Badge>}
         </span>
-        {device && <EditDevice device={device} />}
-        {isOpen("trace") && <button aria-pressed={isWatched} onClick={() => setWatched(!isWatched)}>{t.watch}</button>}
+        {records.map((one) => one.firstActions)}
+        {clientPanels.fills.filter(({ reads }) => isOpen(reads)).map((one) => (
+          <button
+            key={one.label}
+            aria-pressed={one === panel}
+            onClick={() => setPanel(one === panel ? undefined : one)}
+          >
+            {one.label}
+          </button>
+        ))}
         {client?.connected && (
           <Action
             words={t.kick}
@@ -87,11 +86,11 @@ export const ClientDetails = ({ id, tenant }: ClientName) => {
             <BanFields />
           </Action>
         )}
-        {(device ?? client) && <RemoveDevice id={id} tenant={tenant} />}
+        {records.map((one) => one.lastActions)}
       </div>
-      <Alert of={status === 404 ? (ofDevice.status === 404 ? undefined : ofDevice.error) : error} />
-      {isWatched && <Trace of={isAddress ? { address: id } : { client: id, tenant }} />}
-      {device && <DeviceSummary device={device} hasSession={client !== undefined} />}
+      <Alert of={status === 404 ? records.find((one) => one.error !== undefined)?.error : error} />
+      {panel && <panel.View of={isAddress ? { address: id } : { client: id, tenant }} />}
+      {records.map((one) => one.summary)}
       {client && <Connection client={client} />}
       <div class="row bar">
         <h3>{t.events}</h3>
@@ -121,9 +120,9 @@ export const ClientDetails = ({ id, tenant }: ClientName) => {
       <LastValues
         id={id}
         tenant={tenant}
-        topics={[...new Set([device?.last_topic ?? [], client?.published_to ?? []].flat())].sort()}
+        topics={[...new Set([records.flatMap((one) => one.lastTopic ?? []), client?.published_to ?? []].flat())].sort()}
       />
-      {device && <Credentials name={loginName} />}
+      {records.map((one) => one.footer)}
     </>
   )
 }
@@ -204,40 +203,6 @@ const Session = (
           </div>
         </>
       )}
-    </>
-  )
-}
-
-const keptPackets = 100
-
-/** The packets that a client sends and gets at this moment, the latest first. */
-const Trace = (
-  { of }: {
-    readonly of: { readonly client: string; readonly tenant: string | undefined } | { readonly address: string }
-  }
-) => {
-  const [lines, setLines] = useState<ReadonlyArray<TraceLine>>([])
-  const [error, setError] = useState<string>()
-  const path = withQuery("trace", { ...of, payload: login.value?.payloads ? "text" : "size" })
-  useResponses<ReadonlyArray<TraceLine>>(path, ({ error, value = [] }) => {
-    setError(error)
-    setLines((before) => [...[...value].reverse(), ...before].slice(0, keptPackets))
-  })
-  return (
-    <>
-      <h3>{t.packets}</h3>
-      <Alert of={error} />
-      <ol class="events scroll" tabIndex={0}>
-        {lines.map(({ at, by_text, kind, name, text }, index) => (
-          <li key={index} class="idle">
-            <Time at={at} />
-            <p>
-              {(kind === "received" || kind === "sent") && <b>{t[kind](name)}</b>}{" "}
-              <Text of={by_text ? `${text}: ${by_text}` : text} />
-            </p>
-          </li>
-        ))}
-      </ol>
     </>
   )
 }

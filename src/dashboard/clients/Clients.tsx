@@ -1,11 +1,10 @@
-// The devices, the connected clients, the sessions of those that are away, or the refused ones, below one search.
-import type { ComponentChildren } from "preact"
+// The connected clients, the sessions of those that are away, the refused ones, or a list of a feature, below one search.
 import { useState } from "preact/hooks"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import type { Attention } from "../../manage/overview/api.ts"
 import type { SessionsPage } from "../../manage/sessions/api.ts"
-import { OrWatchForm, Watches } from "../../features/devices/dashboard/Watches.tsx"
 import { counted, protocolText } from "../format/numbers.ts"
+import { clientPanels, clientRecords, clientsAdditions, type ClientSearch, type ClientsView } from "../slots.ts"
 import { fitsInPath, isOpen, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
@@ -13,23 +12,23 @@ import { useShared } from "../state/Shared.ts"
 import { clientKey, clientText, goToClient, keyOfClientRow } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card, Details } from "../widgets/Card.tsx"
-import { ctl, curl } from "../widgets/Copy.tsx"
+import { ctl, curl, flagsOf } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
 import { ClientLink, tenantColumn, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
 import { DeleteSessions } from "./DeleteSessions.tsx"
-import type { DeviceFilter } from "../../features/devices/dashboard/DeviceList.tsx"
 
-const DeviceList = onDemand(async () => (await import("../../features/devices/dashboard/DeviceList.tsx")).DeviceList)
-const ClientDetails = onDemand(async () => (await import("./ClientDetails.tsx")).ClientDetails)
+const ClientDetails = onDemand(
+  async () => (await import("./ClientDetails.tsx")).ClientDetails,
+  clientRecords,
+  clientPanels
+)
 
 const t = texts.clients
 const c = texts.columns
 const limit = 50
-
-const views = [["devices", t.all], ["connected", t.connected], ["away", t.away], ["refused", t.refused]] as const
 
 /** The alerts name the addresses. The events of an address name all its refused clients. */
 const Refused = ({ find, tenant }: Pick<ListProps, "find" | "tenant">) => {
@@ -57,14 +56,10 @@ const Refused = ({ find, tenant }: Pick<ListProps, "find" | "tenant">) => {
   )
 }
 
-interface ListProps {
+interface ListProps extends ClientSearch {
   readonly isAway: boolean
-  readonly find: string
-  readonly tenant: string | undefined
   readonly sorting: Sorting
   readonly setSorting: (sorting: Sorting) => void
-  readonly current: string | undefined
-  readonly noMatch: ComponentChildren
 }
 
 const pathOf = ({ find, isAway, sorting, tenant }: Pick<ListProps, "find" | "isAway" | "sorting" | "tenant">): string =>
@@ -72,7 +67,6 @@ const pathOf = ({ find, isAway, sorting, tenant }: Pick<ListProps, "find" | "isA
     ? withQuery("sessions", { connected: "false", sort: "owed", order: "desc", prefix: find, tenant, limit })
     : withQuery("clients", { ...sorting, find: find || undefined, rates: "true", tenant, limit })
 
-/** These lists also have the clients that are no devices, and those of nodes with an earlier release. */
 const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting, tenant }: ListProps) => {
   const list = pathOf({ find, isAway, sorting, tenant })
   const pages = usePages(list)
@@ -145,15 +139,38 @@ const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting, tenan
   )
 }
 
+const useCoreViews = (search: ClientSearch): readonly [ClientsView, ...Array<ClientsView>] => {
+  const { find, tenant } = search
+  const [sorting, setSorting] = useState<Sorting>({ sort: "client_id", order: "asc" })
+  const props = { ...search, sorting, setSorting }
+  const connected = {
+    label: t.connected,
+    searchLabel: t.search,
+    command: find || sorting.sort === "rate"
+      ? curl(pathOf({ ...props, isAway: false }))
+      : ctl("clients", "list", ...flagsOf({ ...sorting, tenant })),
+    list: <ClientList key="connected" {...props} isAway={false} />
+  }
+  const away = {
+    label: t.away,
+    searchLabel: t.searchAway,
+    command: ctl(
+      "sessions",
+      "list",
+      ...flagsOf({ connected: "false", sort: "owed", order: "desc", prefix: find, tenant })
+    ),
+    list: <ClientList key="away" {...props} isAway />
+  }
+  const refused = { label: t.refused, searchLabel: t.search, command: ctl("attention"), list: <Refused {...search} /> }
+  return isOpen("attention") ? [connected, away, refused] : [connected, away]
+}
+
 const Clients = () => {
-  const { parameters, subject } = useShared(route)
+  const { parameters, part, subject } = useShared(route)
   const open = subject === undefined ? undefined : { id: subject, tenant: parameters.get("tenant") ?? undefined }
   const [tenant, tenantFilter] = useTenantFilter()
   const [find, setFind] = useState("")
-  const [view, setView] = useState<(typeof views)[number][0]>("devices")
-  const [sorting, setSorting] = useState<Sorting>({ sort: "client_id", order: "asc" })
-  const [filter, setFilter] = useState<DeviceFilter>({ sort: "name", order: "asc" })
-  const isAway = view === "away"
+  const [chosen, choose] = useState("")
   const noMatch = (
     <>
       {t.noMatch}{" "}
@@ -162,38 +179,24 @@ const Clients = () => {
       </button>
     </>
   )
-  const shared = { find, tenant, noMatch, current: open && clientKey(open) }
-  const flags = (all: object) => Object.entries(all).flatMap(([name, value]) => value ? [`--${name}=${value}`] : [])
-  const commands = {
-    devices: ctl("devices", "list", ...flags({ ...filter, search: find, tenant })),
-    connected: find || sorting.sort === "rate"
-      ? curl(pathOf({ find, isAway, sorting, tenant }))
-      : ctl("clients", "list", ...flags({ ...sorting, tenant })),
-    away: ctl("sessions", "list", ...flags({ connected: "false", sort: "owed", order: "desc", prefix: find, tenant })),
-    refused: ctl("attention")
-  }
+  const search = { find, tenant, noMatch, current: open && clientKey(open) }
+  const coreViews = useCoreViews(search)
+  const views = [...clientsAdditions.fills.map(({ useView }) => useView(search)), ...coreViews]
+  const view = views.find(({ label }) => label === chosen) ?? views[0] ?? coreViews[0]
   return (
     <div class="split">
       <Card
-        title={t.devices}
-        command={commands[view]}
+        title={part.title}
+        command={view.command}
         tools={
           <>
             {tenantFilter}
-            <Switch
-              options={views.filter(([one]) => one !== "refused" || isOpen("attention"))}
-              chosen={view}
-              choose={setView}
-            />
+            <Switch options={views.map(({ label }) => [label, label])} chosen={view.label} choose={choose} />
           </>
         }
       >
-        <Search label={view === "devices" ? t.searchDevices : isAway ? t.searchAway : t.search} onSearch={setFind} />
-        {view === "devices"
-          ? <DeviceList {...shared} filter={filter} setFilter={setFilter} />
-          : view === "refused"
-          ? <Refused find={find} tenant={tenant} />
-          : <ClientList key={view} {...shared} isAway={isAway} sorting={sorting} setSorting={setSorting} />}
+        <Search label={view.searchLabel} onSearch={setFind} />
+        {view.list}
       </Card>
       {open && (
         <Details key={clientKey(open)} name={clientText(open)}>
@@ -204,9 +207,4 @@ const Clients = () => {
   )
 }
 
-export const Page = () => (
-  <OrWatchForm>
-    <Clients />
-    {isOpen("watches") && <Watches />}
-  </OrWatchForm>
-)
+export const Page = () => clientsAdditions.fills.reduce((page, { Wrapper }) => <Wrapper>{page}</Wrapper>, <Clients />)

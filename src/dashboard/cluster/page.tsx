@@ -1,9 +1,11 @@
 // The nodes of the broker. Without a cluster, only the search of the settings leads here.
+import type { ClusterStatus } from "../../manage/cluster/api.ts"
+import type { JointStatus } from "../../manage/node/api.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
-import { isInUse } from "../state/inUse.ts"
+import { isInUse, optionalFeatures, settingsBelow } from "../state/inUse.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
-import { route } from "../state/route.ts"
+import { go, route } from "../state/route.ts"
 import { State } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -11,8 +13,6 @@ import { Command, ctl } from "../widgets/Copy.tsx"
 import { circle } from "../widgets/Icon.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Paragraph } from "../widgets/Text.tsx"
-import type { JointStatus } from "../../manage/node/api.ts"
-import type { ClusterStatus } from "../../manage/cluster/api.ts"
 
 const t = texts.cluster
 const c = texts.columns
@@ -89,6 +89,15 @@ addPart("cluster", Cluster, {
   title: texts.parts.cluster,
   place: ["system", 1],
   icon: `${circle(12, 6, 3)}${circle(5, 18, 3)}${circle(19, 18, 3)}M10.5 9l-4 6M13.5 9l4 6M8 18h8`,
+  concern: "member",
   manual: "docs/operate/cluster.md",
   isListed: () => isInUse("cluster")
 })
+
+optionalFeatures.add({
+  name: "cluster",
+  signs: [settingsBelow("cluster"), { path: "status", isIn: ({ nodes }: JointStatus) => nodes !== undefined }],
+  settings: /^cluster\.|^node\.(?:name|workers?)$/,
+  alertKinds: /^(?:cluster|member|forward|outbox)_|_differ$|^(?:link_refused|session_replaced|watch_incomplete)$/,
+  link: { words: /cluster|\bnodes?$/i, text: t.add, open: () => go("cluster") }
+}, 20)

@@ -1,8 +1,5 @@
 // The texts of the forms for settings, and of the parts that have such forms. Explanations come from the broker.
-import type { KeyType } from "../../config/sections/acme.ts"
 import { counted } from "../format/numbers.ts"
-
-const keepsQueue = "The broker keeps its waiting messages for some days, in case it comes back."
 
 export const formTexts = {
   editor: {
@@ -39,6 +36,7 @@ export const formTexts = {
     hidesSecret: "******** stands for a secret. Put it in before you use these lines.",
     asksForSecret:
       "The command asks for each value that is written as -, so no secret gets into the history of your shell.",
+    keepsQueue: "The broker keeps its waiting messages for some days, in case it comes back.",
     effect: "Effect"
   },
   outcome: {
@@ -96,54 +94,9 @@ export const formTexts = {
     },
     ownCa: "the broker's CA, which signs its certificates",
     clientCa: "the broker's CA for client certificates",
-    keyType: "Key type",
-    keyTypes: { ecdsa: "ECDSA", rsa: "RSA, for older devices" } satisfies Record<KeyType, string>,
     usedBy: "Used by",
     remove: { verb: "Delete", title: "Delete this file?", effect: "You cannot undo this." },
-    hosts: "Host names",
-    create: "Create a certificate",
-    createHint:
-      "The names and addresses that clients connect to. The broker's own CA signs the certificate. Or upload yours below.",
-    trust: "Clients have to trust the broker's CA.",
     downloadCa: "Download emqttd-ca.crt"
-  },
-  acme: {
-    source: "Get a certificate",
-    sources: { own: "Create one, or upload yours", acme: "Get it from Let's Encrypt (ACME)" },
-    hint:
-      "The domains must lead to the broker, and the CA must reach port 80, unless you use DNS-01. Until the first certificate is there, this listener refuses all clients. All listeners with ACME share these settings.",
-    noDomain: "Name at least one domain.",
-    servers: { letsencrypt: "Let's Encrypt", staging: "Let's Encrypt staging, which no client trusts", "": "Another" },
-    url: "URL of the directory",
-    otherTerms: "Your CA publishes its terms.",
-    more: "More settings of ACME",
-    works: "ACME",
-    needsAttention: "ACME needs attention",
-    locksOut:
-      "Until the first certificate from ACME is there, this listener refuses all browsers, so you may lose this page. Afterwards, open it by one of the domains. The way back is emqttd ctl config on the broker's machine."
-  },
-  clientCertificates: {
-    title: "Client certificates",
-    none: "With a certificate, a device needs no password.",
-    issue: { verb: "Issue certificate", title: "Issue a client certificate" },
-    days: { 90: "in 90 days", 365: "in 1 year", 1825: "in 5 years", 3650: "in 10 years" },
-    once: "Download both files now. The broker does not keep the key.",
-    download: (file: string) => `Download ${file}`,
-    require: (listener: string | null) =>
-      listener === null
-        ? "Add a listener named tls. To let only clients with such a certificate use it, run once:"
-        : `To let only clients with such a certificate use the listener ${listener}, run once:`,
-    connect: "Then a client connects like this:",
-    serial: "Serial number",
-    valid: "valid",
-    expired: "expired",
-    revoked: "revoked",
-    revoke: {
-      verb: "Revoke",
-      title: "Revoke this certificate?",
-      effect: "The broker refuses its client from now on. You cannot undo this."
-    },
-    notEnforced: (node: string, reason: string) => `${node} may still accept the certificate: ${reason}.`
   },
   listeners: {
     add: "Add listener",
@@ -152,81 +105,6 @@ export const formTexts = {
     type: "Type",
     limit: "Limit",
     remove: { verb: "Remove", title: "Remove this listener?" }
-  },
-  bridges: {
-    none: "There is no bridge. A bridge carries messages between this broker and another one.",
-    add: "Add bridge",
-    addKafka: "Add Kafka source",
-    type: "Type",
-    types: { bridges: "Bridge to an MQTT broker", kafka_sources: "Kafka source" },
-    new: "New bridge",
-    one: (name: string) => `Bridge ${name}`,
-    out: "Out/s",
-    in: "In/s",
-    test: {
-      title: "Connection test",
-      hint: "Connects to the remote broker with your entries, step by step. It saves and publishes nothing."
-    },
-    start: { verb: "Start", title: "Start this bridge?" },
-    stop: { verb: "Stop", title: "Stop this bridge?", effect: "Its messages wait until you start it again." },
-    remove: { verb: "Remove", title: "Remove this bridge?", effect: keepsQueue }
-  },
-  messageRules: {
-    title: "Message rules",
-    none: "There is no message rule. A message rule writes messages into a database, a file or a web service.",
-    add: "Add message rule",
-    new: "New message rule",
-    one: (name: string) => `Message rule ${name}`,
-    sink: "Sink",
-    republish: "another topic",
-    notifies: (channel: string) => `the channel ${channel}`,
-    matched: "Matched",
-    written: "Written",
-    refused: "Refused",
-    retry: (count: number) => ({ verb: "Retry", title: `Try ${counted(count, "refused result")} again?` }),
-    remove: { verb: "Remove", title: "Remove this message rule?", effect: keepsQueue },
-    lastError: (time: string, reason: string) => `Last error, ${time}: ${reason}`,
-    oldest: (span: string) => `oldest ${span}`,
-    nextAttempt: (span: string) => `The broker tries again within ${span}.`,
-    target: "Write results to",
-    targets: {
-      sink: (name: string) => `the sink ${name}`,
-      channel: (name: string) => `a notification to ${name}`,
-      newSink: "a new sink",
-      topic: "another topic"
-    },
-    table: "Table",
-    propose: "Propose a table",
-    tableHint: "The columns and their types follow from recent messages. Create the table, unless it exists.",
-    guessed: (columns: ReadonlyArray<string>) => `No message has a value for ${columns.join(", ")}, so check the type.`,
-    splits: "A column for each JSON field",
-    create: "Create the table",
-    created: (table: string) => `The table ${table} is created.`,
-    useTemplate: "Use the template for this table",
-    location: (line: number, column: number, message: string) => `Line ${line}, column ${column}: ${message}`
-  },
-  results: {
-    title: "Results for recent messages",
-    invalid: "The results appear when the message rule has no error.",
-    none: (filters: ReadonlyArray<string>) =>
-      filters.length === 0 ? "This message rule reads no topic." : `Waiting for a message on ${filters.join(", ")}.`,
-    noResult: "no result",
-    shortened: (results: number) => `shortened, ${counted(results, "result")} in all`,
-    sources: { given: "your message", stream: "from a stream", latest: "latest", retained: "retained" },
-    own: "Try a message of your own",
-    payload: "Payload"
-  },
-  sinks: {
-    title: "Sinks",
-    none: "There is no sink. A sink is a database, a file or a web service to which message rules write.",
-    add: "Add sink",
-    new: "New sink",
-    name: "Name of the sink",
-    more: "More settings of the sink",
-    one: (name: string) => `Sink ${name}`,
-    target: "Target",
-    test: { title: "Sink test", hint: "Connects to the target with your entries. It saves and writes nothing." },
-    remove: { verb: "Remove", title: "Remove this sink?" }
   },
   streams: {
     none: "There is no stream. A stream keeps the messages of its topics, so that you can read them later.",
@@ -256,6 +134,8 @@ export const formTexts = {
     stored: "stored",
     waiting: "after a restart",
     none: "All settings have their defaults. Search for one to change it.",
+    locksOut:
+      "Until the first certificate from ACME is there, this listener refuses all browsers, so you may lose this page. Afterwards, open it by one of the domains. The way back is emqttd ctl config on the broker's machine.",
     noMatch: "No setting matches."
   },
   changes: {
@@ -278,8 +158,6 @@ export const formTexts = {
     users: (count: number) => count === 0 ? "Users let clients log in with a password." : counted(count, "user"),
     noTls: "No listener has TLS.",
     addTls: "Add TLS",
-    bridges: "A bridge carries messages to and from another broker.",
-    rules: "A message rule writes messages into a database.",
     streams: "A stream keeps the history of topics."
   }
 } as const

@@ -1,40 +1,38 @@
-// Logs in by single sign-on, with an account or with an API key. It does not reveal whether the broker has accounts.
+// Logs in through another site, with an account or with an API key. It does not reveal whether the broker has accounts.
 import { useLayoutEffect, useState } from "preact/hooks"
-import type { LoginMethods } from "../../manage/web/dashboard/login.ts"
-import { beginSso, ssoError } from "../../features/sso/dashboard/ssoLogin.ts"
-import { loadLogin, logInWithKey, logInWithPassword, messageOf, proxyRefusal, request } from "../state/api.ts"
+import { externalLogins } from "../slots.ts"
+import { loadLogin, logInWithKey, logInWithPassword, proxyRefusal, request } from "../state/api.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { Field, Form } from "../widgets/Form.tsx"
-import { Alert } from "../widgets/notices.tsx"
 import { loginTexts as t } from "./texts.ts"
 
 const manual = "docs/guides/dashboard.md#open-the-dashboard-and-log-in"
 
 export const LoginForm = () => {
-  const [methods, setMethods] = useState<LoginMethods>()
+  const [methods, setMethods] = useState<Readonly<Record<string, boolean>>>()
   const refusal = useShared(proxyRefusal)
   const [wantsLocal, setWantsLocal] = useState(false)
   useLayoutEffect(() => {
     void request("GET", "dashboard/methods").then((response) => response.json())
-      .catch(() => ({ sso: false, local: true })).then(setMethods)
+      .catch(() => ({ local: true })).then(setMethods)
     // A link that was opened in another tab logs this tab in too.
     addEventListener("focus", loadLogin)
-    return () => {
-      removeEventListener("focus", loadLogin)
-      ssoError.set(undefined)
-    }
+    return () => removeEventListener("focus", loadLogin)
   }, [])
   if (methods === undefined) return null
-  const { local, sso } = methods
+  const { local } = methods
+  const external = externalLogins.fills.filter(({ name }) => methods[name])
   return (
     <main class="login card">
       <h1 class="brand">emqttd</h1>
       {refusal !== "" && <p class="bad" role="alert">{refusal}</p>}
-      {sso && <SsoLogin />}
+      {external.map(({ name, View }) => <View key={name} />)}
       {local &&
-        (sso && !wantsLocal ? <button onClick={() => setWantsLocal(true)}>{t.useLocal}</button> : <LocalLogin />)}
+        (external.length > 0 && !wantsLocal
+          ? <button onClick={() => setWantsLocal(true)}>{t.useLocal}</button>
+          : <LocalLogin />)}
       {!local && (
         <>
           <p>{t.onlyLink}</p>
@@ -42,19 +40,6 @@ export const LoginForm = () => {
         </>
       )}
     </main>
-  )
-}
-
-const begin = (asksAgain: boolean) => beginSso(asksAgain).catch((error) => ssoError.set(messageOf(error)))
-
-const SsoLogin = () => {
-  const error = useShared(ssoError)
-  return (
-    <>
-      <button class="primary" onClick={() => begin(false)}>{t.sso}</button>
-      <Alert of={error} />
-      {error !== undefined && <button onClick={() => begin(true)}>{t.otherAccount}</button>}
-    </>
   )
 }
 

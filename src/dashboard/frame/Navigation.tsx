@@ -1,11 +1,12 @@
 // The list of the parts. It stays at the side of a wide screen. On a narrow one, a button in the state line opens it.
 import { OwnPassword } from "../access/OwnPassword.tsx"
-import { isQuiet, useActiveAlerts } from "../../features/alerts/dashboard/useActiveAlerts.ts"
+import { navigationBadges } from "../slots.ts"
 import { isLoginByProxy, login, logOut } from "../state/api.ts"
 import { useFeatures } from "../state/inUse.ts"
 import { type Group, groups, partsIn } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
+import { Fills } from "../state/Slot.tsx"
 import { isDark, switchTheme } from "../state/theme.ts"
 import { useKey } from "../state/useKey.ts"
 import { texts } from "../texts.ts"
@@ -38,7 +39,7 @@ export const Navigation = () => {
       <p class="brand">emqttd</p>
       <div class="entries">
         <Entries group="top" />
-        <AlertCount />
+        <Fills of={navigationBadges} />
       </div>
       {groups.filter((group) => partsIn(group).length > 0).map((group) => (
         <div key={group} class="entries" role="group" aria-label={t[group]}>
@@ -78,18 +79,4 @@ const Entries = ({ group }: { readonly group: Group }) => {
       {part.title}
     </button>
   ))
-}
-
-/** Stands on the entry of the alerts, which is the last one of its group. */
-const AlertCount = () => {
-  const alerts = useActiveAlerts().alerts?.filter((one) => !isQuiet(one)) ?? []
-  return alerts.length === 0 ? null : (
-    <span
-      class={`count ${alerts.every(({ severity }) => severity === "warning") ? "warn" : "bad"}`}
-      role="img"
-      aria-label={t.alerts(alerts.length)}
-    >
-      {alerts.length}
-    </span>
-  )
 }

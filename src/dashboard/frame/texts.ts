@@ -4,9 +4,6 @@ export const loginTexts = {
   wrong: "The name or the password is wrong. The password of an MQTT user does not work here.",
   useKey: "Use an API key",
   useAccount: "Use an account",
-  sso: "Log in with single sign-on",
-  otherAccount: "Log in as somebody else",
-  otherTab: "This login has not begun in this tab. Try again.",
   useLocal: "Use a local account",
   onlyLink:
     "If you cannot log in, ask an administrator. With a shell on the broker's machine, this command prints a link that logs you in.",

@@ -1,5 +1,4 @@
 // The certificates and keys in the store. The card is hidden while there are none.
-import type { Certificates } from "../../features/certificates/api.ts"
 import type { FilesList, ListedFile } from "../../manage/files/api.ts"
 import { isOwnCa } from "../forms/PemFile.tsx"
 import { inPath } from "../state/api.ts"
@@ -11,6 +10,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
+import { useServerIdentity } from "./useEntrance.ts"
 
 const t = texts.files
 const c = texts.columns
@@ -41,7 +41,7 @@ const actionFor = (file: ListedFile) =>
 
 export const Files = () => {
   const files = useLive<FilesList>("files").value?.files ?? []
-  const ca = useLive<Certificates>("certificates").value?.authority
+  const ca = useServerIdentity().authority
   return files.length === 0 ? null : (
     <Card
       title={t.title}

@@ -1,9 +1,9 @@
 // Finds the simplest way for a client into the broker, for the commands that the page shows.
+import { isLoopback } from "../../base/platform/addresses.ts"
 import { isTlsType, isWebSocketType } from "../../config/listenerTypes.ts"
-import type { Certificates } from "../../features/certificates/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
-import { isLoopback } from "../../base/platform/addresses.ts"
+import { type ServerIdentity, serverIdentity } from "../slots.ts"
 import { login } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 
@@ -17,7 +17,7 @@ export interface Entrance {
   readonly port: number
   readonly isTls: boolean
   readonly isWebSocket: boolean
-  /** True if the listener has TLS, and its certificate is not from ACME. */
+  /** True if the listener has TLS, and its certificate is not from a public CA. */
   readonly mayNeedCa: boolean
   readonly needsUser: boolean
   /** True if the listener also accepts other devices, but `address` works only on the broker's machine. */
@@ -27,7 +27,7 @@ export interface Entrance {
 /** The simplest type comes first. */
 const schemes = new Map([["tcp", "mqtt"], ["tls", "mqtts"], ["ws", "ws"], ["wss", "wss"]])
 
-/** `domain` is a name in the certificate, if that is from ACME. */
+/** `domain` is a name in the certificate, if that is from a public CA. */
 const entranceOf = ({ address, name, port, type }: ListenerStatus, domain: string | undefined): Entrance => {
   const isOnAll = address === "0.0.0.0" || address === "::"
   const host = domain ?? (isOnAll ? location.hostname.replace(/^\[|]$/g, "") : address)
@@ -62,14 +62,16 @@ const entranceOf = ({ address, name, port, type }: ListenerStatus, domain: strin
   }
 }
 
+export const useServerIdentity = (): ServerIdentity => serverIdentity.fills[0]?.() ?? {}
+
 /** The simplest comes first. */
 export const useEntrances = (): ReadonlyArray<Entrance> => {
   const open = useLive<JointStatus>("status").value?.listeners.filter(({ port, state }) =>
     state === "running" && port > 0
   )
-  const withAcme = useLive<Certificates>("certificates").value?.acme_listeners
+  const { publicListeners } = useServerIdentity()
   return [...schemes.keys()].flatMap((type) => open?.filter((one) => one.type === type) ?? [])
-    .map((one) => entranceOf(one, withAcme?.find(({ name }) => name === one.name)?.host))
+    .map((one) => entranceOf(one, publicListeners?.find(({ name }) => name === one.name)?.host))
 }
 
 /** Undefined while no listener with a port is known. */

@@ -1,13 +1,12 @@
 // Explains how to connect. Its badge turns green when the broker gets its first client.
 import { useEffect, useState } from "preact/hooks"
-import type { Certificates } from "../../features/certificates/api.ts"
+import { isLoopback } from "../../base/platform/addresses.ts"
 import type { Config } from "../../manage/config/api.ts"
 import type { CurrentLoad } from "../../manage/overview/api.ts"
 import type { UsersPage } from "../../manage/users/api.ts"
-import { isLoopback } from "../../base/platform/addresses.ts"
 import { commandText } from "../format/names.ts"
 import { CaButton } from "../listeners/Files.tsx"
-import { type Entrance, useEntrances } from "../listeners/useEntrance.ts"
+import { type Entrance, useEntrances, useServerIdentity } from "../listeners/useEntrance.ts"
 import { loadLogin, login } from "../state/api.ts"
 import { useLive, useResponses } from "../state/live.ts"
 import { texts } from "../texts.ts"
@@ -36,7 +35,7 @@ const Steps = (
   { entrance, entrances }: { readonly entrance: Entrance; readonly entrances: ReadonlyArray<Entrance> }
 ) => {
   const user = useLive<UsersPage>("users?limit=1").value?.users[0]?.name
-  const { authority, hosts = [] } = useLive<Certificates>("certificates").value ?? {}
+  const { authority, hosts = [] } = useServerIdentity()
   const others = entrances.some((one) => one.hasOtherHosts) ? hosts.filter((one) => !isLoopback(one)).slice(0, 3) : []
   const notes = [
     entrance.needsUser ? t.needsUser : login.value?.anonymous === "loopback" && t.onlyLocal,

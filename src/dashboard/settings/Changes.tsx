@@ -95,5 +95,6 @@ addPart("changes", Changes, {
   title: texts.parts.changes,
   place: ["system", 3],
   icon: `${circle(12, 12, 9)}M12 7v5l3 2`,
+  concern: "settings",
   manual: "docs/operate/configure.md#undo-a-change"
 })

@@ -5,7 +5,7 @@ import { SettingValue } from "../forms/Differences.tsx"
 import { type Basis, findSetting, type Value } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
 import { SettingField } from "../forms/Fields.tsx"
-import { isOfferedSetting, useFeatures } from "../state/inUse.ts"
+import { isOfferedSetting, optionalFeatures, useFeatures } from "../state/inUse.ts"
 import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -78,17 +78,6 @@ const found = (rows: ReadonlyArray<Listed>, search: string): ReadonlyArray<Liste
   ]
 }
 
-/** The search leads to the features that the page does not show until they are in use. */
-const waysIn = [
-  { words: /tenant/i, text: texts.tenant.manage, open: () => go("tenants") },
-  { words: /cluster|\bnodes?$/i, text: texts.cluster.add, open: () => go("cluster") },
-  {
-    words: /kafka/i,
-    text: texts.bridges.addKafka,
-    open: () => go("bridges", undefined, { table: "kafka_sources", form: "new" })
-  }
-]
-
 export const Settings = () => (
   <WithBasis>
     <ListAndForm />
@@ -147,7 +136,9 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
           </button>
         ))}
       </div>
-      {waysIn.filter(({ words }) => words.test(search)).map(({ open, text }) => (
+      {optionalFeatures.fills.map(({ link }) => link).filter(({ words }) => words.test(search)).map((
+        { open, text }
+      ) => (
         <p key={text} class="inset">
           <button class="link" onClick={open}>{text}</button>
         </p>
@@ -198,7 +189,7 @@ const SettingForm = ({ name, setting }: { readonly name: string; readonly settin
         <SettingField of={draft} name={setting.declaration.key} />
         {turnsToAcme && (
           <div class="inset">
-            <p class="note warn" role="alert">{texts.acme.locksOut}</p>
+            <p class="note warn" role="alert">{t.locksOut}</p>
           </div>
         )}
       </Editor>

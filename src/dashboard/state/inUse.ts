@@ -1,65 +1,70 @@
-// Decides whether the broker uses tenants, Kafka sources or a cluster. The page says nothing about a feature that is
+// Decides whether the broker uses an optional feature, such as a cluster. The page says nothing about one that is
 // not in use, apart from the search of the settings and a choice after "Add".
 import type { Config } from "../../manage/config/api.ts"
-import type { JointStatus } from "../../manage/node/api.ts"
-import type { TenantsPage } from "../../features/tenants/api.ts"
 import { isOpen } from "./api.ts"
 import { useResponses } from "./live.ts"
 import { Shared, useShared } from "./Shared.ts"
+import { Slot } from "./Slot.tsx"
 
-const features = ["tenants", "kafkaSources", "cluster"] as const
-type Feature = (typeof features)[number]
+/** The core's widgets ask for these two. A feature adds its name by module augmentation. */
+export interface OptionalFeatureNames {
+  readonly cluster: true
+  readonly tenants: true
+}
+type Feature = keyof OptionalFeatureNames
 
-const settingsOf: Readonly<Record<Feature, RegExp>> = {
-  tenants: /^(?:tenants|tenant_quotas|usage)\.|[._]tenants?(?:_\w+)?$/,
-  kafkaSources: /^kafka_sources\./,
-  cluster: /^cluster\.|^node\.(?:name|workers?)$/
+/** Tests the responses of an endpoint. */
+interface Sign {
+  readonly path: string
+  readonly isIn: (response: never) => boolean
 }
 
-const alertKindsOf: Readonly<Record<Feature, RegExp>> = {
-  tenants: /^tenants?_/,
-  kafkaSources: /^kafka_/,
-  cluster: /^(?:cluster|member|forward|outbox)_|_differ$|^(?:link_refused|session_replaced|watch_incomplete)$/
-}
+export const optionalFeatures = new Slot<{
+  readonly name: Feature
+  /** Each of these shows that the feature is in use. */
+  readonly signs: ReadonlyArray<Sign>
+  readonly settings: RegExp
+  readonly alertKinds: RegExp
+  /** The search of the settings shows this link for these words. */
+  readonly link: { readonly words: RegExp; readonly text: string; readonly open: () => void }
+}>()
 
-const signs = new Shared({ hasTenants: false, hasSources: false, hasClusterSettings: false, hasNodes: false })
+export const settingsBelow = (table: string): Sign => ({
+  path: "config",
+  isIn: ({ fixed, stored }: Config) => [...fixed, ...stored].some(({ key }) => key.startsWith(`${table}.`))
+})
 
-const note = (sign: keyof typeof signs.value, isThere: boolean): void => {
-  if (signs.value[sign] !== isThere) signs.set({ ...signs.value, [sign]: isThere })
-}
+const seen = new Shared<ReadonlyArray<Sign>>([])
 
-const noteSettings = ({ fixed, stored }: Config): void => {
-  const all = [...fixed, ...stored]
-  note("hasSources", all.some(({ key }) => settingsOf.kafkaSources.test(key)))
-  note("hasClusterSettings", all.some(({ key }) => key.startsWith("cluster.")))
+const note = (sign: Sign, isThere: boolean): void => {
+  if (seen.value.includes(sign) === isThere) return
+  seen.set(isThere ? [...seen.value, sign] : seen.value.filter((one) => one !== sign))
 }
 
 /** The frame of the page calls this once. */
 export const useSignsOfUse = (): void => {
-  useResponses<Config>("config", ({ value }) => value && noteSettings(value))
-  useResponses<JointStatus>("status", ({ value }) => value && note("hasNodes", value.nodes !== undefined))
-  useResponses<TenantsPage>("tenants?limit=0", ({ value }) => value && note("hasTenants", value.total > 0))
+  for (const sign of optionalFeatures.fills.flatMap(({ signs }) => signs)) {
+    useResponses<never>(sign.path, ({ value }) => value && note(sign, sign.isIn(value)))
+  }
 }
 
 /** False for a tenant's login, which knows nothing about the rest of the broker. */
-export const isInUse = (feature: Feature): boolean => {
-  const { hasClusterSettings, hasNodes, hasSources, hasTenants } = signs.value
-  return isOpen("tenants") &&
-    { tenants: hasTenants, kafkaSources: hasSources, cluster: hasClusterSettings || hasNodes }[feature]
-}
+export const isInUse = (feature: Feature): boolean =>
+  isOpen("tenants") &&
+  optionalFeatures.fills.some(({ name, signs }) => name === feature && signs.some((one) => seen.value.includes(one)))
 
 /** Renders the component again when a feature comes into use, or goes out of it. */
-export const useFeatures = (): void => void useShared(signs)
+export const useFeatures = (): void => void useShared(seen)
 
 export const useInUse = (feature: Feature): boolean => {
   useFeatures()
   return isInUse(feature)
 }
 
-const isOffered = (patterns: typeof settingsOf) => (name: string): boolean =>
-  features.every((feature) => isInUse(feature) || !patterns[feature].test(name))
+const isOffered = (kind: "settings" | "alertKinds") => (name: string): boolean =>
+  optionalFeatures.fills.every((feature) => isInUse(feature.name) || !feature[kind].test(name))
 
 /** False for the key of a setting whose feature is not in use. */
-export const isOfferedSetting = isOffered(settingsOf)
+export const isOfferedSetting = isOffered("settings")
 
-export const isOfferedAlertKind = isOffered(alertKindsOf)
+export const isOfferedAlertKind = isOffered("alertKinds")

@@ -1,11 +1,13 @@
-// The parts of the dashboard. Each part adds itself when its file is loaded, and the script has each file that does.
+// The parts of the dashboard. Each part adds itself when its file is loaded: first the core's, then those of features.
 import type { FunctionComponent } from "preact"
+import type { Concern } from "../../manage/overview/api.ts"
 import type { ManualSection } from "../manualSections.ts"
 import type { texts } from "../texts.ts"
 import { isOpen } from "./api.ts"
 
-/** The parts to which others link. */
-export type PartName = keyof typeof texts.parts
+/** The parts to which others link. A feature adds its names by module augmentation. */
+export interface PartNames extends Record<keyof typeof texts.parts, true> {}
+export type PartName = keyof PartNames
 
 /** The navigation has its groups in this order, below the group "top". */
 export const groups = ["traffic", "setUp", "system"] as const
@@ -21,6 +23,8 @@ interface Declaration {
   readonly reads?: string
   /** False leaves the part out of the navigation. Links still open it. */
   readonly isListed?: () => boolean
+  /** Alerts of this concern link to the part. */
+  readonly concern?: Concern["kind"]
 }
 
 export interface Part extends Declaration {
@@ -34,9 +38,18 @@ const parts = new Map<string, Part>()
 export const addPart = (name: string, View: FunctionComponent, declaration: Declaration): void =>
   void parts.set(name, { name, View, ...declaration })
 
+/** Lets a feature give a core part another title or manual. */
+export const changePart = (name: PartName, changes: Partial<Declaration>): void => {
+  const part = parts.get(name)
+  if (part !== undefined) parts.set(name, { ...part, ...changes })
+}
+
+export const partAbout = (concern: string): Part | undefined =>
+  [...parts.values()].find((part) => part.concern === concern)
+
 const isOpenPart = (part: Part | undefined): boolean => part !== undefined && isOpen(part.reads ?? "status")
 
-/** An unknown or closed part leads to the overview, or to the devices if that is closed too. */
+/** An unknown or closed part leads to the overview, or to the clients if that is closed too. */
 export const partOf = (name: string): Part =>
   [name, "overview", "clients"].map((one) => parts.get(one)).find(isOpenPart) as Part
 

@@ -58,5 +58,5 @@ export const go = (to: PartName | Part, subject?: string, parameters: Parameters
   goToHash(query === "" ? `#${part}` : `#${part}?${query}`)
 }
 
-/** Opens the form for a new stream or a new message rule that takes the messages of a topic filter. */
-export const goToNew = (part: "streams" | "rules", filter: string): void => go(part, undefined, { form: "new", filter })
+/** Opens the form for a new row of a part, such as a stream, that takes the messages of a topic filter. */
+export const goToNew = (part: PartName, filter: string): void => go(part, undefined, { form: "new", filter })

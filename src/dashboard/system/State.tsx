@@ -1,7 +1,6 @@
 // The state of a bridge, a message rule, a plugin or a member, with its reason and its start.
-import type { ListedMessageRule } from "../../features/messageRules/api.ts"
 import { sumOf } from "../../base/std/collections.ts"
-import { numberText, spanText, timeText } from "../format/numbers.ts"
+import { numberText } from "../format/numbers.ts"
 import { texts } from "../texts.ts"
 import { Badge, type Tone } from "../widgets/notices.tsx"
 import { Paragraph, Time } from "../widgets/Text.tsx"
@@ -22,19 +21,6 @@ export const State = (
       </span>
     )}
     {reason && <Paragraph class="quiet" of={reason} />}
-  </>
-)
-
-/** The state of a message rule, with the response of its sink and the time until the next attempt. */
-export const RuleState = (
-  { of: { last_error, reason, retry_seconds, sink_answer, state } }: { readonly of: ListedMessageRule }
-) => (
-  <>
-    <State state={state} reason={sink_answer ? `${reason}: ${sink_answer}` : reason} />
-    {retry_seconds !== undefined && <p class="quiet">{texts.messageRules.nextAttempt(spanText(retry_seconds))}</p>}
-    {state === "running" && last_error !== undefined && (
-      <p class="quiet small">{texts.messageRules.lastError(timeText(last_error.at), last_error.reason)}</p>
-    )}
   </>
 )
 

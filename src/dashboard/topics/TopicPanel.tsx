@@ -3,9 +3,9 @@ import { useState } from "preact/hooks"
 import type { NewMessage, PublishedMessage } from "../../manage/messages/api.ts"
 import type { ListedStream } from "../../manage/streams/api.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
-import { isOpen, mayChange, mayUse } from "../state/api.ts"
+import { topicActions } from "../slots.ts"
+import { mayChange, mayUse } from "../state/api.ts"
 import { change } from "../state/live.ts"
-import { goToNew } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
 import { tell } from "../widgets/notices.tsx"
@@ -34,7 +34,7 @@ export const TopicPanel = ({ streams, topic }: Props) => {
         <div class="row topic-actions">
           <button aria-expanded={isPublishing} onClick={() => setPublishing(!isPublishing)}>{t.publish.open}</button>
           {isUnkept && <KeepHistory topic={topic} />}
-          {isOpen("message-rules") && <button onClick={() => goToNew("rules", topic)}>{t.toDatabase}</button>}
+          {topicActions.fills.map((View, index) => <View key={index} topic={topic} />)}
         </div>
       )}
       {isPublishing && <PublishForm topic={topic} latest={followed.values[0]} />}

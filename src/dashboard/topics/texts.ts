@@ -48,7 +48,6 @@ export const topicTexts = {
     addsStream: `"Keep history" adds one.`,
     othersAddStream: "An administrator can add one.",
     keepHistory: "Keep history",
-    toDatabase: "Write to a database",
     wholeSparkplug: "With types, times and properties",
     noBirth: "The broker knows no birth for these aliases. They get names when the device publishes its birth again.",
     badMetric: (reason: string) => `A metric cannot be decoded: ${reason}.`,

@@ -44,3 +44,7 @@ export const CopyCommand = ({ text }: { readonly text: string }) => (
     {texts.page.copyCommand}
   </button>
 )
+
+/** Makes a flag of each entry that has a value. */
+export const flagsOf = (all: object): ReadonlyArray<string> =>
+  Object.entries(all).flatMap(([name, value]) => value ? [`--${name}=${value}`] : [])

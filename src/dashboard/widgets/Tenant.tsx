@@ -1,7 +1,7 @@
 // Shows and asks for the tenant of a row. None of this appears on a broker without tenants, or for a tenant's login.
 import { useEffect, useId, useState } from "preact/hooks"
-import type { TenantsPage } from "../../features/tenants/api.ts"
-import { ask, isOpen, withQuery } from "../state/api.ts"
+import { tenantSearch } from "../slots.ts"
+import { isOpen } from "../state/api.ts"
 import { useInUse } from "../state/inUse.ts"
 import { route } from "../state/route.ts"
 import { type ClientName, goToClient } from "../state/tenants.ts"
@@ -51,13 +51,12 @@ const TenantInput = ({ choose, initial = "", onText, ...rest }: InputProps) => {
   useEffect(() => {
     if (!isUsed) return
     let isWanted = true
-    const suggest = ({ tenants }: TenantsPage) => {
+    const suggest = (found: ReadonlyArray<string>) => {
       if (!isWanted) return
-      setNames(tenants.map(({ name }) => name))
-      if (text === "" || tenants.some(({ name }) => name === text)) choose?.(text)
+      setNames(found)
+      if (text === "" || found.includes(text)) choose?.(text)
     }
-    const path = withQuery("tenants", { search: text, limit: 20 })
-    const timer = setTimeout(() => ask<TenantsPage>(path).then(suggest, showError), 150)
+    const timer = setTimeout(() => tenantSearch.fills[0]?.(text).then(suggest, showError), 150)
     return () => {
       isWanted = false
       clearTimeout(timer)

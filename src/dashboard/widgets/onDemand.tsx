@@ -1,11 +1,13 @@
 // Loads a large component when it is first shown, so that the first view does without its code.
 import type { FunctionComponent } from "preact"
 import { useEffect, useState } from "preact/hooks"
+import { LazySlot } from "../state/Slot.tsx"
 import { texts } from "../texts.ts"
 import { Alert } from "./notices.tsx"
 
 export const onDemand = <Props extends object>(
-  load: () => Promise<FunctionComponent<Props>>
+  load: () => Promise<FunctionComponent<Props>>,
+  ...slots: ReadonlyArray<LazySlot<unknown>>
 ): FunctionComponent<Props> => {
   let Loaded: FunctionComponent<Props> | undefined
   return (props) => {
@@ -13,7 +15,7 @@ export const onDemand = <Props extends object>(
     useEffect(() => {
       // An earlier instance may have set `Loaded` since this one rendered, and this one must still render again.
       if (state === "loaded") return
-      load().then((component) => {
+      Promise.all([load(), ...slots.map((slot) => slot.load())]).then(([component]) => {
         Loaded = component
         setState("loaded")
       }, () => setState("failed"))

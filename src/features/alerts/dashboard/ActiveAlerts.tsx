@@ -2,14 +2,11 @@
 // The rows that leave health ok are folded away.
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
-import type { AlertKinds } from "../api.ts"
-import type { Severity } from "../../../metrics/AlertKind.ts"
-import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import type { ManualSection } from "../../../dashboard/manualSections.ts"
 import { isOpen } from "../../../dashboard/state/api.ts"
 import { change } from "../../../dashboard/state/live.ts"
-import type { PartName } from "../../../dashboard/state/parts.ts"
+import { type Part, partAbout } from "../../../dashboard/state/parts.ts"
 import { go } from "../../../dashboard/state/route.ts"
 import { clientText, tenantFlag } from "../../../dashboard/state/tenants.ts"
 import { texts } from "../../../dashboard/texts.ts"
@@ -21,6 +18,8 @@ import { Alert, Badge, type Tone } from "../../../dashboard/widgets/notices.tsx"
 import { MissingNodes } from "../../../dashboard/widgets/Table.tsx"
 import { ClientLink, TenantTag } from "../../../dashboard/widgets/Tenant.tsx"
 import { Name, Paragraph, Text, Time } from "../../../dashboard/widgets/Text.tsx"
+import type { Severity } from "../../../metrics/AlertKind.ts"
+import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import { Silence, useKinds } from "./Silences.tsx"
 import { alertTexts as t } from "./texts.ts"
 import { type ActiveAlert, isQuiet, ofOlderNode, useActiveAlerts } from "./useActiveAlerts.ts"
@@ -29,18 +28,9 @@ type Group = readonly [ActiveAlert, ...Array<ActiveAlert>]
 
 const tones: Readonly<Record<Severity, Tone>> = { info: "idle", warning: "warn", error: "bad", critical: "bad" }
 
-export const SeverityBadge = ({ of }: { readonly of: AlertRow }) =>
+export const SeverityBadge = ({ of }: { readonly of: AlertRow }) => (
   <Badge tone={isQuiet(of) ? "idle" : tones[of.severity]}>{of.severity}</Badge>
-
-/** The parts that show more about the subject of an alert. */
-const partOfConcern: Partial<Record<AlertKinds["kinds"][number]["concern"], PartName>> = {
-  member: "cluster",
-  settings: "changes",
-  bridge: "bridges",
-  message_rule: "rules",
-  plugin: "plugins",
-  certificate: "listeners"
-}
+)
 
 const keyOf = ({ kind, silenced }: ActiveAlert): string => `${kind} ${silenced}`
 
@@ -73,7 +63,7 @@ export const ActiveAlerts = ({ isOnOverview = false, tenant, tools }: Props) => 
           <Row
             key={keyOf(group[0])}
             of={group}
-            part={concern && partOfConcern[concern]}
+            part={concern && partAbout(concern)}
             namesNodes={(status?.nodes?.length ?? 1) > 1}
           />
         )
@@ -105,7 +95,7 @@ export const ActiveAlerts = ({ isOnOverview = false, tenant, tools }: Props) => 
 
 interface RowProps {
   readonly of: Group
-  readonly part: PartName | undefined
+  readonly part: Part | undefined
   readonly namesNodes: boolean
 }
 
@@ -156,7 +146,7 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
       </p>
       <div class="row tools">
         <Actions of={group} />
-        {part && <button class="plain" onClick={() => go(part)}>{texts.parts[part]}</button>}
+        {part && <button class="plain" onClick={() => go(part)}>{part.title}</button>}
         <HelpLink to={first.manual as ManualSection} />
       </div>
     </li>

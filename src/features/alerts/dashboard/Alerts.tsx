@@ -1,12 +1,10 @@
 // The page of the alerts: the active ones, who is told, what is silenced, and the history.
 import { useState } from "preact/hooks"
-import type { AlertHistory } from "../api.ts"
-import { ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
 import { WithBasis } from "../../../dashboard/forms/basis.tsx"
+import { ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
 import { isOpen, withQuery } from "../../../dashboard/state/api.ts"
 import { useInUse } from "../../../dashboard/state/inUse.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
-import { addPart } from "../../../dashboard/state/parts.ts"
 import { route } from "../../../dashboard/state/route.ts"
 import { useShared } from "../../../dashboard/state/Shared.ts"
 import { tenantFlag } from "../../../dashboard/state/tenants.ts"
@@ -17,6 +15,7 @@ import { Search } from "../../../dashboard/widgets/Form.tsx"
 import { Pager, Table, usePages } from "../../../dashboard/widgets/Table.tsx"
 import { useTenantFilter } from "../../../dashboard/widgets/Tenant.tsx"
 import { Name, Paragraph, Text, Time } from "../../../dashboard/widgets/Text.tsx"
+import type { AlertHistory } from "../api.ts"
 import { ActiveAlerts, SeverityBadge, Subject } from "./ActiveAlerts.tsx"
 import { ChannelForm, Channels, HeartbeatForm } from "./Channels.tsx"
 import { Silences } from "./Silences.tsx"
@@ -25,7 +24,7 @@ import { alertTexts } from "./texts.ts"
 const t = alertTexts.history
 const limit = 20
 
-const Alerts = () =>
+export const Alerts = () =>
   useShared(route).parameters.get("form") === "heartbeat" && isOpen("config")
     ? (
       <WithBasis>
@@ -116,11 +115,3 @@ const History = ({ tenant }: { readonly tenant: string | undefined }) => {
     </Card>
   )
 }
-
-addPart("alerts", Alerts, {
-  title: texts.parts.alerts,
-  place: ["top", 2],
-  icon: "M4 17h16l-2-3v-4a6 6 0 0 0-12 0v4zM10 20h4",
-  manual: "docs/guides/alerts.md",
-  reads: "alerts"
-})

@@ -2,6 +2,14 @@
 import { counted, numberText } from "../../../dashboard/format/numbers.ts"
 
 export const alertTexts = {
+  title: "Alerts",
+  state: {
+    health: (state: string) => `Health: ${state}`,
+    unknown: "unknown",
+    offline: "No connection",
+    missing: (nodes: number) => `No response from ${counted(nodes, "node")}`,
+    alerts: (count: number) => counted(count, "alert")
+  },
   active: "Active alerts",
   none: "No alert is active.",
   quiet: (count: number) => `${numberText(count)} informational or silenced`,

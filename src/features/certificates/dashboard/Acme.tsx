@@ -1,16 +1,14 @@
 // The fields for ACME in the form of a listener, and the state of the certificate that comes from there.
 import { useContext } from "preact/hooks"
-import type { Attention } from "../../../manage/overview/api.ts"
 import type { OpenDraft } from "../../../dashboard/forms/basis.tsx"
 import type { ControlProps } from "../../../dashboard/forms/ControlProps.ts"
 import { isWithin, textOf } from "../../../dashboard/forms/draft.ts"
 import { errorsContext, Fields, MoreFields, SettingField } from "../../../dashboard/forms/Fields.tsx"
 import { useLive } from "../../../dashboard/state/live.ts"
-import { texts } from "../../../dashboard/texts.ts"
 import { plainText } from "../../../dashboard/widgets/Form.tsx"
 import { Paragraph, Text } from "../../../dashboard/widgets/Text.tsx"
-
-const t = texts.acme
+import type { Attention } from "../../../manage/overview/api.ts"
+import { acmeTexts as t } from "./texts.ts"
 
 /** Empty while the certificate is there and no renewal has failed. */
 export const useAcmeConcerns = (): ReadonlyArray<string> => {

@@ -1,7 +1,5 @@
 // The broker's own CAs, and the steps of their rotation.
 import { useState } from "preact/hooks"
-import type { ClientCertificatesPage } from "../api.ts"
-import type { Ca, CaList, CasChanged, OldConnectionsPage } from "../caApi.ts"
 import { ask, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { clientText } from "../../../dashboard/state/tenants.ts"
@@ -14,7 +12,9 @@ import { Alert, Badge, showError } from "../../../dashboard/widgets/notices.tsx"
 import { save } from "../../../dashboard/widgets/Payload.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Name, Time } from "../../../dashboard/widgets/Text.tsx"
-import { caTexts as t } from "../../../dashboard/listeners/texts.ts"
+import type { ClientCertificatesPage } from "../api.ts"
+import type { Ca, CaList, CasChanged, OldConnectionsPage } from "../caApi.ts"
+import { caTexts as t, clientCertificateTexts } from "./texts.ts"
 
 const c = texts.columns
 const manual = "docs/guides/rotate-ca.md"
@@ -74,7 +74,7 @@ export const Cas = () => {
         </p>
         <p class="row">
           <button type="button" onClick={() => save(file, trusted.map((ca) => ca.certificate).join(""))}>
-            {texts.clientCertificates.download(file)}
+            {clientCertificateTexts.download(file)}
           </button>
           {!hasNext && !trusted.some((ca) => ca.state === "retired" && ca.has_key) && (
             <Action

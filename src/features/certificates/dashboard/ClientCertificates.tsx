@@ -1,6 +1,5 @@
 // The certificates that the broker has issued to clients. The key of a new one can be downloaded until the card closes.
 import { useState } from "preact/hooks"
-import type { ClientCertificateIssued, ClientCertificatesPage, ClientCertificatesRevoked } from "../api.ts"
 import { withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { texts } from "../../../dashboard/texts.ts"
@@ -13,9 +12,10 @@ import { save } from "../../../dashboard/widgets/Payload.tsx"
 import { Pager, Table, usePages } from "../../../dashboard/widgets/Table.tsx"
 import { ClientTenantField, tenantColumn, useTenantFilter } from "../../../dashboard/widgets/Tenant.tsx"
 import { Time } from "../../../dashboard/widgets/Text.tsx"
+import type { ClientCertificateIssued, ClientCertificatesPage, ClientCertificatesRevoked } from "../api.ts"
 import { issueClient } from "./issueClient.ts"
+import { clientCertificateTexts as t, newCertificateTexts } from "./texts.ts"
 
-const t = texts.clientCertificates
 const c = texts.columns
 const perPage = 20
 
@@ -61,7 +61,7 @@ export const ClientCertificates = () => {
     <Action words={t.issue} manual="docs/guides/mutual-tls.md#issue-a-client-certificate" run={issue}>
       <Field label={c.name} name="name" required wide />
       <ClientTenantField tenant={tenant} />
-      <Field label={texts.files.keyType} name="key_type" options={texts.files.keyTypes} />
+      <Field label={newCertificateTexts.keyType} name="key_type" options={newCertificateTexts.keyTypes} />
       <Field label={c.expires} name="days" options={t.days} defaultValue="1825" />
     </Action>
   )

@@ -1,8 +1,6 @@
 // The devices that the broker knows, connected or not, with their filters and their export.
-import type { ComponentChildren } from "preact"
-import type { DeviceRow, DevicesPage } from "../api.ts"
 import { AddUser } from "../../../dashboard/access/Users.tsx"
-import { AddDevice, ImportDevices } from "./NewDevices.tsx"
+import type { ClientSearch } from "../../../dashboard/slots.ts"
 import { isOpen, withQuery } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { goToClient, keyOfClientRow } from "../../../dashboard/state/tenants.ts"
@@ -14,7 +12,9 @@ import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Pager, type Sorting, Table, usePages } from "../../../dashboard/widgets/Table.tsx"
 import { tenantColumn } from "../../../dashboard/widgets/Tenant.tsx"
 import { Name, NameLink } from "../../../dashboard/widgets/Text.tsx"
-import { deviceTexts as t } from "../../../dashboard/clients/texts.ts"
+import type { DeviceRow, DevicesPage } from "../api.ts"
+import { AddDevice, ImportDevices } from "./NewDevices.tsx"
+import { deviceTexts as t } from "./texts.ts"
 
 const c = texts.columns
 const tones = { online: "good", silent: "warn", offline: "idle", refused: "bad" } as const
@@ -35,13 +35,9 @@ export const Tags = ({ of }: { readonly of: ReadonlyArray<string> }) => (
 
 export type DeviceFilter = Sorting & { readonly state?: string | undefined; readonly tag?: string | undefined }
 
-interface Props {
-  readonly find: string
-  readonly tenant: string | undefined
+interface Props extends ClientSearch {
   readonly filter: DeviceFilter
   readonly setFilter: (filter: DeviceFilter) => void
-  readonly current: string | undefined
-  readonly noMatch: ComponentChildren
 }
 
 export const DeviceList = ({ current, filter, find, noMatch, setFilter, tenant }: Props) => {

@@ -1,24 +1,23 @@
-// Shows one device, also while it is offline: its label, times, credentials and values.
-import type { ClientCertificatesPage } from "../../certificates/api.ts"
-import type { DeviceRow } from "../api.ts"
-import type { UsersPage } from "../../../manage/users/api.ts"
-import { bytesText, protocolText } from "../../../dashboard/format/numbers.ts"
+// Shows one device, also while it is offline: its label, times and credentials.
+import { protocolText } from "../../../dashboard/format/numbers.ts"
+import type { ClientRecord } from "../../../dashboard/slots.ts"
 import { inPath, isOpen, login, mayChange, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { type ClientName, clientText, inTenant } from "../../../dashboard/state/tenants.ts"
 import { texts } from "../../../dashboard/texts.ts"
-import { Age } from "../../../dashboard/topics/Age.tsx"
-import { TopicLink } from "../../../dashboard/topics/TopicLink.tsx"
-import { useValues } from "../../../dashboard/topics/useValues.ts"
 import { Properties } from "../../../dashboard/widgets/Card.tsx"
 import { question } from "../../../dashboard/widgets/Dialog.tsx"
 import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
 import { Alert } from "../../../dashboard/widgets/notices.tsx"
-import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
-import { Tags } from "./DeviceList.tsx"
-import { deviceTexts as t } from "../../../dashboard/clients/texts.ts"
+import type { ClientDetails } from "../../../manage/clients/api.ts"
+import type { UsersPage } from "../../../manage/users/api.ts"
+import type { ClientCertificatesPage } from "../../certificates/dashboard/index.ts"
+import type { DeviceRow } from "../api.ts"
+import { StateBadge, Tags } from "./DeviceList.tsx"
+import { RemoveDevice } from "./RemoveDevice.tsx"
+import { deviceTexts as t } from "./texts.ts"
 
 const c = texts.columns
 
@@ -26,7 +25,7 @@ interface Props {
   readonly device: DeviceRow
 }
 
-export const EditDevice = ({ device: { client_id, display_name, note, tags, tenant } }: Props) => {
+const EditDevice = ({ device: { client_id, display_name, note, tags, tenant } }: Props) => {
   const run = (field: Fields) =>
     change("PUT", inTenant(`devices/${inPath(client_id)}`, tenant), {
       display_name: field("name").trim(),
@@ -48,7 +47,7 @@ export const EditDevice = ({ device: { client_id, display_name, note, tags, tena
 const time = (at: number | null) => at !== null && <Time at={at} />
 
 /** The connection of a device that is online shows its user, address and protocol itself. */
-export const DeviceSummary = ({ device, hasSession }: Props & { readonly hasSession: boolean }) => {
+const DeviceSummary = ({ device, hasSession }: Props & { readonly hasSession: boolean }) => {
   const { disconnect_reason, refusal_reason, state } = device
   const isAway = state === "offline" || state === "refused"
   const reason = state === "refused" ? refusal_reason : isAway ? disconnect_reason : state === "silent" && t.silent
@@ -75,7 +74,7 @@ export const DeviceSummary = ({ device, hasSession }: Props & { readonly hasSess
 }
 
 /** Shows the built-in user and the issued certificates that have the name with which the device logs in. */
-export const Credentials = ({ name }: { readonly name: string }) => {
+const Credentials = ({ name }: { readonly name: string }) => {
   const users = useLive<UsersPage>(withQuery("users", { name }))
   const issued = useLive<ClientCertificatesPage>(withQuery("certificates/clients", { name, limit: 10 }))
   const rows = [
@@ -102,36 +101,20 @@ export const Credentials = ({ name }: { readonly name: string }) => {
   )
 }
 
-/** Each value is one more request of the page's stream. */
-const maxValues = 8
-
-const LastValue = ({ id, tenant, topic }: ClientName & { readonly topic: string }) => {
-  const value = useValues(topic, false).values.find((one) => one.publisher === id && one.tenant === tenant)
-  if (value === undefined) return null
-  const { at, content, payload_bytes: size, start } = value
-  return (
-    <div>
-      {content.kind === "binary" || content.kind === "image"
-        ? bytesText(size)
-        : <Preview of={content.text} most={120} isCut={start.length < size} />}{" "}
-      <span class="quiet">
-        <Age at={at} />
-      </span>
-    </div>
-  )
+export const useDeviceRecord = ({ id, tenant }: ClientName, client: ClientDetails | undefined): ClientRecord => {
+  const { error, status, value: device } = useLive<DeviceRow>(inTenant(`devices/${inPath(id)}`, tenant))
+  // The user name of a tenant's client is TENANT/NAME, also if it comes from a certificate.
+  const owner = tenant ?? login.value?.tenant
+  const loginName = owner === undefined
+    ? client?.connection?.certificate_name ?? device?.user_name ?? id
+    : device?.user_name ?? `${owner}/${id}`
+  return {
+    state: device && <StateBadge of={device.state} />,
+    error: status === 404 ? undefined : error,
+    lastTopic: device?.last_topic ?? undefined,
+    firstActions: device && <EditDevice device={device} />,
+    lastActions: (device ?? client) && <RemoveDevice id={id} tenant={tenant} />,
+    summary: device && <DeviceSummary device={device} hasSession={client !== undefined} />,
+    footer: device && <Credentials name={loginName} />
+  }
 }
-
-export const LastValues = ({ id, tenant, topics }: ClientName & { readonly topics: ReadonlyArray<string> }) =>
-  topics.length === 0 ? null : (
-    <>
-      <h3>{texts.client.published}</h3>
-      <ul class="last-values">
-        {topics.map((topic, index) => (
-          <li key={topic}>
-            <TopicLink topic={topic} />
-            {login.value?.payloads && index < maxValues && <LastValue id={id} tenant={tenant} topic={topic} />}
-          </li>
-        ))}
-      </ul>
-    </>
-  )

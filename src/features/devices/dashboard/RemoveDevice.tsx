@@ -1,6 +1,5 @@
 // Removes a device. The dialog shows a dry run for the present choices, and the broker revokes only what it has shown.
 import { useEffect, useState } from "preact/hooks"
-import type { DeviceRemoval } from "../removal/api.ts"
 import { inPath, isOpen, messageOf, send } from "../../../dashboard/state/api.ts"
 import { change } from "../../../dashboard/state/live.ts"
 import { type ClientName, clientText } from "../../../dashboard/state/tenants.ts"
@@ -9,7 +8,8 @@ import { Action, question } from "../../../dashboard/widgets/Dialog.tsx"
 import type { Fields } from "../../../dashboard/widgets/Form.tsx"
 import { Alert, tell } from "../../../dashboard/widgets/notices.tsx"
 import { Paragraph, Text } from "../../../dashboard/widgets/Text.tsx"
-import { removalTexts as t } from "../../../dashboard/clients/texts.ts"
+import type { DeviceRemoval } from "../removal/api.ts"
+import { removalTexts as t } from "./texts.ts"
 
 const manual = "docs/guides/devices.md#remove-a-stolen-device"
 

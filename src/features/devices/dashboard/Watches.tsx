@@ -1,6 +1,5 @@
 // The watches and their late topics, and the form for one watch. The page of the devices shows them.
 import type { ComponentChildren } from "preact"
-import { NoChannel } from "../../alerts/dashboard/Channels.tsx"
 import { nameFor } from "../../../dashboard/format/names.ts"
 import { counted, spanText } from "../../../dashboard/format/numbers.ts"
 import { useDraft } from "../../../dashboard/forms/basis.tsx"
@@ -17,6 +16,7 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Text, Time } from "../../../dashboard/widgets/Text.tsx"
+import { NoChannel } from "../../alerts/dashboard/index.ts"
 import type { ListedWatch, WatchedTopicsPage, WatchList } from "../watches/api.ts"
 
 const t = {

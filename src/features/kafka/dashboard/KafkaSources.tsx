@@ -1,7 +1,5 @@
 // The Kafka sources, their dead letters, and the form for one of them. They are on the page of the bridges.
 import type { ComponentChildren } from "preact"
-import type { Bytes, KafkaDeadLetters, KafkaSourcesList, ListedKafkaSource } from "../api.ts"
-import type { SinkDryRun } from "../../../manage/trials/api.ts"
 import { useDraft } from "../../../dashboard/forms/basis.tsx"
 import { Editor } from "../../../dashboard/forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "../../../dashboard/forms/Fields.tsx"
@@ -17,8 +15,10 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
+import type { SinkDryRun } from "../../../manage/trials/api.ts"
+import { TypeField } from "../../bridges/dashboard/index.ts"
+import type { Bytes, KafkaDeadLetters, KafkaSourcesList, ListedKafkaSource } from "../api.ts"
 import { kafkaTexts as t } from "./texts.ts"
-import { TypeField } from "./TypeField.tsx"
 
 const c = texts.columns
 const maxShown = 10
@@ -39,7 +39,7 @@ const StateWithError = ({ last_error: error, reason, state }: ListedKafkaSource)
 
 export const Sources = () => {
   const sources = useLive<KafkaSourcesList>("kafka-sources").value?.sources ?? []
-  const adding = <AddButton verb={texts.bridges.addKafka} parameters={{ table: "kafka_sources" }} isMinor />
+  const adding = <AddButton verb={t.add} parameters={{ table: "kafka_sources" }} isMinor />
   return sources.length === 0 ? null : <SourceList of={sources} tools={adding} />
 }
 

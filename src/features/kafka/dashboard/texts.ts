@@ -3,6 +3,8 @@ import { counted } from "../../../dashboard/format/numbers.ts"
 
 export const kafkaTexts = {
   title: "Kafka sources",
+  kind: "Kafka source",
+  add: "Add Kafka source",
   new: "New Kafka source",
   one: (name: string) => `Kafka source ${name}`,
   topic: "Kafka topic",

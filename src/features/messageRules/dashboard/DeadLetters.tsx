@@ -1,5 +1,4 @@
 // The results of a message rule that its sink has refused, with their reasons.
-import type { DeadLetterList, ListedMessageRule } from "../api.ts"
 import { inPath, login, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { texts } from "../../../dashboard/texts.ts"
@@ -9,7 +8,8 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
-import { deadLetterTexts as t } from "./texts.ts"
+import type { DeadLetterList, ListedMessageRule } from "../api.ts"
+import { deadLetterTexts as t, ruleTexts } from "./texts.ts"
 
 const maxShown = 5
 
@@ -18,7 +18,7 @@ const pathOf = (name: string): string => `message-rules/${inPath(name)}/set-asid
 export const retryAction = ({ name, set_aside }: ListedMessageRule) =>
   set_aside > 0 && (
     <Action
-      words={texts.messageRules.retry(set_aside)}
+      words={ruleTexts.retry(set_aside)}
       subject={name}
       run={() => change("POST", `${pathOf(name)}/retry`)}
     />

@@ -1,25 +1,26 @@
 // The message rules and their sinks, and what the sinks have done with the results.
-import type { Config } from "../../../manage/config/api.ts"
-import type { ListedMessageRule, MessageRulesList } from "../api.ts"
 import { numberText, spanText } from "../../../dashboard/format/numbers.ts"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
 import { PartFigures } from "../../../dashboard/overview/Figures.tsx"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { route } from "../../../dashboard/state/route.ts"
 import { useShared } from "../../../dashboard/state/Shared.ts"
-import { Counts, RuleState } from "../../../dashboard/system/State.tsx"
+import { Counts } from "../../../dashboard/system/State.tsx"
 import { texts } from "../../../dashboard/texts.ts"
 import { Card } from "../../../dashboard/widgets/Card.tsx"
 import { ctl } from "../../../dashboard/widgets/Copy.tsx"
 import { onDemand } from "../../../dashboard/widgets/onDemand.tsx"
 import { Sql } from "../../../dashboard/widgets/Sql.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
+import type { Config } from "../../../manage/config/api.ts"
+import type { ListedMessageRule, MessageRulesList } from "../api.ts"
 import { DeadLetters, retryAction } from "./DeadLetters.tsx"
+import { RuleState } from "./RuleState.tsx"
 import { SinkForm, sinkForms } from "./SinkForm.tsx"
+import { ruleTexts as t, sinkTexts } from "./texts.ts"
 
 const RuleForm = onDemand(async () => (await import("./RuleForm.tsx")).RuleForm)
 
-const t = texts.messageRules
 const c = texts.columns
 const ofSinks = { table: "sinks" }
 
@@ -99,19 +100,19 @@ const Lists = () => {
       </Card>
       <PartFigures kind="message_rule" of={rules} />
       <Card
-        title={texts.sinks.title}
+        title={sinkTexts.title}
         count={sinks?.length}
-        tools={<AddButton verb={texts.sinks.add} parameters={ofSinks} isMinor />}
+        tools={<AddButton verb={sinkTexts.add} parameters={ofSinks} isMinor />}
       >
         <Table
           stacks
           response={error === undefined ? {} : { error }}
           rows={sinks}
           keyOf={(row) => row.name}
-          empty={texts.sinks.none}
+          empty={sinkTexts.none}
           columns={[
             { title: c.name, cell: ({ name }) => <FormLink name={name} parameters={ofSinks} /> },
-            { title: texts.sinks.target, cell: ({ name }) => targetOf(`sinks.${name}`) },
+            { title: sinkTexts.target, cell: ({ name }) => targetOf(`sinks.${name}`) },
             { title: texts.listeners.type, cell: ({ name }) => textAt(`sinks.${name}.type`) },
             {
               title: texts.files.usedBy,

@@ -1,6 +1,5 @@
 // Shows what the message rule in the form makes of recent messages, and of a message that the user types.
 import { useEffect, useState } from "preact/hooks"
-import type { RuleDraft, RuleDryRun, RuleRemark, TriedMessage } from "../dryRun/api.ts"
 import type { DryRun } from "../../../dashboard/forms/useDryRun.ts"
 import { messageOf } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
@@ -10,13 +9,13 @@ import { plainText } from "../../../dashboard/widgets/Form.tsx"
 import { Alert } from "../../../dashboard/widgets/notices.tsx"
 import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Paragraph, Text } from "../../../dashboard/widgets/Text.tsx"
-
-const t = texts.results
+import type { RuleDraft, RuleDryRun, RuleRemark, TriedMessage } from "../dryRun/api.ts"
+import { resultTexts as t, ruleTexts } from "./texts.ts"
 
 export type Example = NonNullable<RuleDraft["messages"]>[number]
 
 export const remarkText = ({ column, line, message }: RuleRemark): string =>
-  line ? texts.messageRules.location(line, column ?? 1, message) : message
+  line ? ruleTexts.location(line, column ?? 1, message) : message
 
 export const Warnings = ({ of = [] }: { readonly of: ReadonlyArray<RuleRemark> | undefined }) => (
   <>

@@ -2,8 +2,6 @@
 // same change, and proposes the table and the template for a database.
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
-import type { ListedMessageRule } from "../api.ts"
-import type { ProposedTable, RuleDryRun, RuleRemark } from "../dryRun/api.ts"
 import { nameFor } from "../../../dashboard/format/names.ts"
 import { type OpenDraft, useBasis, useDraft } from "../../../dashboard/forms/basis.tsx"
 import type { ControlProps } from "../../../dashboard/forms/ControlProps.ts"
@@ -15,16 +13,16 @@ import { type DryRun, useDryRun } from "../../../dashboard/forms/useDryRun.ts"
 import { inPath, mayChange, messageOf } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { route } from "../../../dashboard/state/route.ts"
-import { RuleState } from "../../../dashboard/system/State.tsx"
-import { texts } from "../../../dashboard/texts.ts"
 import { Command } from "../../../dashboard/widgets/Copy.tsx"
 import { plainText } from "../../../dashboard/widgets/Form.tsx"
 import { Alert } from "../../../dashboard/widgets/notices.tsx"
 import { Sql, SqlInput } from "../../../dashboard/widgets/Sql.tsx"
+import type { ProposedTable, RuleDryRun, RuleRemark } from "../dryRun/api.ts"
+import type { ListedMessageRule } from "../api.ts"
 import { type Example, remarkText, Results, Warnings } from "./Results.tsx"
+import { RuleState } from "./RuleState.tsx"
 import { SinkFields, sinkForms, SinkTest, useSink } from "./SinkForm.tsx"
-
-const t = texts.messageRules
+import { ruleTexts as t } from "./texts.ts"
 
 /** These values of the choice "Write results to" cannot be the name of a sink. */
 const [newSink, anotherTopic] = ["(new)", "(topic)"]

@@ -1,5 +1,4 @@
 // The form for a sink. The form of a message rule has the same fields and the same test.
-import type { SinkDryRun } from "../../../manage/trials/api.ts"
 import { type OpenDraft, useDraft } from "../../../dashboard/forms/basis.tsx"
 import type { ControlProps } from "../../../dashboard/forms/ControlProps.ts"
 import type { Draft } from "../../../dashboard/forms/draft.ts"
@@ -8,11 +7,10 @@ import { Fields, MoreFields, NameField, SettingField } from "../../../dashboard/
 import type { FormProps } from "../../../dashboard/forms/ListOrForm.tsx"
 import { Steps, Tester } from "../../../dashboard/forms/Tester.tsx"
 import { login } from "../../../dashboard/state/api.ts"
-import { texts } from "../../../dashboard/texts.ts"
 import { plainText } from "../../../dashboard/widgets/Form.tsx"
+import type { SinkDryRun } from "../../../manage/trials/api.ts"
 import { splitPassword } from "./splitPassword.ts"
-
-const t = texts.sinks
+import { sinkTexts as t } from "./texts.ts"
 
 export const sinkForms = () => login.value?.sinks ?? {}
 

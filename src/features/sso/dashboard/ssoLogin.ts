@@ -1,9 +1,9 @@
 // The page's half of single sign-on. features/sso/codeFlow.ts describes the flow.
 import { tryOr } from "../../../base/std/errors.ts"
-import type { BegunLogin } from "../codeFlow.ts"
-import { loginTexts } from "../../../dashboard/frame/texts.ts"
 import { loadLogin, logIn, messageOf, request } from "../../../dashboard/state/api.ts"
 import { Shared } from "../../../dashboard/state/Shared.ts"
+import type { BegunLogin } from "../codeFlow.ts"
+import { ssoLoginTexts } from "./loginTexts.ts"
 
 export const redirectUri = new URL("sso/callback", location.href).href
 
@@ -27,13 +27,16 @@ const take = (key: string): string | null =>
     return value
   }, null)
 
-/** Finishes the login if the page comes from the provider. Otherwise it only asks who is logged in. */
-export const loadFirstLogin = async (): Promise<void> => {
+/** Finishes the login if the page comes from the provider. */
+export const finishSso = (): Promise<void> | undefined => {
   const response = take("emqttd-sso-response")
-  if (response === null) return loadLogin()
+  return response === null ? undefined : logInWith(response)
+}
+
+const logInWith = async (response: string): Promise<void> => {
   try {
     const [, verifier, hash] = /^([^#]+)(.*)/.exec(take(attemptKey) ?? "") ?? []
-    if (verifier === undefined) throw new Error(loginTexts.otherTab)
+    if (verifier === undefined) throw new Error(ssoLoginTexts.otherTab)
     if (hash) location.replace(hash)
     await logIn({ body: { redirect_uri: redirectUri, verifier, response } }, "sso")
   } catch (error) {

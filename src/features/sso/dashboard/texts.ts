@@ -1,5 +1,8 @@
+// The texts of the form for single sign-on.
+import { ssoLoginTexts } from "./loginTexts.ts"
+
 export const ssoTexts = {
-  title: "Single sign-on",
+  title: ssoLoginTexts.title,
   addresses: "Enter these at the provider",
   uris: [["Redirect URI", "sso/callback"], ["Redirect URI after a logout", "."], [
     "Back-channel logout URL",

@@ -1,12 +1,11 @@
 // The list of tenants, or one tenant with its quotas and usage.
 import { useState } from "preact/hooks"
-import type { ListedTenant, ShownTenant, TenantsPage } from "../api.ts"
 import { AddAccount } from "../../../dashboard/access/Accounts.tsx"
 import { AddKey, NewSecret } from "../../../dashboard/access/Keys.tsx"
-import type { AddedKey } from "../../../manage/keys/api.ts"
 import { AddUser } from "../../../dashboard/access/Users.tsx"
 import { fitsInPath, inPath, mayChange, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
+import { partOf } from "../../../dashboard/state/parts.ts"
 import { go, route } from "../../../dashboard/state/route.ts"
 import { useShared } from "../../../dashboard/state/Shared.ts"
 import { texts } from "../../../dashboard/texts.ts"
@@ -18,6 +17,8 @@ import { Alert, Badge, showError } from "../../../dashboard/widgets/notices.tsx"
 import { askToPurge } from "../../../dashboard/widgets/Purge.tsx"
 import { Pager, type Sorting, Table, usePages } from "../../../dashboard/widgets/Table.tsx"
 import { NameLink, Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
+import type { AddedKey } from "../../../manage/keys/api.ts"
+import type { ListedTenant, ShownTenant, TenantsPage } from "../api.ts"
 import { Quotas } from "./Quotas.tsx"
 import { tenantTexts as t } from "./texts.ts"
 import { Usage, UsageOfAll } from "./Usage.tsx"
@@ -51,7 +52,7 @@ const List = ({ current }: { readonly current: string | undefined }) => {
     </Action>
   )
   return (
-    <Card title={texts.parts.tenants} count={total} command={ctl("tenants", "list")} tools={adding}>
+    <Card title={partOf("tenants").title} count={total} command={ctl("tenants", "list")} tools={adding}>
       <Search label={t.search} onSearch={setSearch} />
       <Table
         response={response}
@@ -108,7 +109,7 @@ const Tenant = ({ name }: { readonly name: string }) => {
             />
             <div class="row inset">
               <span class="quiet">{t.show}</span>
-              {t.lists.map(([part, title]) => (
+              {t.lists.map(([part, title = partOf(part).title]) => (
                 <button
                   key={part}
                   class="link"

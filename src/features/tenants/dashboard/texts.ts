@@ -8,7 +8,7 @@ export const tenantTexts = {
   suspended: "Suspended",
   created: "Created",
   show: "Show its",
-  lists: [["clients", "Devices"], ["access", "Users, accounts and keys"], ["alerts", "Alerts"]],
+  lists: [["clients"], ["access", "Users, accounts and keys"], ["alerts"]],
   add: { verb: "Add tenant", title: "Add a tenant", effect: "Its clients reach only its own topics." },
   added: { verb: "Close", title: "The tenant is added", cancelVerb: false },
   suspend: {

@@ -1,9 +1,9 @@
 // The files of the dashboard. The executable contains them. A broker that runs from the source makes them from
-// src/dashboard/ and src/features/ when a browser asks for the first time.
+// src/dashboard/ and src/features/NAME/dashboard/ when a browser asks for the first time.
 import { Buffer } from "node:buffer"
 import { readdir, readFile } from "node:fs/promises"
 import { createRequire } from "node:module"
-import { join } from "node:path"
+import { join, sep } from "node:path"
 import { fileURLToPath } from "node:url"
 import { bundleScript } from "../../../base/platform/bundleScript.ts"
 import { gzipTightly } from "../../../base/platform/gzipTightly.ts"
@@ -20,24 +20,22 @@ const source = (name: string): string => fileURLToPath(new URL(`../../../dashboa
 const packed = async (content: string | Buffer<ArrayBuffer>): Promise<string> =>
   Buffer.from(await gzipTightly(content)).toString("base64")
 
-/** The dashboard's own files, and then those of the features. */
-const sourcesWith = async (ending: string): Promise<ReadonlyArray<string>> => {
-  const inFolder = async (folder: string) =>
-    (await readdir(source(folder), { recursive: true })).sort().map((name) => join(source(folder), name))
-  return [...await inFolder(""), ...await inFolder("../features")].filter((file) => file.endsWith(ending))
-}
+const sourcesIn = async (folder: string, ending: string): Promise<ReadonlyArray<string>> =>
+  (await readdir(source(folder), { recursive: true })).filter((name) => name.endsWith(ending)).sort()
+    .map((name) => join(source(folder), name))
 
-/** Each part adds itself, so main.tsx runs last. */
+/** The core's parts add themselves, then each feature adds its own, and main.tsx runs last. */
 const scripts = async (): Promise<PackedFiles> => {
   const parts: Array<string> = []
-  for (const file of await sourcesWith(".tsx")) if (/^addPart\(/m.test(await readFile(file, "utf8"))) parts.push(file)
-  const files = await bundleScript([...parts, source("main.tsx")])
+  for (const file of await sourcesIn("", ".tsx")) if (/^addPart\(/m.test(await readFile(file, "utf8"))) parts.push(file)
+  const features = await sourcesIn("../features", join(sep, "dashboard", "pages.tsx"))
+  const files = await bundleScript([...parts, ...features, source("main.tsx")])
   return Object.fromEntries(await Promise.all([...files].map(async ([name, text]) => [name, await packed(text)])))
 }
 
 /** Joins all style sheets. The shared ones in styles/ come first, so that the sheet of a part can overrule them. */
 const styleSheet = async (): Promise<string> => {
-  const files = await sourcesWith(".css")
+  const files = [...await sourcesIn("", ".css"), ...await sourcesIn("../features", ".css")]
   const inOrder = new Set([...files.filter((file) => file.startsWith(source("styles"))), ...files])
   const sheets = await Promise.all([...inOrder].map((file) => readFile(file, "utf8")))
   // Comments and layout would count towards the size of the first view.

@@ -5,7 +5,11 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { promisify } from "node:util"
 import { isGenerated } from "../../../../src/access/authentication/passwords/PasswordHash.ts"
-import { esphomeLines, mosquittoLine, tasmotaLines } from "../../../../src/dashboard/onboarding/connectSettings.ts"
+import {
+  esphomeLines,
+  mosquittoLine,
+  tasmotaLines
+} from "../../../../src/features/devices/dashboard/connectSettings.ts"
 import { run } from "../../../cli/EmqttdProcess.ts"
 import { runInProcess } from "../../../cli/runInProcess.ts"
 import { adminCall } from "../../../support/adminCall.ts"

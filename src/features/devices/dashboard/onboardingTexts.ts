@@ -1,5 +1,5 @@
 // The texts of the dialogs that add devices.
-import { counted } from "../format/numbers.ts"
+import { counted } from "../../../dashboard/format/numbers.ts"
 
 export const onboardingTexts = {
   import: {

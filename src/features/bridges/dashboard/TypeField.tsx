@@ -1,12 +1,13 @@
-// Switches between the forms for a new bridge and for a new Kafka source.
+// Switches between the forms for a new bridge and for the kinds that other features add.
 import type { Draft } from "../../../dashboard/forms/draft.ts"
 import { FieldRow } from "../../../dashboard/forms/Fields.tsx"
 import { go } from "../../../dashboard/state/route.ts"
-import { texts } from "../../../dashboard/texts.ts"
+import { bridgeKinds } from "./bridgeKinds.ts"
+import { bridgeTexts as t } from "./texts.ts"
 
 export const TypeField = ({ of: { isNew, table } }: { readonly of: Draft }) =>
-  !isNew ? null : (
-    <FieldRow label={texts.bridges.type}>
+  !isNew || bridgeKinds.fills.length === 0 ? null : (
+    <FieldRow label={t.type}>
       {(ties) => (
         <select
           {...ties}
@@ -17,7 +18,8 @@ export const TypeField = ({ of: { isNew, table } }: { readonly of: Draft }) =>
             currentTarget.value = table.name
           }}
         >
-          {Object.entries(texts.bridges.types).map(([name, label]) => <option key={name} value={name}>{label}</option>)}
+          <option value="bridges">{t.ownType}</option>
+          {bridgeKinds.fills.map((kind) => <option key={kind.table} value={kind.table}>{kind.label}</option>)}
         </select>
       )}
     </FieldRow>

@@ -1,6 +1,6 @@
 // The settings with which a device connects, in the forms of three programs. Pure.
-import { commandText } from "../format/names.ts"
-import type { NewDevice } from "../../features/devices/onboarding/api.ts"
+import { commandText } from "../../../dashboard/format/names.ts"
+import type { NewDevice } from "../onboarding/api.ts"
 
 export interface Server {
   readonly host: string

@@ -1,29 +1,27 @@
-// The connections to other brokers, and the form for one of them. The page also has the Kafka sources, if there are any.
-import { useDraft } from "../../dashboard/forms/basis.tsx"
-import { Editor } from "../../dashboard/forms/Editor.tsx"
-import { Fields, MoreFields, NameField } from "../../dashboard/forms/Fields.tsx"
-import { AddButton, FormLink, type FormProps, ListOrForm } from "../../dashboard/forms/ListOrForm.tsx"
-import { Steps, Tester } from "../../dashboard/forms/Tester.tsx"
-import { TypeField } from "../kafka/dashboard/TypeField.tsx"
-import { PartFigures } from "../../dashboard/overview/Figures.tsx"
-import { inPath } from "../../dashboard/state/api.ts"
-import { useInUse } from "../../dashboard/state/inUse.ts"
-import { change, useLive } from "../../dashboard/state/live.ts"
-import { addPart } from "../../dashboard/state/parts.ts"
-import { route } from "../../dashboard/state/route.ts"
-import { useShared } from "../../dashboard/state/Shared.ts"
-import { Counts, State } from "../../dashboard/system/State.tsx"
-import { texts } from "../../dashboard/texts.ts"
-import { Card } from "../../dashboard/widgets/Card.tsx"
-import { ctl } from "../../dashboard/widgets/Copy.tsx"
-import { Action } from "../../dashboard/widgets/Dialog.tsx"
-import { onDemand } from "../../dashboard/widgets/onDemand.tsx"
-import { Table } from "../../dashboard/widgets/Table.tsx"
-import { Text } from "../../dashboard/widgets/Text.tsx"
-import type { BridgeDryRun } from "./dryRun/api.ts"
-import type { BridgesList, ListedBridge } from "./api.ts"
+// The connections to other brokers, and the form for one of them.
+import { useDraft } from "../../../dashboard/forms/basis.tsx"
+import { Editor } from "../../../dashboard/forms/Editor.tsx"
+import { Fields, MoreFields, NameField } from "../../../dashboard/forms/Fields.tsx"
+import { AddButton, FormLink, type FormProps, ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
+import { Steps, Tester } from "../../../dashboard/forms/Tester.tsx"
+import { PartFigures } from "../../../dashboard/overview/Figures.tsx"
+import { inPath } from "../../../dashboard/state/api.ts"
+import { change, useLive } from "../../../dashboard/state/live.ts"
+import { route } from "../../../dashboard/state/route.ts"
+import { useShared } from "../../../dashboard/state/Shared.ts"
+import { Counts, State } from "../../../dashboard/system/State.tsx"
+import { texts } from "../../../dashboard/texts.ts"
+import { Card } from "../../../dashboard/widgets/Card.tsx"
+import { ctl } from "../../../dashboard/widgets/Copy.tsx"
+import { Action } from "../../../dashboard/widgets/Dialog.tsx"
+import { Table } from "../../../dashboard/widgets/Table.tsx"
+import { Text } from "../../../dashboard/widgets/Text.tsx"
+import type { BridgeDryRun } from "../dryRun/api.ts"
+import type { BridgesList, ListedBridge } from "../api.ts"
+import { bridgeKinds } from "./bridgeKinds.ts"
+import { bridgeTexts as t } from "./texts.ts"
+import { TypeField } from "./TypeField.tsx"
 
-const t = texts.bridges
 const c = texts.columns
 
 const actionFor = ({ name, state }: ListedBridge) => {
@@ -31,13 +29,11 @@ const actionFor = ({ name, state }: ListedBridge) => {
   return <Action words={t[order]} subject={name} run={() => change("POST", `bridges/${inPath(name)}/${order}`)} />
 }
 
-const Sources = onDemand(async () => (await import("../kafka/dashboard/KafkaSources.tsx")).Sources)
-const SourceForm = onDemand(async () => (await import("../kafka/dashboard/KafkaSources.tsx")).SourceForm)
-
-const Bridges = () => {
-  const isKafka = useShared(route).parameters.get("table") === "kafka_sources"
+export const Bridges = () => {
+  const { parameters } = useShared(route)
+  const kind = bridgeKinds.fills.find(({ table }) => table === parameters.get("table"))
   return (
-    <ListOrForm kind={isKafka ? "kafka_sources" : "bridges"} form={isKafka ? SourceForm : BridgeForm}>
+    <ListOrForm kind={kind?.table ?? "bridges"} form={kind?.Form ?? BridgeForm}>
       <List />
     </ListOrForm>
   )
@@ -45,12 +41,10 @@ const Bridges = () => {
 
 const List = () => {
   const response = useLive<BridgesList>("bridges")
-  // The settings file of another node may have a source.
-  const mayHaveSources = [useInUse("kafkaSources"), useInUse("cluster")].includes(true)
   return (
     <>
       <Card
-        title={texts.parts.bridges}
+        title={t.title}
         count={response.value?.bridges.length}
         command={ctl("bridges", "list")}
         tools={<AddButton verb={t.add} />}
@@ -73,7 +67,7 @@ const List = () => {
           actions={actionFor}
         />
       </Card>
-      {mayHaveSources && <Sources />}
+      {bridgeKinds.fills.map((kind) => <kind.List key={kind.table} />)}
       <PartFigures kind="bridge" of={response.value?.bridges} />
     </>
   )
@@ -119,10 +113,3 @@ const PresentState = ({ name }: { readonly name: string }) => {
   const { value } = useLive<ListedBridge>(`bridges/${inPath(name)}`)
   return <div class="inset">{value && <State {...value} />}</div>
 }
-
-addPart("bridges", Bridges, {
-  title: texts.parts.bridges,
-  place: ["setUp", 3],
-  icon: "M4 8h16l-4-4M20 16H4l4 4",
-  manual: "docs/concepts/bridges.md"
-})

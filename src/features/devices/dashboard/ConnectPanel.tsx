@@ -1,15 +1,13 @@
 // Shows how a device connects: host, port, CA and credentials, for mosquitto_pub, Tasmota and ESPHome.
 import { useState } from "preact/hooks"
-import { CaButton } from "../listeners/Files.tsx"
-import { useEntrances } from "../listeners/useEntrance.ts"
-import { useLive } from "../state/live.ts"
-import { Command } from "../widgets/Copy.tsx"
-import { plainText, Switch } from "../widgets/Form.tsx"
-import { isLoopback } from "../../base/platform/addresses.ts"
-import type { Certificates } from "../../features/certificates/api.ts"
-import type { NewDevice } from "../../features/devices/onboarding/api.ts"
+import { isLoopback } from "../../../base/platform/addresses.ts"
+import { CaButton } from "../../../dashboard/listeners/Files.tsx"
+import { useEntrances, useServerIdentity } from "../../../dashboard/listeners/useEntrance.ts"
+import { Command } from "../../../dashboard/widgets/Copy.tsx"
+import { plainText, Switch } from "../../../dashboard/widgets/Form.tsx"
+import type { NewDevice } from "../onboarding/api.ts"
 import { esphomeLines, mosquittoLine, tasmotaLines } from "./connectSettings.ts"
-import { onboardingTexts as t } from "./texts.ts"
+import { onboardingTexts as t } from "./onboardingTexts.ts"
 
 const programs = { mosquitto_pub: mosquittoLine, Tasmota: tasmotaLines, ESPHome: esphomeLines }
 type Program = keyof typeof programs
@@ -19,7 +17,7 @@ export const ConnectPanel = ({ device }: { readonly device: NewDevice }) => {
   const [program, setProgram] = useState<Program>("mosquitto_pub")
   const [address, setAddress] = useState<string>()
   const [typedHost, setHost] = useState<string>()
-  const { authority, hosts = [] } = useLive<Certificates>("certificates").value ?? {}
+  const { authority, hosts = [] } = useServerIdentity()
   const all = useEntrances().filter(({ isWebSocket }) => !isWebSocket)
   // A device is usually on another machine.
   const entrance = all.find((one) => one.address === address) ??

@@ -1,0 +1,127 @@
+// The places in the frame and in the core pages that a feature can fill from its dashboard/pages.tsx.
+import type { ComponentChildren, FunctionComponent } from "preact"
+import type { ClientDetails } from "../manage/clients/api.ts"
+import type { ListenerStatus } from "../manage/listeners/api.ts"
+import type { OpenDraft } from "./forms/basis.tsx"
+import type { PartName } from "./state/parts.ts"
+import { LazySlot, Slot } from "./state/Slot.tsx"
+import type { ClientName } from "./state/tenants.ts"
+
+/** Beside the name of the broker, in the first line of the page. */
+export const stateLineItems = new Slot<FunctionComponent>()
+
+/** On the last entry of the navigation's group "top". */
+export const navigationBadges = new Slot<FunctionComponent>()
+
+/** Ways to log in through another site. */
+export const externalLogins = new Slot<{
+  /** The login form shows the view if this key is true in the response to dashboard/methods. */
+  readonly name: string
+  readonly View: FunctionComponent
+  /** Runs when the page starts. Returns undefined unless the browser comes back from the other site. */
+  readonly finish: () => Promise<void> | undefined
+}>()
+
+/** Forms of the page Access. The card of the accounts links to them. `name` stands in the address. */
+export const accessForms = new Slot<
+  { readonly name: string; readonly title: string; readonly View: FunctionComponent }
+>()
+
+/** overview/Overview.tsx has the positions of the core's cards. */
+export const overviewCards = new Slot<FunctionComponent>()
+
+export interface SetUpLine {
+  readonly part: PartName
+  readonly text: string | undefined
+  readonly isMissing: boolean
+  readonly button: ComponentChildren
+}
+
+/** Hooks for the overview's card "Set up". overview/SetUp.tsx has the positions of the core's lines. */
+export const setUpLines = new Slot<() => SetUpLine>()
+
+/** Buttons above the values of a topic, for administrators. */
+export const topicActions = new Slot<FunctionComponent<{ readonly topic: string }>>()
+
+/** Finds names for the field "tenant". Only the first fill counts. */
+export const tenantSearch = new Slot<(text: string) => Promise<ReadonlyArray<string>>>()
+
+export interface ServerIdentity {
+  /** The broker's own CA in the format PEM, if clients have to trust it. */
+  readonly authority?: string | null | undefined
+  /** The names and addresses of the broker's machines. */
+  readonly hosts?: ReadonlyArray<string> | undefined
+  /** The listeners with a certificate of a public CA, each with one of its domains. */
+  readonly publicListeners?: ReadonlyArray<{ readonly name: string; readonly host: string }> | undefined
+}
+
+/** A hook for the pages that explain how to connect. Only the first fill counts. */
+export const serverIdentity = new Slot<() => ServerIdentity>()
+
+export interface ListenersAddition {
+  /** Above the table. */
+  readonly Notes: FunctionComponent
+  /** Below the core's cards. */
+  readonly Cards: FunctionComponent
+  /** The result of this hook renders what stands after the type of a listener. */
+  readonly useBadge: () => (listener: ListenerStatus) => ComponentChildren
+  /** A result replaces the form's fields for the certificate and the key, and the drafts that the form saves. */
+  readonly useTlsFields: (
+    listener: OpenDraft
+  ) => { readonly fields: ComponentChildren; readonly drafts: readonly [OpenDraft, ...Array<OpenDraft>] } | undefined
+}
+
+export const listenersAdditions = new LazySlot<ListenersAddition>()
+
+export interface ClientSearch {
+  readonly find: string
+  readonly tenant: string | undefined
+  /** The key of the open client. */
+  readonly current: string | undefined
+  readonly noMatch: ComponentChildren
+}
+
+export interface ClientsView {
+  readonly label: string
+  readonly searchLabel: string
+  readonly command: string
+  readonly list: ComponentChildren
+}
+
+export interface ClientsAddition {
+  /** Another list below the search. It comes before the core's lists. */
+  readonly useView: (search: ClientSearch) => ClientsView
+  /** Wraps the page, to add cards or to show a form in its place. */
+  readonly Wrapper: FunctionComponent<{ readonly children: ComponentChildren }>
+}
+
+export const clientsAdditions = new LazySlot<ClientsAddition>()
+
+/** What a feature knows about a client, also about one without a session. */
+export interface ClientRecord {
+  /** Replaces the badge of the connection. Undefined if the feature does not know the client. */
+  readonly state: ComponentChildren
+  readonly error: string | undefined
+  readonly lastTopic: string | undefined
+  readonly firstActions: ComponentChildren
+  readonly lastActions: ComponentChildren
+  readonly summary: ComponentChildren
+  readonly footer: ComponentChildren
+}
+
+/** Hooks for the details of a client. */
+export const clientRecords = new LazySlot<(name: ClientName, client: ClientDetails | undefined) => ClientRecord>()
+
+export type ClientOrAddress = { readonly client: string; readonly tenant: string | undefined } | {
+  readonly address: string
+}
+
+export interface ClientPanel {
+  readonly label: string
+  /** The endpoint without which the panel has no use. */
+  readonly reads: string
+  readonly View: FunctionComponent<{ readonly of: ClientOrAddress }>
+}
+
+/** A button in the details of a client opens each of these. One is open at a time. */
+export const clientPanels = new LazySlot<ClientPanel>()

@@ -1,0 +1,2 @@
+// What the pages of other features may use.
+export { NoChannel } from "./Channels.tsx"

@@ -1,0 +1,3 @@
+// What the pages of other features may use.
+export type { ClientCertificateIssued, ClientCertificatesPage } from "../api.ts"
+export { issueClient } from "./issueClient.ts"
