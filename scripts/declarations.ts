@@ -3,16 +3,6 @@
 // `make settings` runs this first. It must load no settings, because they import a file that it writes.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { authenticatorModules } from "../src/access/authenticators/authenticatorModules.ts"
-import { sinkModules } from "../src/features/messageRules/openSink.ts"
-
-const lists = [
-  { kind: "authenticator", folder: "access/authenticators", types: Object.keys(authenticatorModules) },
-  { kind: "sink", folder: "messageRules/sinks", types: Object.keys(sinkModules) }
-]
-
-/** The folder of "password_file" is `passwordFile`. */
-const folderOf = (type: string): string => type.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())
 
 const inRoot = (file: string): string => path.resolve(import.meta.dirname, "..", file)
 const textOf = (file: string): string => fs.readFileSync(inRoot(file), "utf8")
@@ -21,27 +11,6 @@ const textOf = (file: string): string => fs.readFileSync(inRoot(file), "utf8")
 const resourcesWith = (file: string): ReadonlyArray<string> =>
   [...textOf("src/manage/resources.ts").matchAll(/"\.\/(\w+)\/api\.ts"/g)].map(([, name = ""]) => name)
     .filter((name) => fs.existsSync(inRoot(`src/manage/${name}/${file}`)))
-
-const withSettings = resourcesWith("settings.ts")
-
-const declarations = [
-  ...lists.flatMap(({ folder, kind, types }) =>
-    types.map((type) =>
-      `import { declaration as ${folderOf(`${type}_${kind}`)} } from "../../${folder}/${folderOf(type)}/declaration.ts"`
-    )
-  ),
-  ...withSettings.map((name) => `import { tables as ${name}Tables } from "../../manage/${name}/settings.ts"`),
-  ...lists.flatMap(({ kind, types }) => [
-    "",
-    `export const ${kind}Declarations = {`,
-    types.map((type) => `  ${type}: ${folderOf(`${type}_${kind}`)}`).join(",\n"),
-    "}"
-  ]),
-  "",
-  "export const resourceTables = {",
-  withSettings.map((name) => `  ...${name}Tables`).join(",\n"),
-  "}"
-]
 
 /** The commands directly below `ctl` are those that have a place in its help. */
 const subcommands = resourcesWith("ctl.ts").flatMap((name) => {
@@ -56,7 +25,6 @@ const generated = (file: string, lines: ReadonlyArray<string>) => {
 }
 
 export const declarationFiles = [
-  generated("src/config/sections/declarations.ts", declarations),
   generated("src/cli/ctl/subcommands.ts", subcommands)
 ]
 

@@ -4,10 +4,10 @@
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { catalog } from "../src/app/settings/catalog.ts"
 import { listenerTypes, usualPorts } from "../src/config/listenerTypes.ts"
 import { webSocketFields } from "../src/config/sections/listener.ts"
 import { choice, integer, type ValueShape } from "../src/config/settingCodecs.ts"
-import { sections } from "../src/config/Settings.ts"
 import { paragraphsOf, type Section, type Setting, setting } from "../src/config/table.ts"
 import { openApi } from "../src/manage/web/openApi.ts"
 import { declarationFiles } from "./declarations.ts"
@@ -89,7 +89,7 @@ const shownTables = (table: string, { example, explanation, fields }: Section): 
 /** Few brokers need these tables, so they come last. */
 const last = ["bridges", "message_rules", "sinks", "kafka_sources", "plugins", "plugin_settings", "sys"]
 
-const sorted = Object.entries(sections).sort(([a], [b]) => last.indexOf(a) - last.indexOf(b))
+const sorted = Object.entries(catalog.sections).sort(([a], [b]) => last.indexOf(a) - last.indexOf(b))
 
 const tables = sorted.flatMap(([name, section]) => shownTables(name, section))
 

@@ -1,11 +1,11 @@
 // Makes the text of packaging/generated/BrokerSettings.ts: the settings as types, in the form of the file,
 // with their explanations for editors. scripts/defaults.ts writes it. Types that TypeScript derives would bring Effect
 // into the declarations.
+import { catalog } from "../src/app/settings/catalog.ts"
 import { sourceTypes } from "../src/config/sections/authorization.ts"
 import { webSocketFields } from "../src/config/sections/listener.ts"
 import { zoneTables } from "../src/config/sections/zone.ts"
 import type { ValueShape } from "../src/config/settingCodecs.ts"
-import { sections } from "../src/config/Settings.ts"
 import { type Fields, paragraphsOf, type Section, type Setting } from "../src/config/table.ts"
 
 type Lines = ReadonlyArray<string>
@@ -18,7 +18,7 @@ const otherTypes: ReadonlyMap<string, string> = new Map([
   ["sources", `ReadonlyArray<{ readonly type: ${union(sourceTypes)}; readonly path?: string }>`],
   ["publish_qos", "0 | 1 | 2 | string"],
   ["publish_retain", "boolean | string"],
-  ...Object.keys(sections.quotas.fields).map((key) => [key, "string | number"] as const)
+  ...Object.keys(catalog.sections.quotas.fields).map((key) => [key, "string | number"] as const)
 ])
 
 const valueType = (setting: Setting): string => {
@@ -80,7 +80,7 @@ export const settingsTypes = (): Lines => [
   "",
   "/** The tables and keys of the settings file. docs/reference/library.md lists the defaults that differ in the library. */",
   "export interface BrokerSettings {",
-  ...Object.entries(sections).flatMap(([name, section]) => [
+  ...Object.entries(catalog.sections).flatMap(([name, section]) => [
     ...comment(section.explanation),
     ...table(name, sectionMembers(name, section), section.example === undefined ? ["", ""] : ["Named<", ">"])
   ]).map((line) => `  ${line}`),

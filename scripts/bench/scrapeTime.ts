@@ -12,7 +12,8 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { createInterface } from "node:readline"
 import { Broker } from "../../src/app/Broker.ts"
-import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
+import { defaultListener } from "../../src/config/Settings.ts"
 import { longestPause } from "./longestPause.ts"
 
 const maxMillis = 5

@@ -1,7 +1,7 @@
 // Writes invented curves of the last week into a new store, for the tests and pictures of the overview.
 import { Effect } from "effect"
 import * as fs from "node:fs"
-import { defaultSettings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { Curves } from "../../src/manage/overview/Curves.ts"
 import { growingChanges } from "../../src/store/Engine.ts"
 import { openEngine } from "../../src/store/openEngine.ts"

@@ -5,13 +5,8 @@ import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Console, Effect } from "effect"
 import { Argument, CliConfig, CliError, CliOutput, Command, Flag, GlobalFlag } from "effect/cli"
 import packageJson from "../../package.json" with { type: "json" }
-import {
-  filesOf,
-  type LoadedSettings,
-  loadSettings,
-  type SettingsInvalid,
-  withoutSources
-} from "../config/loadSettings.ts"
+import { catalog, loadSettings } from "../app/settings/catalog.ts"
+import { filesOf, type LoadedSettings, type SettingsInvalid, withoutSources } from "../config/loadSettings.ts"
 import { logFormats, logLevels } from "../config/Settings.ts"
 import type { Assignment } from "../config/SettingsSource.ts"
 import { ExitCode, type ExitWith, exitWith, jsonError } from "../base/terminal/Exit.ts"
@@ -324,7 +319,7 @@ export const emqttdWith = (ofCtl: CtlSubcommands) =>
       plugin,
       copy,
       passwdCommand,
-      importCommand,
+      importCommand(catalog),
       ...clientSubcommands
     ])
   )

@@ -7,21 +7,19 @@ import { spaceWarnings } from "../app/store/spaceWarnings.ts"
 import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
 import { formatError } from "../config/decodeSettings.ts"
 import { filesOf, type LoadedSettings } from "../config/loadSettings.ts"
-import type { Settings } from "../config/Settings.ts"
 import { tlsFindings } from "../broker/listener/certificates/tlsFindings.ts"
+import { responseTopicAdvice } from "../config/settingsWarnings.ts"
 import {
   accessErrors,
   certificateErrors,
-  channelFileErrors,
-  fileWarnings,
-  kafkaSourceErrors,
-  messageRuleErrors,
-  ssoFileErrors
+  checkFeatures,
+  featureErrors,
+  fileWarnings
 } from "../manage/config/stored/fileErrors.ts"
 import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 
 /**
- * Checks the files of rules, authentication, certificates, API keys, cluster, message rules, channels and bridges. Errors of the
+ * Checks the files of rules, authentication, certificates, API keys, the cluster and the features. Errors of the
  * settings themselves are printed before, when they are loaded.
  */
 export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
@@ -32,7 +30,6 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   const errors = [
     ...(yield* accessErrors(settings, (warning) => ofRules.push(warning))).map(({ message }) => message),
     ...(yield* certificateErrors(settings)).map(({ message }) => `emqttd: ${message}`),
-    ...(yield* ssoFileErrors(settings)).map(({ message }) => `emqttd: ${message}`),
     ...(yield* tlsFindings(settings)).filter(({ level }) => level === "error")
       .map(({ message, setting }) => `emqttd: ${setting}: ${message}`),
     ...yield* Effect.match(loadKeysFile(settings), {
@@ -40,13 +37,13 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
       onSuccess: () => []
     }),
     ...yield* clusterFileErrors(settings.cluster),
-    ...(yield* messageRuleErrors(settings)).map((error) => `emqttd: ${error}`),
-    ...[...yield* channelFileErrors(settings), ...yield* kafkaSourceErrors(settings)].map(({ key, message }) =>
-      `emqttd: ${formatError({ origin: loaded.originOf(key.split(".")), path: key, message })}`
+    ...(yield* featureErrors(settings, "report")).map(({ key, line, message }) =>
+      `emqttd: ${line ?? formatError({ origin: loaded.originOf(key.split(".")), path: key, message })}`
     )
   ]
   if (errors.length > 0) return yield* exitWith(ExitCode.Configuration, errors)
-  const ofFiles = [...yield* fileWarnings(settings), ...yield* pluginWarnings(settings), ...spaceWarnings(settings)]
+  const ofFeatures = yield* checkFeatures(settings, ({ advice }) => advice?.(settings, loaded.originOf))
+  const ofFiles = [...yield* fileWarnings(settings), ...ofFeatures, ...spaceWarnings(settings)]
   for (const warning of [...webSocketWarnings(loaded), ...responseTopicWarnings(loaded), ...ofRules, ...ofFiles]) {
     yield* Console.error(`warning: ${warning}`)
   }
@@ -63,21 +60,7 @@ const webSocketWarnings = ({ originOf, settings: { listeners } }: LoadedSettings
     ]
 
 /** The default suits services that add the prefix themselves. Whoever has written the setting has decided. */
-const responseTopicWarnings = ({ originOf, settings: { bridges, listeners } }: LoadedSettings): ReadonlyArray<string> =>
-  [
-    ...listeners.filter(({ enabled, mountpoint }) => enabled && mountpoint !== "")
-      .map(({ name }) => ["listeners", name, "mount_response_topic"]),
-    ...bridges.filter(({ protocol, topics }) =>
-      protocol !== "3.1.1" &&
-      topics.some(({ direction, localPrefix, remotePrefix }) => direction !== "out" && localPrefix !== remotePrefix)
-    ).map(({ name }) => ["bridges", name, "map_response_topic"])
-  ].filter((key) => originOf(key) === undefined).map((key) =>
-    `${key.join(".")} is not set, so a Response Topic gets no prefix: a reply misses its client, and can be aimed at ` +
-    "the topics of others. Set it to true, or to false if your services add the prefix themselves."
-  )
-
-const pluginWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
-  settings.plugins.directory === ""
-    ? Effect.succeed([])
-    : Effect.flatMap(Effect.promise(() => import("../features/plugins/checkPlugins.ts")), (code) =>
-      code.checkPlugins(settings))
+const responseTopicWarnings = ({ originOf, settings: { listeners } }: LoadedSettings): ReadonlyArray<string> =>
+  listeners.filter(({ enabled, mountpoint }) => enabled && mountpoint !== "")
+    .map(({ name }) => ["listeners", name, "mount_response_topic"])
+    .filter((key) => originOf(key) === undefined).map(responseTopicAdvice)

@@ -2,14 +2,14 @@
 // of settings.
 import { Console, Effect, Option } from "effect"
 import { Completions, GlobalFlag } from "effect/cli"
-import { knownKeys } from "../config/SettingsSchema.ts"
+import { catalog } from "../app/settings/catalog.ts"
 import { clientCompletions } from "./client/clientHelp.ts"
 import { isClientCommand } from "./client/options.ts"
 
 /** The user names tables such as `bridges.NAME`, so only the default listeners have known keys. */
 const choiceOfKeys = (suffix: string) => ({
   _tag: "Choice" as const,
-  values: [...knownKeys]
+  values: [...catalog.knownKeys]
     .flatMap(([table, keys]) => keys.map((key) => `${table}.${key}${suffix}`))
     .flatMap((key) => key.startsWith("listeners.*") ? [key.replace("*", "tcp"), key.replace("*", "ws")] : key)
     .filter((key) => !key.includes("*"))

@@ -8,6 +8,7 @@ import { hostPort } from "../base/platform/hostPort.ts"
 import { machineAddresses } from "../base/platform/network.ts"
 import { keepPrivate } from "../base/platform/windows/accessLists.ts"
 import { errorMessage } from "../base/std/errors.ts"
+import type { Catalog } from "./Catalog.ts"
 import { decodeSettings } from "./decodeSettings.ts"
 import { hasSecret, isEverywhere, reachableAddresses } from "./nodeAddresses.ts"
 import { cluster as clusterSection, isClustered, nodeAddressOf } from "./sections/cluster.ts"
@@ -63,16 +64,20 @@ export const readMembership = (dataDir: string): KeptMembership | undefined => {
 
 /** The sources that the operator has given, and the membership that completes them. */
 export interface MembershipSources {
+  readonly catalog: Catalog
   readonly given: ReadonlyArray<SettingsSource>
   readonly kept: KeptMembership | undefined
 }
 
 /** Reads the membership from the data directory that the sources name. Fails with a line for the operator. */
-export const findMembership = (given: ReadonlyArray<SettingsSource>): Result.Result<MembershipSources, string> => {
+export const findMembership = (
+  catalog: Catalog,
+  given: ReadonlyArray<SettingsSource>
+): Result.Result<MembershipSources, string> => {
   const named = given.map(({ tree }) => valueAt(tree, ["node", "data_dir"])).findLast((value) => value !== undefined)
   const dataDir = typeof named === "string" ? named : nodeDefaults.dataDir
   return Result.try({
-    try: () => ({ given, kept: readMembership(dataDir) }),
+    try: () => ({ catalog, given, kept: readMembership(dataDir) }),
     catch: (error) =>
       `${membershipFile(dataDir, "member.json")}: ${errorMessage(error).replace(/\s+/g, " ")}. ` +
       "Repair the file, or remove it and join with a new invitation."
@@ -80,9 +85,9 @@ export const findMembership = (given: ReadonlyArray<SettingsSource>): Result.Res
 }
 
 /** Returns all sources of a node's settings. Later ones take precedence. */
-export const allSources = ({ given, kept }: MembershipSources): ReadonlyArray<SettingsSource> => {
+export const allSources = ({ catalog, given, kept }: MembershipSources): ReadonlyArray<SettingsSource> => {
   if (kept === undefined) return given
-  const decoded = decodeSettings(given, { isPart: true })
+  const decoded = decodeSettings(catalog, given, { isPart: true })
   if (Result.isFailure(decoded)) return given
   const { cluster, node } = decoded.success
   const listen = cluster.listen || kept.listen

@@ -1,6 +1,7 @@
 // Compares the current settings with those of a reload. Pure.
-import { Equal, Record } from "effect"
-import { sections, type Settings, settingsBy } from "./Settings.ts"
+import { Equal } from "effect"
+import { sectionsOf, settingsBy } from "./Catalog.ts"
+import type { Settings } from "./Settings.ts"
 import { valueAt } from "./SettingsSource.ts"
 import { isLive, type Section } from "./table.ts"
 
@@ -9,7 +10,7 @@ const fixedOf = (section: Section) => Object.entries(section.fields).filter(([, 
 
 /** Returns the changed keys, such as "router.topic_cache", whose new values need a restart. */
 export const changedForRestart = (inForce: Settings, next: Settings): ReadonlyArray<string> =>
-  Record.toEntries(sections).flatMap(([table, section]) =>
+  sectionsOf(next).flatMap(([table, section]) =>
     fixedOf(section)
       .filter(([name]) => !Equal.equals(valueAt(inForce, [table, name]), valueAt(next, [table, name])))
       .map(([, { key }]) => `${table}.${key}`)
@@ -17,7 +18,7 @@ export const changedForRestart = (inForce: Settings, next: Settings): ReadonlyAr
 
 /** The current settings, with those values of `next` that a reload applies. */
 export const withLiveTables = (inForce: Settings, next: Settings): Settings =>
-  settingsBy((section, table) => {
+  settingsBy(next, (section, table) => {
     const fixed = fixedOf(section).map(([name]) => [name, valueAt(inForce, [table, name])])
     if (fixed.length === 0) return next[table]
     if (fixed.length === Object.keys(section.fields).length) return inForce[table]

@@ -1,10 +1,10 @@
 // Checks of `[cluster]` that need several settings. Pure; used only by decodeSettings.
 import { isIP } from "node:net"
 import { isLoopback } from "../base/platform/addresses.ts"
-import type { CrossError } from "./listenerErrors.ts"
 import { clusterListensOn, hasSecret, hasToken } from "./nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
+import type { CrossError } from "./SettingsDeclaration.ts"
 
 /** The most that a frame between nodes adds to a message: topics, group names and properties. */
 const aroundMessage = 256 * 1024

@@ -2,17 +2,16 @@
 // No error hides another. Invalid values are removed and the rest is decoded again, including the checks across tables.
 import { Record, Result, Schema, SchemaIssue } from "effect"
 import { ascending } from "../base/std/collections.ts"
-import { bridgeErrors } from "../features/bridges/settings/bridgeErrors.ts"
-import { withBridgePresets } from "../features/bridges/settings/bridgePresets.ts"
-import { channelErrors } from "../features/alerts/settings/channelErrors.ts"
+import { type Catalog, catalogOf } from "./Catalog.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
-import { acmeErrors, type CrossError, httpErrors, listenerErrors } from "./listenerErrors.ts"
+import { acmeErrors, httpErrors, listenerErrors } from "./listenerErrors.ts"
 import { type ListenerType, listenerTypes, usualPorts } from "./listenerTypes.ts"
 import { announcedReceiveMaximum } from "./sections/connection.ts"
 import { describeValue } from "./settingCodecs.ts"
-import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
-import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
+import { defaultListener, type Settings } from "./Settings.ts"
+import type { CrossError } from "./SettingsDeclaration.ts"
+import { settingsSchema } from "./settingsSchema.ts"
 import {
   isTree,
   mergeTrees,
@@ -24,9 +23,7 @@ import {
   withoutPaths
 } from "./SettingsSource.ts"
 import { nearest } from "./suggest.ts"
-import { ssoErrors } from "../features/sso/settings/ssoErrors.ts"
 import { topicErrors } from "./topicErrors.ts"
-import { watchErrors } from "../features/devices/settings/watchErrors.ts"
 import { zonedSettings } from "./zonedSettings.ts"
 
 export interface SettingError {
@@ -40,10 +37,15 @@ export interface SettingError {
 export const formatError = ({ message, origin, path }: SettingError): string =>
   [origin, path, message].filter((part) => part !== undefined && part !== "").join(": ")
 
-const decode = Schema.decodeUnknownResult(SettingsSchema, {
-  errors: "all",
-  onExcessProperty: "error"
-})
+/** Without a table of listeners, the checks see only `tcp`: the default WebSocket listener gives way to others. */
+const decode = (catalog: Catalog, tree: Tree): Result.Result<Settings, Schema.SchemaError> => {
+  const defaults = { ...catalog.defaults, listeners: [defaultListener] }
+  if (Object.keys(tree).length === 0) return Result.succeed(defaults)
+  // A struct without fields would accept unknown tables.
+  const schema = settingsSchema(catalog, { node: {}, ...tree })
+  const decoded = Schema.decodeUnknownResult(schema, { errors: "all", onExcessProperty: "error" })(tree)
+  return Result.map(decoded, (tables) => ({ ...defaults, ...tables }))
+}
 
 const UNKNOWN = "unknown key"
 const NO_TABLE = "no table"
@@ -59,7 +61,7 @@ const keyText = (key: unknown): string =>
   typeof key === "object" && key !== null && "key" in key ? String(key.key) : String(key)
 
 /** The location where an unknown key probably belongs. */
-export const suggestionFor = (path: Path): string | undefined => {
+export const suggestionFor = ({ knownKeys }: Catalog, path: Path): string | undefined => {
   const key = path.at(-1) ?? ""
   const [first = "", name] = path
   const isNamed = path.length > 1 && knownKeys.has(`${first}.*`)
@@ -84,7 +86,7 @@ export const suggestionFor = (path: Path): string | undefined => {
  */
 const maxSuggestions = 100
 
-const errorsOf = (error: Schema.SchemaError, tree: Tree) =>
+const errorsOf = (catalog: Catalog, error: Schema.SchemaError, tree: Tree) =>
   issuesOf(error.issue).issues.map((issue, index) => {
     const path = (issue.path ?? []).map(keyText)
     // Any other issue means that there is a value where the schema expects a table.
@@ -92,12 +94,12 @@ const errorsOf = (error: Schema.SchemaError, tree: Tree) =>
       return { path, message: `expected a table, got ${describeValue(valueAt(tree, path))}` }
     }
     if (issue.message !== UNKNOWN) return { path, message: issue.message }
-    const suggestion = index < maxSuggestions ? suggestionFor(path) : undefined
+    const suggestion = index < maxSuggestions ? suggestionFor(catalog, path) : undefined
     return { path, message: suggestion === undefined ? UNKNOWN : `${UNKNOWN}; did you mean ${suggestion}?` }
   })
 
 /** Finds the required settings that a named table lacks. */
-const missingKeys = (tree: Tree): ReadonlyArray<CrossError> =>
+const missingKeys = ({ sections }: Catalog, tree: Tree): ReadonlyArray<CrossError> =>
   Record.toEntries(sections).flatMap(([table, { fields }]) =>
     Object.values(fields).filter(({ marks }) => marks.includes("required")).flatMap(({ key }) =>
       Object.keys(tree[table] ?? {})
@@ -106,12 +108,13 @@ const missingKeys = (tree: Tree): ReadonlyArray<CrossError> =>
     )
   )
 
-/** Leaves out stored URLs (databasesIn.ts), and sinks whose type is missing. */
+/** Leaves out stored URLs (databasesIn.ts), and tables that lack a required setting, such as their type. */
 const urlErrors = (settings: Settings, tree: Tree, storedKeys: ReadonlyArray<string>): ReadonlyArray<CrossError> =>
   databaseErrors(settings).flatMap(({ key, message }) => {
     const path = key.split(".")
-    const lacksType = path[0] === "sinks" && valueAt(tree, path.with(2, "type")) === undefined
-    return lacksType || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
+    const isIncomplete = missingKeys(catalogOf(settings), tree)
+      .some(({ paths: [, table] }) => key === `${table?.join(".")}.url`)
+    return isIncomplete || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
   })
 
 const quotaErrors = ({ quotas: { users } }: Settings): ReadonlyArray<CrossError> => {
@@ -139,25 +142,16 @@ const streamErrors = ({ streams }: Settings): ReadonlyArray<CrossError> =>
       : []
   )
 
-const backupErrors = ({ backup, store }: Settings): ReadonlyArray<CrossError> => {
-  if (backup.directory === "" || (store.engine === "sqlite" && store.durability !== "memory")) return []
-  const instead = store.engine === "postgres" ? "use pg_dump for PostgreSQL" : "this node keeps its data in memory"
-  return [{ paths: [["backup", "directory"]], message: `scheduled backups need an SQLite store; ${instead}` }]
-}
-
 const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
   const found = [
     ...listenerErrors(settings),
     ...httpErrors(settings),
     ...acmeErrors(settings),
-    ...ssoErrors(settings.sso),
     ...clusterErrors(settings),
     ...streamErrors(settings),
-    ...backupErrors(settings),
     ...topicErrors(settings),
     ...quotaErrors(settings),
-    ...exemptionErrors(settings),
-    ...bridgeErrors(settings)
+    ...exemptionErrors(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {
     const receiveMaximum = announcedReceiveMaximum(zonedSettings(settings, zone).connection)
@@ -179,6 +173,7 @@ const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
  * If the sources are only a part of the settings, it checks each value by itself.
  */
 export const decodeSettings = (
+  catalog: Catalog,
   sources: ReadonlyArray<SettingsSource>,
   { isPart = false, storedKeys = [] }: { readonly isPart?: boolean; readonly storedKeys?: ReadonlyArray<string> } = {}
 ): Result.Result<Settings, ReadonlyArray<SettingError>> => {
@@ -192,15 +187,15 @@ export const decodeSettings = (
   }
 
   const given = sources.reduce((under, { tree }) => mergeTrees(under, tree), {} as Tree)
-  const completed = (incomplete: Tree): Tree => withListenerDefaults(withBridgePresets(incomplete))
+  const completed = (incomplete: Tree): Tree => withListenerDefaults(catalog.withPresets(incomplete))
   let tree = completed(given)
   const errors: Array<SettingError> = []
   const invalid = new Set<string>()
   for (;;) {
     const hasPacketSize = valueAt(given, ["connection", "max_packet_size"]) !== undefined
-    const decoded = hasPacketSize ? decode(tree) : Result.map(decode(tree), fitPacketSize)
+    const decoded = hasPacketSize ? decode(catalog, tree) : Result.map(decode(catalog, tree), fitPacketSize)
     if (Result.isFailure(decoded)) {
-      const found = errorsOf(decoded.failure, tree).filter(({ path }) => path.length > 0)
+      const found = errorsOf(catalog, decoded.failure, tree).filter(({ path }) => path.length > 0)
       if (found.length === 0) return Result.fail([{ origin: undefined, path: "", message: decoded.failure.message }])
       for (const { message, path } of found) {
         errors.push({ origin: nearestOrigin(path), path: path.join("."), message })
@@ -212,11 +207,10 @@ export const decodeSettings = (
       continue
     }
     const across = isPart ? [] : [
-      ...missingKeys(tree),
+      ...missingKeys(catalog, tree),
       ...crossKeyErrors(decoded.success),
       ...urlErrors(decoded.success, tree, storedKeys),
-      ...channelErrors(decoded.success, tree),
-      ...watchErrors(decoded.success.watches)
+      ...catalog.declarations.flatMap((one) => one.errors?.(decoded.success, tree) ?? [])
     ]
     for (const { message, paths } of across) {
       if (paths.some((path) => invalid.has(path.join("."))) || isMisspelt(paths[0] ?? [], invalid)) continue
@@ -224,10 +218,10 @@ export const decodeSettings = (
       errors.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })
     }
     if (errors.length === 0) {
-      // Returns the same objects as `defaultSettings`. Listeners.ts then knows that the user did not configure these
+      // Returns the same objects as the defaults. Listeners.ts then knows that the user did not configure these
       // listeners.
       return Result.succeed(
-        namesListeners(given) ? decoded.success : { ...decoded.success, listeners: defaultSettings.listeners }
+        namesListeners(given) ? decoded.success : { ...decoded.success, listeners: catalog.defaults.listeners }
       )
     }
     return Result.fail(errors.toSorted(byOrigin))
@@ -266,6 +260,7 @@ export const namesListeners = (tree: Tree): boolean => {
  * Adds the missing type and port of each listener. The listener `tcp` exists even if the settings do not mention it.
  */
 const withListenerDefaults = (tree: Tree): Tree => {
+  if (tree["listeners"] === undefined) return tree
   const listeners = tree["listeners"] ?? {}
   if (!isTree(listeners)) return tree
   const all: Tree = mergeTrees({ tcp: {} }, listeners)

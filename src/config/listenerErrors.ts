@@ -6,14 +6,8 @@ import { usesHttps } from "./httpListeners.ts"
 import { isTlsType } from "./listenerTypes.ts"
 import { givesWay, httpDefaults } from "./sections/http.ts"
 import type { HttpListenerSettings, ListenerSettings, Settings } from "./Settings.ts"
-import type { Path } from "./SettingsSource.ts"
+import type { CrossError } from "./SettingsDeclaration.ts"
 import { TopicTemplate } from "./TopicTemplate.ts"
-
-/** The first path is reported. The others also contribute to the error. */
-export interface CrossError {
-  readonly paths: ReadonlyArray<Path>
-  readonly message: string
-}
 
 export const isListenerName = (name: string): boolean => /^[a-z0-9][a-z0-9_-]{0,63}$/.test(name) && !name.includes("__")
 export const listenerNameRule =

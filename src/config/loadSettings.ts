@@ -2,6 +2,7 @@
 // Flags take precedence over the environment, the environment over the file, and the file over the defaults, for each
 // key separately.
 import { Data, Effect, Result } from "effect"
+import { type Catalog, catalogOf } from "./Catalog.ts"
 import { decodeSettings, formatError } from "./decodeSettings.ts"
 import { type Environment, environmentFile, environmentSource, processEnvironment } from "./environment.ts"
 import { allSources, findMembership, type KeptMembership, type MembershipSources } from "./KeptMembership.ts"
@@ -10,7 +11,6 @@ import { otherBroker, otherBrokerNames } from "./otherBrokers.ts"
 import { parseSettings } from "./parseSettings.ts"
 import type { Settings } from "./Settings.ts"
 import { settingsFiles, usualFiles } from "./settingsFiles.ts"
-import { knownKeys } from "./SettingsSchema.ts"
 import {
   type Assignment,
   assignmentSource,
@@ -79,7 +79,7 @@ interface ParsedFile extends SettingsSource {
 type Decode = (sources: ReadonlyArray<SettingsSource>) => ReturnType<typeof decodeSettings>
 
 export const loadSettings = Effect.fn("loadSettings")(
-  function* (options: LoadOptions, decode: Decode = decodeSettings) {
+  function* (catalog: Catalog, options: LoadOptions, decode: Decode = (sources) => decodeSettings(catalog, sources)) {
     const environment = options.environment ?? processEnvironment()
     const found = yield* settingsFiles(options.file, environment)
     if (found.errors.length > 0) {
@@ -98,10 +98,10 @@ export const loadSettings = Effect.fn("loadSettings")(
     // Later ones take precedence.
     const texts = [environmentSource(environment), assignmentSource(options.flags ?? [])]
     const given = [...(parsed.length === 0 ? [] : [mergedSource(parsed)]), ...texts]
-    const leftovers = leftoversOf(mergedSource(texts).tree)
+    const leftovers = leftoversOf(catalog, mergedSource(texts).tree)
     const membership = options.membership === undefined
       ? yield* Effect.mapError(
-        Effect.fromResult(findMembership(given)),
+        Effect.fromResult(findMembership(catalog, given)),
         (line) => new SettingsInvalid({ errors: [line] })
       )
       : { ...options.membership, given }
@@ -126,10 +126,10 @@ export const loadSettings = Effect.fn("loadSettings")(
       warnings: [
         ...found.warnings,
         ...replacedTables(parsed),
-        ...doubtfulVariables(environment),
+        ...doubtfulVariables(catalog, environment),
         ...[...leftovers].map(([key, cause]) => `${originIn(texts)(key.split("."))}: ${cause}`),
-        ...secretWarnings(mergedSource(parsed)),
-        ...durationWarnings(mergedSource(given)),
+        ...secretWarnings(catalog, mergedSource(parsed)),
+        ...durationWarnings(catalog, mergedSource(given)),
         ...settingsWarnings(decoded.success)
       ]
     }
@@ -142,18 +142,21 @@ export const withSources = (
   loaded: LoadedSettings,
   sources: ReadonlyArray<SettingsSource>
 ): Effect.Effect<LoadedSettings, SettingsInvalid> =>
-  Effect.mapBoth(Effect.fromResult(decodeSettings(sources, { isPart: loaded.needsStored === true })), {
-    onFailure: (errors) => new SettingsInvalid({ errors: errors.map(formatError) }),
-    onSuccess: ({ cluster, connection, node }) => ({
-      ...loaded,
-      settings: { ...loaded.settings, cluster, connection, node },
-      sources,
-      originOf: originIn(sources)
-    })
-  })
+  Effect.mapBoth(
+    Effect.fromResult(decodeSettings(catalogOf(loaded.settings), sources, { isPart: loaded.needsStored === true })),
+    {
+      onFailure: (errors) => new SettingsInvalid({ errors: errors.map(formatError) }),
+      onSuccess: ({ cluster, connection, node }) => ({
+        ...loaded,
+        settings: { ...loaded.settings, cluster, connection, node },
+        sources,
+        originOf: originIn(sources)
+      })
+    }
+  )
 
 export const withMembership = (loaded: LoadedSettings, kept: KeptMembership) => {
-  const membership = { given: loaded.membership?.given ?? loaded.sources, kept }
+  const membership = { catalog: catalogOf(loaded.settings), given: loaded.membership?.given ?? loaded.sources, kept }
   return withSources({ ...loaded, membership }, allSources(membership))
 }
 
@@ -218,17 +221,17 @@ export const lostSettings = (inForce: LoadedSettings, next: LoadedSettings): str
 const variablePrefix = "EMQTTD_"
 
 /** Warns of each variable that separates its levels with one underscore, such as EMQTTD_LISTENERS_TCP_PORT. */
-export const doubtfulVariables = (environment: Environment): ReadonlyArray<string> =>
+export const doubtfulVariables = (catalog: Catalog, environment: Environment): ReadonlyArray<string> =>
   Object.keys(environment).flatMap((name) => {
     if (!name.startsWith(variablePrefix) || name.includes("__")) return []
-    const path = intendedPath(name.slice(variablePrefix.length).toLowerCase())
+    const path = intendedPath(catalog, name.slice(variablePrefix.length).toLowerCase())
     return path === undefined
       ? []
       : [`${name} is not a setting and has no effect. Did you mean ${variablePrefix}${path.join("__").toUpperCase()}?`]
   })
 
 /** Finds the setting whose variable would have this name if each `__` were written as `_`. */
-const intendedPath = (name: string): ReadonlyArray<string> | undefined => {
+const intendedPath = ({ knownKeys }: Catalog, name: string): ReadonlyArray<string> | undefined => {
   let found: ReadonlyArray<string> | undefined
   for (const [table, keys] of knownKeys) {
     const [first = "", isNamed, isList] = table.split(".")

@@ -1,12 +1,11 @@
 // Writes settings as a configuration file. Reading that file gives the same settings, except that secrets become
 // ********. Used by `emqttd config dump` and `emqttd import`. Pure.
 import { Record, Schema } from "effect"
+import { catalogOf } from "./Catalog.ts"
 import { withoutPassword } from "./Secret.ts"
 import type { Settings } from "./Settings.ts"
-import { SettingsSchema } from "./SettingsSchema.ts"
+import { settingsSchema } from "./settingsSchema.ts"
 import { isTree, type Tree } from "./SettingsSource.ts"
-
-const encode = Schema.encodeUnknownSync(SettingsSchema)
 
 export const withoutPasswords = (value: unknown): unknown =>
   typeof value === "string"
@@ -22,7 +21,7 @@ export const withoutPasswords = (value: unknown): unknown =>
  * address within any other text, such as a template, loses its password here.
  */
 export const settingsTree = (settings: Settings): Tree => {
-  const tree = withoutPasswords(encode(settings))
+  const tree = withoutPasswords(Schema.encodeUnknownSync(settingsSchema(catalogOf(settings), settings))(settings))
   return isTree(tree) ? tree : {}
 }
 

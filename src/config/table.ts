@@ -1,5 +1,5 @@
 // Declares settings. Each file of `sections/` declares a table of the settings file with these functions, and
-// Settings.ts lists the tables. Types, defaults, decoding, a reload, the comparison of nodes, etc/emqttd.toml and
+// Catalog.ts holds all tables. Types, defaults, decoding, a reload, the comparison of nodes, etc/emqttd.toml and
 // docs/reference/settings.md all follow from the declarations. A declaration is data, so a form can read it too.
 import { Effect, Record, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { formatDuration, formatSize } from "../base/std/Quantity.ts"
@@ -98,6 +98,8 @@ interface Table<F extends Fields> {
   readonly isFileOnly?: true
   readonly explanation?: string
   readonly conditions?: ReadonlyArray<Condition>
+  /** For a key in a wrong table, "did you mean" names the first table that has it. This moves a table in that order. */
+  readonly suggested?: "first" | "last"
   readonly fields: F
 }
 
@@ -108,18 +110,23 @@ interface NamedTables extends Table<Fields> {
   readonly hasUniformNames?: true
   /** True if the tables should be equal on all nodes. They compare digests, without secrets and paths. */
   readonly hasUniformTables?: true
+  /** True if the node opens its store without these tables. So stored settings may complete one of the file. */
+  readonly canWait?: true
+  /** True if each table may keep small files in the data directory, even if the store has none. */
+  readonly keepsFiles?: true
 }
 
 /** A table of the file, or several with names that the operator chooses. `Value` is its part of `Settings`. */
 export interface Section<Value = unknown> extends Table<Fields>, Partial<Omit<NamedTables, "fields">> {
   readonly defaults: Value
-  readonly schema: Schema.Codec<Value, unknown>
+  /** Makes the schema. A start needs only those of the tables that the operator has written. */
+  readonly schema: () => Schema.Codec<Value, unknown>
 }
 
 /** Declares a table such as `[store]`. */
 export const section = <F extends Fields>(table: Table<F>): Omit<Section<ValuesOf<F>>, "fields"> & Table<F> => {
   const defaults = defaultsOf(table.fields)
-  return { ...table, defaults, schema: tableSchema(table.fields, defaults) }
+  return { ...table, defaults, schema: () => tableSchema(table.fields, defaults) }
 }
 
 /** The dashboard groups the tables by task. */
@@ -137,21 +144,22 @@ export const inCategory = <S extends Section>(category: Category, section: S) =>
 
 export type Named<A> = { readonly name: string } & A
 
-/** Declares tables such as `[sinks.NAME]`. In `Settings` they are a list. `one` is the schema of one table. */
+/** Declares tables such as `[sinks.NAME]`. In `Settings` they are a list. `one` makes the schema of one table. */
 export const namedSection = <A>(
   tables: NamedTables & { readonly defaults?: ReadonlyArray<Named<NoInfer<A>>> },
-  one: Schema.Codec<A, unknown>
+  one: () => Schema.Codec<A, unknown>
 ): Section<ReadonlyArray<Named<A>>> => ({
   defaults: [],
   ...tables,
-  schema: Schema.Record(Schema.String, one).pipe(Schema.decodeTo(
-    Schema.declare((value): value is ReadonlyArray<Named<A>> => Array.isArray(value)),
-    SchemaTransformation.transform({
-      decode: (tree): ReadonlyArray<Named<A>> => Object.entries(tree).map(([name, table]) => ({ name, ...table })),
-      encode: (list: ReadonlyArray<Named<A>>) =>
-        Object.fromEntries(list.map(({ name, ...table }) => [name, table as A])) // The type A has no field `name`.
-    })
-  ))
+  schema: () =>
+    Schema.Record(Schema.String, one()).pipe(Schema.decodeTo(
+      Schema.declare((value): value is ReadonlyArray<Named<A>> => Array.isArray(value)),
+      SchemaTransformation.transform({
+        decode: (tree): ReadonlyArray<Named<A>> => Object.entries(tree).map(([name, table]) => ({ name, ...table })),
+        encode: (list: ReadonlyArray<Named<A>>) =>
+          Object.fromEntries(list.map(({ name, ...table }) => [name, table as A])) // The type A has no field `name`.
+      })
+    ))
 })
 
 export const isLive = (table: Table<Fields>, { marks }: Setting): boolean =>

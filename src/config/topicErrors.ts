@@ -2,10 +2,10 @@
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { compileRegex, type Regex } from "../base/platform/regex/compileRegex.ts"
 import { RegexRefused } from "../base/platform/regex/parseRegex.ts"
-import type { CrossError } from "./listenerErrors.ts"
 import type { RewriteRule } from "./sections/rewrite.ts"
 import type { GroupPolicy } from "./sections/router.ts"
 import type { Settings } from "./Settings.ts"
+import type { CrossError } from "./SettingsDeclaration.ts"
 import { TopicTemplate } from "./TopicTemplate.ts"
 
 type Issue = readonly [key: string, message: string]

@@ -1,12 +1,13 @@
 // The settings that should be the same on all nodes of a cluster. If they differ, a client gets other rights, limits or
 // messages when it connects to another node. Pure.
 // Secrets, paths and the addresses of nodes are not among them.
-import { Record, Schema } from "effect"
+import { Schema } from "effect"
 import { createHash } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
 import { ascending } from "../base/std/collections.ts"
+import { sectionsOf } from "./Catalog.ts"
 import { leastCapacity } from "./sections/queue.ts"
-import { sections, type Settings } from "./Settings.ts"
+import type { Settings } from "./Settings.ts"
 import { valueAt } from "./SettingsSource.ts"
 import type { Fields, Named } from "./table.ts"
 
@@ -24,7 +25,7 @@ export const uniformSettings = (settings: Settings): ReadonlyMap<string, string>
   // The same holds for "auto" as the wait after a crash.
   const cluster = { ...settings.cluster, waitAfterCrash: settings.cluster.waitAfterCrash === true }
   const compared = { ...settings, cluster, queue }
-  for (const [table, { fields, hasUniformNames, hasUniformTables }] of Record.toEntries(sections)) {
+  for (const [table, { fields, hasUniformNames, hasUniformTables }] of sectionsOf(settings)) {
     for (const [name, { codec, key, marks }] of Object.entries(fields)) {
       if (!marks.includes("uniform")) continue
       values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema())(valueAt(compared, [table, name])))])

@@ -1,7 +1,7 @@
 // Warns of values that are valid, but probably not what their author meant. Pure. The values keep their meaning.
 // No warning quotes a text, because it may be a secret.
-import { withBridgePresets } from "../features/bridges/settings/bridgePresets.ts"
 import { formatDuration } from "../base/std/Quantity.ts"
+import type { Catalog } from "./Catalog.ts"
 import { spaceAround } from "./Secret.ts"
 import { isTree, type Path, type SettingsSource, type Tree } from "./SettingsSource.ts"
 import { leavesOf, settingAt } from "./stored/keys.ts"
@@ -39,15 +39,15 @@ function* unitWarnings(
   }
 }
 
-export const durationWarnings = ({ originOf, tree }: SettingsSource): ReadonlyArray<string> =>
-  [...leavesOf(withBridgePresets(tree))].flatMap((
+export const durationWarnings = (catalog: Catalog, { originOf, tree }: SettingsSource): ReadonlyArray<string> =>
+  [...leavesOf(catalog.withPresets(tree))].flatMap((
     [key, value]
-  ) => [...unitWarnings(originOf, key.split("."), settingAt(key), value)])
+  ) => [...unitWarnings(originOf, key.split("."), settingAt(catalog, key), value)])
 
 /** Files and stored settings keep white space too. `leftoversOf` finds it in the environment and the flags. */
-export const secretWarnings = ({ originOf, tree }: SettingsSource): ReadonlyArray<string> =>
+export const secretWarnings = (catalog: Catalog, { originOf, tree }: SettingsSource): ReadonlyArray<string> =>
   [...leavesOf(tree)].flatMap(([key, value]) => {
-    const { codec } = settingAt(key) ?? {}
+    const { codec } = settingAt(catalog, key) ?? {}
     // An invitation is trimmed.
     const isSecret = codec?.isSecret === true && codec.shape.kind === "text" && key !== "cluster.token"
     const space = isSecret && typeof value === "string" ? spaceAround(value) : undefined
@@ -73,9 +73,9 @@ export const leftoverIn = (text: string, isList = false): string | undefined => 
 }
 
 /** The key and what is odd about its value, for each text of the environment or the flags. */
-export const leftoversOf = (tree: Tree): ReadonlyMap<string, string> =>
+export const leftoversOf = (catalog: Catalog, tree: Tree): ReadonlyMap<string, string> =>
   new Map([...leavesOf(tree)].flatMap(([key, value]) => {
-    const shape = settingAt(key)?.codec.shape ?? { kind: "text" }
+    const shape = settingAt(catalog, key)?.codec.shape ?? { kind: "text" }
     // Quotes, blanks and line ends are usual in these.
     if (typeof value !== "string" || /\.(?:sql|template|\w*query)$/.test(key)) return []
     const isTrimmed = shape.kind === "list"

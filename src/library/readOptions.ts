@@ -5,11 +5,12 @@ import { Result } from "effect"
 import { randomUUID } from "node:crypto"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { decodeSettings, formatError, type SettingError } from "../config/decodeSettings.ts"
+import { catalog, decodeSettings } from "../app/settings/catalog.ts"
+import { formatError, type SettingError } from "../config/decodeSettings.ts"
 import { allSources, findMembership } from "../config/KeptMembership.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import { hasToken } from "../config/nodeAddresses.ts"
-import { sections, type Settings } from "../config/Settings.ts"
+import type { Settings } from "../config/Settings.ts"
 import { originIn } from "../config/SettingsSource.ts"
 import { fileSource, isTree, mergeTrees, type Tree, valueAt } from "../config/SettingsSource.ts"
 import { settingsWarnings } from "../config/settingsWarnings.ts"
@@ -38,7 +39,10 @@ export const readOptions = (options: BrokerOptions): ReadOptions => {
   const given = withoutUndefined(tables)
   const isTemporary = !wantsFiles(given)
   const source = fileSource(origin, mergeTrees(defaultsFor(given, functions, isTemporary), given), new Map())
-  const membership = Result.getOrThrowWith(findMembership([source]), (line) => brokerError("settings_invalid", line))
+  const membership = Result.getOrThrowWith(
+    findMembership(catalog, [source]),
+    (line) => brokerError("settings_invalid", line)
+  )
   const sources = allSources(membership)
   const decoded = decodeSettings(sources)
   const ofTables = Result.merge(Result.map(decoded, (settings) => unsupported(settings, isTemporary))).map((error) =>
@@ -78,7 +82,15 @@ const wantsStore = (given: Tree): boolean =>
 
 const wantsFiles = (given: Tree): boolean =>
   wantsStore(given) || Boolean(valueAt(given, ["node", "data_dir"])) || Boolean(valueAt(given, ["admin", "socket"])) ||
-  namesIn(given["sinks"]).some((name) => Boolean(valueAt(given, ["sinks", name, "path"])))
+  namesOutputFile(given)
+
+/** True if a named table, such as that of a sink, has the path of a file to write. */
+const namesOutputFile = (given: Tree): boolean =>
+  Object.entries(catalog.sections).some(([table, { fields }]) =>
+    Object.values(fields).some(({ codec, key }) =>
+      codec.use?.kind === "output" && namesIn(given[table]).some((name) => Boolean(valueAt(given, [table, name, key])))
+    )
+  )
 
 const freeLocalPort = { address: "127.0.0.1", port: 0 }
 
@@ -104,7 +116,7 @@ const functionErrors = (functions: BrokerFunctions): ReadonlyArray<SettingError>
 
 /** The decoder knows only the names of tables, and would suggest `authorization` for `authorise`. */
 const withFunctionName = (error: SettingError, given: Tree, functions: BrokerFunctions): SettingError => {
-  const near = typeof given[error.path] === "function" && !(error.path in sections)
+  const near = typeof given[error.path] === "function" && !catalog.has(error.path)
     ? nearest(error.path, Object.keys(functions))
     : undefined
   return near === undefined ? error : { ...error, message: `unknown key; did you mean ${near}?` }

@@ -11,6 +11,7 @@ import { startNode } from "../app/startNode.ts"
 import { checkDataDirectory } from "../cli/dataDirectory.ts"
 import { formatterOf, levels, recordOf } from "../cli/logRecords.ts"
 import { fitStores } from "../cli/workers/fitStoresToWorkers.ts"
+import { sectionsOf } from "../config/Catalog.ts"
 import { enabledHttpListeners } from "../config/httpListeners.ts"
 import { isWebSocketType, type ListenerType } from "../config/listenerTypes.ts"
 import { isJoining } from "../config/loadSettings.ts"
@@ -123,8 +124,8 @@ const start = Effect.fnUntraced(function* ({ isTemporary, loaded: given }: ReadO
 
 /** These parts have small files even if the store has none. The HTTP API can add a bridge. */
 const mayWriteFiles = (settings: Settings): boolean =>
-  isClustered(settings.cluster) || settings.bridges.length > 0 || settings.kafka_sources.length > 0 ||
-  settings.sinks.length > 0 || enabledHttpListeners(settings).length > 0
+  isClustered(settings.cluster) || enabledHttpListeners(settings).length > 0 ||
+  sectionsOf(settings).some(([name, { keepsFiles }]) => keepsFiles && Object.keys(settings[name]).length > 0)
 
 /** Runs until the host program asks for the end, then shuts the broker down. Fails if the broker cannot continue. */
 const live = Effect.fnUntraced(function* (node: Node, asked: Promise<void>, publisher: OwnPublisher) {

@@ -2,6 +2,7 @@
 // records with `node.builtIn.records.of(kind)`.
 import { accountKind } from "../access/accounts/Account.ts"
 import { loginKind } from "../access/accounts/Logins.ts"
+import { catalog } from "../app/settings/catalog.ts"
 import { personLoginKind } from "../features/sso/PersonLogins.ts"
 import { banKind } from "../access/bans/Bans.ts"
 import { certificateUseKind } from "../access/certificates/CertificateUses.ts"
@@ -18,11 +19,11 @@ import { bridgeKind } from "../broker/session/bridges/BridgeRegister.ts"
 import type { RecordKind } from "../store/RecordKind.ts"
 import { silenceKind } from "./health/Silence.ts"
 import { acmeOrderKind } from "../features/certificates/AcmeOrder.ts"
-import { revisionKind } from "./config/stored/Revisions.ts"
+import { revisionKindOf } from "./config/stored/Revisions.ts"
 import { deviceLabelKind } from "../features/devices/DeviceLabel.ts"
 
 export const recordKinds: ReadonlyArray<RecordKind> = [
-  revisionKind,
+  revisionKindOf(catalog),
   tenantKind,
   userKind,
   userRemovalKind,

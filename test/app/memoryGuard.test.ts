@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { defaultSettings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { memoryLimit } from "../../src/base/platform/memoryLimit.ts"
 import {
   maxSubscriptions,

@@ -3,7 +3,8 @@ import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
+import type { Settings } from "../../src/config/Settings.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
 const rules = `{allow, {user, "admin"}, pubsub, ["#"]}.

@@ -5,7 +5,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
-import { defaultSettings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { run } from "./EmqttdProcess.ts"
 import { runInProcess } from "./runInProcess.ts"
 

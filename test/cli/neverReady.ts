@@ -1,10 +1,10 @@
 // A program for startSignals.long.test.ts: the real broker, whose start stands still after the listener has opened.
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { startNode } from "../../src/app/startNode.ts"
 import { start, type StartBroker } from "../../src/cli/start.ts"
 import { withoutSources } from "../../src/config/loadSettings.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 import { chooseExitCode } from "../../src/base/terminal/Exit.ts"
 
 const { http, listeners, node } = defaultSettings

@@ -1,9 +1,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { reloadSettings } from "../../src/cli/reloadSettings.ts"
 import { systemd } from "../../src/cli/systemd.ts"
 import type { LoadedSettings } from "../../src/config/loadSettings.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 
 const loaded: LoadedSettings = {
   settings: defaultSettings,

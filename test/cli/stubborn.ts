@@ -2,9 +2,9 @@
 // says.
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { type RunningBroker, start, type StartBroker } from "../../src/cli/start.ts"
 import { withoutSources } from "../../src/config/loadSettings.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 import { withoutStored } from "../../src/manage/config/stored/usableSettings.ts"
 import { chooseExitCode } from "../../src/base/terminal/Exit.ts"
 

@@ -1,10 +1,10 @@
 // A node in this process, with real sockets and a clock that the test advances. It records the frames that it receives.
 import { Effect, Scope } from "effect"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import type { BusPart, FrameKind, Peer } from "../../src/cluster/Bus.ts"
 import { FrameKind as kinds } from "../../src/cluster/Bus.ts"
 import { Cluster } from "../../src/cluster/Cluster.ts"
 import { Links, type LinksOptions } from "../../src/cluster/links/Links.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import { Scheduler } from "../../src/base/otp/Scheduler.ts"

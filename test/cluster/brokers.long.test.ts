@@ -1,6 +1,6 @@
 // Two and three whole brokers: messages find their subscribers wherever they are, also when a node is killed on the way.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
-import { defaultSettings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { rendezvous } from "../../src/base/std/hash.ts"
 import type { TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, ClusteredBroker, until } from "./BrokerCluster.ts"

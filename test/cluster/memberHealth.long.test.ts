@@ -2,8 +2,8 @@
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { uniformSettings } from "../../src/config/uniformSettings.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 import { eventually } from "../support/eventually.ts"
 import { NodeFarm } from "./ClusterNode.ts"
 

@@ -4,8 +4,8 @@ import { Effect } from "effect"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { readSecrets } from "../../src/cluster/readClusterFiles.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 
 it.for(["utf8", "utf16le"])("a secret in %s with a byte-order mark is the same secret", (encoding, context) => {
   const folder = mkdtempSync(join(tmpdir(), "emqttd-secret-"))

@@ -2,9 +2,9 @@
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../src/features/messageRules/settings/sinks.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
+import { sinkDefaults } from "../support/sinkDefaults.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 
 /** The bridge and the rule keep the messages of "plant/#", because their targets do not respond. */

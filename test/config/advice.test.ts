@@ -1,7 +1,8 @@
 // Errors that are hard to see: the message says what is wrong and what to write instead.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { catalog, decodeSettings } from "../../src/app/settings/catalog.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { doubtfulVariables } from "../../src/config/loadSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 
@@ -44,7 +45,7 @@ describe("text from a web page or a word processor", () => {
 })
 
 describe("an environment variable with one underscore between the levels", () => {
-  const meant = (name: string) => /Did you mean (\w+)\?$/.exec(doubtfulVariables({ [name]: "1" }).join())?.[1]
+  const meant = (name: string) => /Did you mean (\w+)\?$/.exec(doubtfulVariables(catalog, { [name]: "1" }).join())?.[1]
 
   it("is reported with the probable setting", () => {
     assert.strictEqual(meant("EMQTTD_LISTENERS_TCP_PORT"), "EMQTTD_LISTENERS__TCP__PORT")
@@ -56,7 +57,7 @@ describe("an environment variable with one underscore between the levels", () =>
 
   it("is ignored if it is not similar to a setting, like those that Kubernetes sets for a service", () => {
     const names = ["EMQTTD_CONFIG", "EMQTTD_PORT", "EMQTTD_SERVICE_HOST", "EMQTTD_PORT_1883_TCP_ADDR", "PATH"]
-    assert.deepStrictEqual(doubtfulVariables(Object.fromEntries(names.map((name) => [name, "1"]))), [])
-    assert.deepStrictEqual(doubtfulVariables({ EMQTTD_LISTENERS__TCP__PORT: "1" }), [])
+    assert.deepStrictEqual(doubtfulVariables(catalog, Object.fromEntries(names.map((name) => [name, "1"]))), [])
+    assert.deepStrictEqual(doubtfulVariables(catalog, { EMQTTD_LISTENERS__TCP__PORT: "1" }), [])
   })
 })

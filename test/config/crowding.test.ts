@@ -1,10 +1,10 @@
 import { assert, describe, it } from "@effect/vitest"
 import { availableParallelism } from "node:os"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
 import { Claims } from "../../src/cluster/previous/directory/Claims.ts"
 import { Resync } from "../../src/cluster/sessions/reconcile/ClusterReconciler.ts"
 import { slowdownOf, tickMillisAt } from "../../src/config/crowding.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 import { workerSettings } from "../../src/config/workerSettings.ts"
 
 const worker = (workers: number, cluster = {}) =>

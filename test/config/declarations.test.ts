@@ -1,14 +1,14 @@
 // The things that follow from the declaration of a setting.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
+import { catalog, decodeSettings, defaultSettings } from "../../src/app/settings/catalog.ts"
 import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
-import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { sinkTypes } from "../../src/features/messageRules/settings/sinks.ts"
 import { duration, quotedList } from "../../src/config/settingCodecs.ts"
-import { defaultSettings, sections } from "../../src/config/Settings.ts"
 import { paragraphsOf, setting } from "../../src/config/table.ts"
 import { differentSettings, uniformSettings } from "../../src/config/uniformSettings.ts"
+import { sinkTypes } from "../support/sinkDefaults.ts"
 
 const decoded = (text: string) => decodeSettings([Result.getOrThrow(parseSettings("a.toml", text))])
 const settingsOf = (text: string) => Result.getOrThrow(decoded(text))
@@ -67,7 +67,7 @@ describe("a reload", () => {
   })
 
   it("applies named tables as a whole, because they come and go", () => {
-    for (const [name, { example, fields, isLive }] of Object.entries(sections)) {
+    for (const [name, { example, fields, isLive }] of Object.entries(catalog.sections)) {
       if (example === undefined) continue
       assert.isTrue(isLive, name)
       assert.deepStrictEqual(
@@ -155,7 +155,7 @@ describe("the settings that nodes compare", () => {
   })
 
   it("have no secret", () => {
-    const all = Object.values(sections).flatMap(({ fields }) => Object.values(fields))
+    const all = Object.values(catalog.sections).flatMap(({ fields }) => Object.values(fields))
     assert.deepStrictEqual(all.filter(({ codec, marks }) => codec.isSecret && marks.includes("uniform")), [])
   })
 })
@@ -164,7 +164,7 @@ describe("the table of a sink", () => {
   it("keeps the order of the released settings, on which the digests of other nodes depend", () => {
     const released = ("type url password headers method body tls tls_verify ca certificate key path format " +
       "max_file_size max_files batch_size batch_bytes batch_time timeout pool_size retry_min retry_max").split(" ")
-    const keys = Object.values(sections.sinks.fields).map(({ key }) => key)
+    const keys = Object.values(catalog.sections.sinks.fields).map(({ key }) => key)
     assert.deepStrictEqual(keys.filter((key) => released.includes(key)), released)
     assert.includeMembers([...sinkTypes], ["postgres", "mysql", "influx", "redis", "http", "file"])
   })

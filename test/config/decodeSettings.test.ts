@@ -1,9 +1,10 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, defaultSettings } from "../../src/app/settings/catalog.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { type Environment, environmentSource } from "../../src/config/environment.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { defaultSettings, defaultWebSocketListener, type Settings } from "../../src/config/Settings.ts"
+import { defaultWebSocketListener, type Settings } from "../../src/config/Settings.ts"
 import { type Assignment, assignmentSource } from "../../src/config/SettingsSource.ts"
 
 interface Layers {

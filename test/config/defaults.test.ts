@@ -4,9 +4,8 @@ import { Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { generatedFiles } from "../../scripts/defaults.ts"
-import { decodeSettings } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, defaultSettings } from "../../src/app/settings/catalog.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
 
 const root = path.resolve(import.meta.dirname, "../..")
 const read = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")

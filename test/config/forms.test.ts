@@ -1,9 +1,10 @@
 // What the declarations of the settings give to a form: labels, sentences, conditions and the separators of lists.
 import { assert, describe, it } from "@effect/vitest"
+import { catalog } from "../../src/app/settings/catalog.ts"
 import { findSetting, textOf, valueOf } from "../../src/dashboard/forms/draft.ts"
 import { describeSettings } from "../../src/manage/config/handlers.ts"
 
-const tables = describeSettings(undefined)
+const tables = describeSettings(catalog, undefined)
 const all = tables.flatMap(({ name, settings }) =>
   settings.flatMap((one) => [one, ...one.fields ?? []]).map((one) => ({ ...one, key: `${name}.${one.key}` }))
 )

@@ -5,8 +5,8 @@ import { Record, Result } from "effect"
 import * as fs from "node:fs"
 import { tmpdir } from "node:os"
 import * as path from "node:path"
+import { catalog, defaultSettings } from "../../src/app/settings/catalog.ts"
 import { changeErrors } from "../../src/config/guard/changeErrors.ts"
-import { defaultSettings, sections } from "../../src/config/Settings.ts"
 import { type Fields, isFileOnly, type Section, type Setting } from "../../src/config/table.ts"
 import { uniformSettings } from "../../src/config/uniformSettings.ts"
 import { confined, confinedSettings, type Values } from "../support/confinedSettings.ts"
@@ -85,7 +85,7 @@ describe("each setting that can be stored and takes a free text", () => {
 
   it("says what the broker does with it", () => {
     assert.sameMembers(
-      Record.toEntries(sections).flatMap(([table, section]) => undecided(table, section, section.fields, true)),
+      Record.toEntries(catalog.sections).flatMap(([table, section]) => undecided(table, section, section.fields, true)),
       Object.entries(onlyText).flatMap(([table, keys]) => keys.split(" ").map((key) => `${table}.${key}`)),
       `Use filePath, pemFile, addressText or command, or the mark "fileOnly". List any other text in onlyText`
     )

@@ -1,7 +1,8 @@
 // Settings texts that would keep a parser busy for seconds, or end in a crash, are refused at once and with their line.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../src/app/settings/catalog.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { assertCostBelow } from "../support/cost.ts"
 

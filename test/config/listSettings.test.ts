@@ -1,7 +1,8 @@
 // Each setting in force stands in the list with the location that set it.
 import { assert, describe, it } from "@effect/vitest"
 import { Redacted } from "effect"
-import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
+import type { Settings } from "../../src/config/Settings.ts"
 import { listSettings } from "../../src/config/listSettings.ts"
 
 const read = (settings: Settings, origins: Record<string, string>) => ({

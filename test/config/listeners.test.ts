@@ -1,10 +1,11 @@
 // What a listener is by its name, what no single setting of it shows, and what a reload can take.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
+import { decodeSettings, defaultSettings } from "../../src/app/settings/catalog.ts"
 import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
-import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import type { Settings } from "../../src/config/Settings.ts"
 import { zonedSettings } from "../../src/config/zonedSettings.ts"
 import { isWithin, networkOf, networksOf } from "../../src/base/platform/network.ts"
 

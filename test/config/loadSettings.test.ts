@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, PlatformError } from "effect"
+import { loadSettings } from "../../src/app/settings/catalog.ts"
 import type { Environment } from "../../src/config/environment.ts"
-import { loadSettings } from "../../src/config/loadSettings.ts"
 
 const failure = (tag: PlatformError.SystemErrorTag, cause?: unknown) =>
   PlatformError.systemError({ _tag: tag, module: "FileSystem", method: "readFile", cause })

@@ -4,7 +4,8 @@ import { Result } from "effect"
 import { Toml } from "effect/encoding"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { catalog, decodeSettings, defaultSettings } from "../../src/app/settings/catalog.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import { quotas } from "../../src/config/sections/quotas.ts"
@@ -14,12 +15,11 @@ import { channelDefaults } from "../../src/features/alerts/settings/channels.ts"
 import { issuerDefaults } from "../../src/config/sections/authenticators/jwt.ts"
 import { watchDefaults } from "../../src/features/devices/settings/watches.ts"
 import { kafkaSourceDefaults } from "../../src/features/kafka/settings/kafkaSources.ts"
-import { sinkDefaults } from "../../src/features/messageRules/settings/sinks.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
 import { renderJson, renderToml, settingsTree } from "../../src/config/renderSettings.ts"
-import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import type { Settings } from "../../src/config/Settings.ts"
 import { valueAt } from "../../src/config/SettingsSource.ts"
-import { knownKeys } from "../../src/config/SettingsSchema.ts"
+import { sinkDefaults } from "../support/sinkDefaults.ts"
 
 const root = path.resolve(import.meta.dirname, "../..")
 const read = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
@@ -112,7 +112,7 @@ describe("etc/emqttd.toml", () => {
     assert.deepStrictEqual(
       [...new Set(documented)].toSorted(),
       // The keys of [http_listeners.*] are described in [http], and `topics` is a list of tables.
-      [...knownKeys].filter(([table]) => table !== "http_listeners.*").flatMap(([table, keys]) =>
+      [...catalog.knownKeys].filter(([table]) => table !== "http_listeners.*").flatMap(([table, keys]) =>
         keys.map((key) => `${table}.${key}`)
       ).filter((key) =>
         !["bridges.*.topics", "quotas.users", "shared.groups", "rewrite.rules", "auto_subscribe.topics"].includes(key)

@@ -1,9 +1,10 @@
 // Where a node of a cluster listens, what it advertises and what it is called; and settings that would let strangers in.
 import { assert, describe, it } from "@effect/vitest"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { clusterErrors } from "../../src/config/clusterErrors.ts"
 import { clusterAdvertises, clusterListensOn, nodeNameOf } from "../../src/config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../src/config/sections/cluster.ts"
-import { type ClusterSettings, defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import type { ClusterSettings, Settings } from "../../src/config/Settings.ts"
 
 const settings = (cluster: Partial<ClusterSettings>, name = defaultSettings.node.name): Settings => ({
   ...defaultSettings,

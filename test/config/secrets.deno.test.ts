@@ -3,13 +3,14 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Redacted, Result } from "effect"
 import { inspect } from "node:util"
+import { decodeSettings, defaultSettings } from "../../src/app/settings/catalog.ts"
 import { changedForRestart } from "../../src/config/changedSettings.ts"
-import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { renderJson, renderToml, settingsTree } from "../../src/config/renderSettings.ts"
 import { shownSecret, withoutPassword } from "../../src/config/Secret.ts"
 import { shownAddress } from "../../src/config/shownAddress.ts"
-import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import type { Settings } from "../../src/config/Settings.ts"
 
 const decoded = (text: string) =>
   Result.flatMap(

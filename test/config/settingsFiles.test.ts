@@ -5,8 +5,9 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { onTestFinished } from "vitest"
+import { loadSettings } from "../../src/app/settings/catalog.ts"
 import { locateNode } from "../../src/cli/ctl/locateNode.ts"
-import { filesOf, loadSettings, lostSettings } from "../../src/config/loadSettings.ts"
+import { filesOf, lostSettings } from "../../src/config/loadSettings.ts"
 
 const inflight = (value: number | string) => `[session]\nmax_inflight = ${value}\n`
 

@@ -1,8 +1,8 @@
 import { assert, it } from "@effect/vitest"
-import { knownKeys } from "../../src/config/SettingsSchema.ts"
+import { catalog } from "../../src/app/settings/catalog.ts"
 import { nearest } from "../../src/config/suggest.ts"
 
-const keys = [...knownKeys.values()].flat()
+const keys = [...catalog.knownKeys.values()].flat()
 
 it("finds the key for a typing error", () => {
   const cases: ReadonlyArray<readonly [string, string]> = [

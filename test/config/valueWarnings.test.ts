@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, Result } from "effect"
+import { catalog, loadSettings } from "../../src/app/settings/catalog.ts"
 import type { Environment } from "../../src/config/environment.ts"
-import { loadSettings } from "../../src/config/loadSettings.ts"
 import type { Assignment } from "../../src/config/SettingsSource.ts"
 import { changeValues } from "../../src/config/stored/changeValues.ts"
 import { withStored } from "../../src/config/stored/withStored.ts"
@@ -28,7 +28,7 @@ describe("a duration without a unit", () => {
       const variable = "EMQTTD_SESSION__PERSISTENT_EXPIRY"
       assert.strictEqual(yield* warningsOf("", { [variable]: "86400" }), `${variable}: ${line}`)
       assert.strictEqual(yield* warningsOf("", {}, [{ path, value: "86400", origin: "--set" }]), `--set: ${line}`)
-      const { values } = Result.getOrThrow(changeValues(new Map(), { set: { [path.join(".")]: 86_400 } }))
+      const { values } = Result.getOrThrow(changeValues(catalog, new Map(), { set: { [path.join(".")]: 86_400 } }))
       const stored = withStored(yield* load(""), values)
       assert.deepStrictEqual(Result.getOrThrow(stored).warnings, [`stored: ${line}`])
       assert.strictEqual(yield* warningsOf("[session]\npersistent_expiry = 86400", { [variable]: "1d" }), "")

@@ -1,12 +1,13 @@
 // The forms of the dashboard turn entries into values, and a change into TOML. The broker has to read the same from both.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
+import { catalog } from "../../src/app/settings/catalog.ts"
 import { parseToml } from "../../src/config/parseToml.ts"
 import { commandOf, tomlOf, tomlValue } from "../../src/dashboard/forms/changeText.ts"
 import { changeOf, fieldOf, valueOf } from "../../src/dashboard/forms/draft.ts"
 import { describeSettings } from "../../src/manage/config/handlers.ts"
 
-const tables = describeSettings()
+const tables = describeSettings(catalog)
 const draftOf = (kind: string, entries = {}) => ({
   table: tables.find(({ name }) => name === kind),
   name: "a",

@@ -1,7 +1,7 @@
 // The change that makes users or access rules take effect, and what the operator is told about it.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings } from "../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../src/app/settings/catalog.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { assignmentSource } from "../../src/config/SettingsSource.ts"
 import { planForAccessRules, planForUsers } from "../../src/manage/activation/plans.ts"

@@ -1,7 +1,8 @@
 // The built-in rules over the management API of a real broker: they hold at once, for clients that are there, and after a restart.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
+import type { Settings } from "../../src/config/Settings.ts"
 import { adminCall } from "../support/adminCall.ts"
 import type { TestClient } from "../support/TestClient.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"

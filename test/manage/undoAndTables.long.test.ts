@@ -1,13 +1,13 @@
 // Two requests behind buttons of the forms: the undo of a revision, and the creation of a table in a real PostgreSQL.
 import { afterAll, assert, beforeAll, describe, it, onTestFinished } from "@effect/vitest"
 import { Record } from "effect"
-import { sinkDeclarations } from "../../src/config/sections/declarations.ts"
 import { splitPassword } from "../../src/features/messageRules/dashboard/splitPassword.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { DatabaseRelay } from "../support/DatabaseRelay.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { sinkDeclarations } from "../support/sinkDefaults.ts"
 
 let broker: HttpBroker
 beforeAll(async () => void (broker = await startHttpBroker(fromToml(""))))

@@ -2,8 +2,13 @@
 // brokers share one thread, so one look at all sessions gives an exact result for QoS 1 and 2.
 import { Effect } from "effect"
 import { TopicMappings } from "../../src/features/bridges/topics/TopicMappings.ts"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
-import type { BridgeSettings, BridgeTopic, Settings } from "../../src/config/Settings.ts"
+import {
+  bridgeDefaults,
+  type BridgeSettings,
+  type BridgeTopic,
+  bridgeTopicDefaults
+} from "../../src/features/bridges/settings/bridges.ts"
+import type { Settings } from "../../src/config/Settings.ts"
 import { eventually } from "./eventually.ts"
 import { freePort } from "./freePort.ts"
 import { type InnerBroker, startInnerBroker } from "./innerBroker.ts"

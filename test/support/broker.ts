@@ -8,7 +8,8 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeAll } from "vitest"
-import { defaultListener, defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
+import { defaultListener, type Settings } from "../../src/config/Settings.ts"
 import { startPackagedBroker, usesPackage } from "./packagedBroker.ts"
 import { stopAllClocks, stopClock } from "./stopClock.ts"
 import { type ConnectOptions, TestClient, type Version } from "./TestClient.ts"
@@ -116,12 +117,13 @@ const settingsWith = (overrides: Overrides, dataDir: string): Settings => {
     node: { ...defaultSettings.node, dataDir },
     listeners: [{ ...defaultListener, ...wireSettings(), address: "127.0.0.1", port: 0 }]
   }
-  return Object.fromEntries(
+  const tables = Object.fromEntries(
     Object.entries(settings).map(([section, values]) => {
       const changed: unknown = Reflect.get(overrides, section)
       return [section, Array.isArray(values) ? changed ?? values : { ...values, ...Object(changed) }]
     })
-  ) as unknown as Settings
+  )
+  return { ...settings, ...tables }
 }
 
 /** Starts a broker before the tests of a file, and stops it after them. */

@@ -1,6 +1,6 @@
 // Decodes settings as a node does if some of their keys are stored.
 import { Result } from "effect"
-import { decodeSettings } from "../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../src/app/settings/catalog.ts"
 import { confineStored } from "../../src/config/guard/confineStored.ts"
 import { assignmentSource } from "../../src/config/SettingsSource.ts"
 

@@ -1,6 +1,7 @@
 // Settings for a broker in this process that takes stored settings, as in `startHttpBroker(fromToml())`.
 import { Effect, FileSystem } from "effect"
-import { type LoadedSettings, loadSettings } from "../../src/config/loadSettings.ts"
+import { loadSettings } from "../../src/app/settings/catalog.ts"
+import type { LoadedSettings } from "../../src/config/loadSettings.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 
 /**

@@ -1,11 +1,12 @@
 // The phase of a start that follows the store: reads the revisions, and decides with which settings the node starts.
 import { Effect } from "effect"
 import { Uploads } from "../../access/uploads/Uploads.ts"
+import { catalogOf } from "../../config/Catalog.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { noRevision, type Revision, revisionOf } from "../../config/stored/Revision.ts"
 import { storedSettingsMode } from "../../config/stored/withStored.ts"
 import { hasHadStored, readApplied } from "../../manage/config/stored/appliedFile.ts"
-import { revisionKind, Revisions } from "../../manage/config/stored/Revisions.ts"
+import { revisionKindName, Revisions } from "../../manage/config/stored/Revisions.ts"
 import {
   checkOnNode,
   mergeValidator,
@@ -27,9 +28,9 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
   http: HttpListeners | undefined
 ) {
   const found: Array<Revision> = []
-  const state = recordState(store, { [revisionKind.name]: loader(revisionOf, (revision) => found.push(revision)) })
+  const state = recordState(store, { [revisionKindName]: loader(revisionOf, (revision) => found.push(revision)) })
   yield* state.restore
-  const revisions = new Revisions(store.journal, found.splice(0))
+  const revisions = new Revisions(catalogOf(settings), store.journal, found.splice(0))
   if (storedSettingsMode(base) !== "on") return { revisions, state, usable: withoutStored(base) }
   if (revisions.latest === noRevision && settings.node.worker > 1) {
     const ofNode = yield* latestOfFirstWorker(base)

@@ -1,24 +1,25 @@
 // Reads and writes the stored settings without a broker, for commands such as `emqttd check` and `emqttd init`.
 import { Clock, Console, Effect, Result } from "effect"
 import * as fs from "node:fs"
-import { decodeSettings } from "../../config/decodeSettings.ts"
+import { settingsBy } from "../../config/Catalog.ts"
 import type { KeyError } from "../../config/guard/tablesOf.ts"
-import { type LoadedSettings, type LoadOptions, loadSettings, SettingsInvalid } from "../../config/loadSettings.ts"
+import { type LoadedSettings, type LoadOptions, SettingsInvalid } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { SettingsSource } from "../../config/SettingsSource.ts"
 import { type Change, changeValues } from "../../config/stored/changeValues.ts"
-import { tableOf } from "../../config/stored/keys.ts"
+import { sectionOf, tableOf } from "../../config/stored/keys.ts"
 import { noRevision, recordOf, revisionAfter } from "../../config/stored/Revision.ts"
 import { errorLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
 import type { Named } from "../../config/table.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { readApplied, writeApplied } from "../../manage/config/stored/appliedFile.ts"
-import { readLatestRevision, revisionKind } from "../../manage/config/stored/Revisions.ts"
+import { readLatestRevision, revisionKindName } from "../../manage/config/stored/Revisions.ts"
 import { checkOnNode, type UsableSettings, usableSettings } from "../../manage/config/stored/usableSettings.ts"
 import { errorCode } from "../../base/std/errors.ts"
 import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
 import { memberStore } from "../../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
+import { catalog, decodeSettings, loadSettings } from "./catalog.ts"
 
 /**
  * Reads the latest revision from the store of the node, or of its first worker. The node may be running. A database is
@@ -62,11 +63,11 @@ export const storeSettings = Effect.fnUntraced(function* (
   { author, records, ...change }: Change & { readonly author: string; readonly records: ReadonlyArray<RecordRow> }
 ): Effect.fn.Return<LoadedSettings, SettingsInvalid | StoreFailure> {
   const parent = yield* readLatestRevision(engine)
-  const { values } = yield* Effect.mapError(Effect.fromResult(changeValues(parent.values, change)), invalid)
+  const { values } = yield* Effect.mapError(Effect.fromResult(changeValues(catalog, parent.values, change)), invalid)
   const loaded = yield* Effect.mapError(Effect.fromResult(withStored(base, values)), invalid)
   const time = yield* Clock.currentTimeMillis
   const revision = revisionAfter(parent, { author, node: nodeNameOf(base.settings), time, settles: [], values })
-  const record = { kind: revisionKind.name, key: revision.id, value: recordOf(revision) }
+  const record = { kind: revisionKindName, key: revision.id, value: recordOf(revision) }
   yield* engine.commit({ ...noChanges, records: [...records, record] }, engine.highest.committedAt)
   yield* writeApplied(base.settings.node.dataDir, revision.id, base.settings, loaded.settings)
   return loaded
@@ -75,25 +76,18 @@ export const storeSettings = Effect.fnUntraced(function* (
 const invalidKeys = (sources: ReadonlyArray<SettingsSource>): ReadonlyArray<string> =>
   Result.match(decodeSettings(sources), { onSuccess: () => [], onFailure: (all) => all.map(({ path }) => path) })
 
-/** The node needs all other tables before it has opened its store. */
-const canWait = (table: string): boolean =>
-  /^(?:listeners|bridges|kafka_sources|sinks|channels|message_rules|streams|watches)\./.test(table)
+const canWait = (table: string): boolean => table.includes(".") && sectionOf(catalog, table)?.canWait === true
 
 const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
-  const incomplete = invalidKeys(sources).map(tableOf)
+  const incomplete = invalidKeys(sources).map((key) => tableOf(catalog, key))
   if (!incomplete.every(canWait)) return decodeSettings(sources)
-  const isWhole = (kind: string) => ({ name }: Named<object>) => !incomplete.includes(`${kind}.${name}`)
-  return Result.map(decodeSettings(sources, { isPart: true }), (settings) => ({
-    ...settings,
-    listeners: settings.listeners.map((one) => isWhole("listeners")(one) ? one : { ...one, enabled: false }),
-    bridges: settings.bridges.filter(isWhole("bridges")),
-    kafka_sources: settings.kafka_sources.filter(isWhole("kafka_sources")),
-    sinks: settings.sinks.filter(isWhole("sinks")),
-    channels: settings.channels.filter(isWhole("channels")),
-    message_rules: settings.message_rules.filter(isWhole("message_rules")),
-    streams: settings.streams.filter(isWhole("streams")),
-    watches: settings.watches.filter(isWhole("watches"))
-  }))
+  return Result.map(decodeSettings(sources, { isPart: true }), (settings) =>
+    settingsBy(settings, (_, kind) => {
+      const isWhole = ({ name }: Named<object>) => !incomplete.includes(`${kind}.${name}`)
+      if (kind === "listeners") return settings.listeners.map((one) => isWhole(one) ? one : { ...one, enabled: false })
+      const tables = settings[kind]
+      return Array.isArray(tables) ? tables.filter(isWhole) : tables
+    }))
 }
 
 /**

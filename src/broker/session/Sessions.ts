@@ -2,7 +2,6 @@
 // new one or resumes the one that is there, and ends a session that the client does not want. Invariant: a client id
 // names at most one session that is not over [MQTT-3.1.3-2] [MQTT5-3.1.3-2].
 // Here and in the cluster, `clientId` is the id of a session, which also gives its kind (config/sessionIds.ts).
-import { withMadeBridges } from "../../features/bridges/settings/madeBridges.ts"
 import { kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { zonedSettings } from "../../config/zonedSettings.ts"
@@ -269,8 +268,9 @@ export class Sessions extends MailboxActor<SessionsMessage>
   /** Gives new settings of the node to all sessions and groups. */
   changeSettings(settings: Settings): void {
     this.services.settings = settings
-    const all = withMadeBridges(settings, this.bridges.made)
-    for (const [zone, services] of this.zones) services.settings = zonedSettings(all, zone)
+    for (const [zone, services] of this.zones) {
+      services.settings = zonedSettings(settings, zone, this.bridges.capacityOf(zone))
+    }
   }
 
   /** If this node's settings do not have the zone, the limits of the node apply. */
@@ -278,7 +278,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     if (zone === "") return this.services
     const known = this.zones.get(zone)
     if (known !== undefined) return known
-    const settings = zonedSettings(withMadeBridges(this.services.settings, this.bridges.made), zone)
+    const settings = zonedSettings(this.services.settings, zone, this.bridges.capacityOf(zone))
     const services = { ...this.services, zone, settings, drops: this.services.zoneDrops.of(zone) }
     this.zones.set(zone, services)
     return services

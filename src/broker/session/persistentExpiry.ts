@@ -3,7 +3,7 @@
 // begin that count again. A higher value counts from the disconnect, so it also undoes a mistaken change.
 // Invariant: a session ends earlier only if the setting is lower than a value that this session has seen.
 import { formatDuration } from "../../base/std/Quantity.ts"
-import { defaultSettings } from "../../config/Settings.ts"
+import { coreDefaults } from "../../config/Settings.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import type { Session } from "./Session.ts"
 import type { Sessions } from "./Sessions.ts"
@@ -56,7 +56,7 @@ const termsOf = (session: Session, now: number): Terms => {
   if (typeof expirySetting !== "number") {
     // Version 0.3 did not store the protocol of a session. Only its interval hints at it, unless that is "never".
     const isOfSetting = expiryMillis < Infinity &&
-      (expiryMillis === setting || expiryMillis === defaultSettings.session.persistentExpiryMillis)
+      (expiryMillis === setting || expiryMillis === coreDefaults.session.persistentExpiryMillis)
     return { expiresAt, expiryMillis, expirySetting: isOfSetting ? setting : null }
   }
   if (setting < expirySetting) {

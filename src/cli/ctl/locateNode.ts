@@ -2,7 +2,7 @@
 // A typing error in the file does not affect a running broker, so it must not break a health check either.
 import { Effect, Result } from "effect"
 import { existsSync } from "node:fs"
-import { decodeSettings } from "../../config/decodeSettings.ts"
+import { decodeSettings } from "../../app/settings/catalog.ts"
 import { environmentSource, processEnvironment } from "../../config/environment.ts"
 import { parseSettings } from "../../config/parseSettings.ts"
 import type { Settings } from "../../config/Settings.ts"

@@ -7,6 +7,7 @@ import { generatePassword } from "../../access/authentication/passwords/generate
 import { type Upload, uploadRecord } from "../../access/uploads/Upload.ts"
 import { makeUser, userError } from "../../access/users/makeUser.ts"
 import { storedUser, userKind } from "../../access/users/User.ts"
+import { catalog } from "../../app/settings/catalog.ts"
 import { storeSettings } from "../../app/settings/storedOnDisk.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { tomlValue } from "../../config/renderSettings.ts"
@@ -90,7 +91,7 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
   const consequences = plans.filter(({ set }) => Object.keys(set).every(isFree)).flatMap((plan) => plan.consequences)
   const blocked = Object.entries(wanted).flatMap(([key, value]) => {
     const origin = fixedAt(base, key)
-    return origin === undefined ? [] : [{ key, origin, value: tomlValue(shownValue(key, value)) }]
+    return origin === undefined ? [] : [{ key, origin, value: tomlValue(shownValue(catalog, key, value)) }]
   })
   return reportOf({
     file,

@@ -4,11 +4,11 @@ import { Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { Upload } from "../../access/uploads/Upload.ts"
+import { catalog, defaultSettings, loadSettings } from "../../app/settings/catalog.ts"
 import { environmentSource, processEnvironment } from "../../config/environment.ts"
 import { filesFolder } from "../../config/guard/filesFolder.ts"
-import { filesOf, loadSettings } from "../../config/loadSettings.ts"
+import { filesOf } from "../../config/loadSettings.ts"
 import { treeToToml } from "../../config/renderSettings.ts"
-import { defaultSettings } from "../../config/Settings.ts"
 import { settingsFiles } from "../../config/settingsFiles.ts"
 import { type Assignment, assignmentSource, mergeTrees, valueAt } from "../../config/SettingsSource.ts"
 import { sectionOf, settingAt } from "../../config/stored/keys.ts"
@@ -60,15 +60,15 @@ const heading =
 const keyOf = (assignment: Assignment): string => assignment.path.join(".")
 
 const belongsInFile = (assignment: Assignment): boolean => {
-  const [section, setting] = [sectionOf(keyOf(assignment)), settingAt(keyOf(assignment))]
+  const [section, setting] = [sectionOf(catalog, keyOf(assignment)), settingAt(catalog, keyOf(assignment))]
   return section !== undefined && setting !== undefined && isFileOnly(section, setting)
 }
 
-const isSecret = (assignment: Assignment): boolean => settingAt(keyOf(assignment))?.codec.isSecret === true
+const isSecret = (assignment: Assignment): boolean => settingAt(catalog, keyOf(assignment))?.codec.isSecret === true
 
 /** A flag has only text. The file gets numbers and lists. */
 const typed = (assignment: Assignment): Assignment => {
-  const setting = isSecret(assignment) ? undefined : settingAt(keyOf(assignment))
+  const setting = isSecret(assignment) ? undefined : settingAt(catalog, keyOf(assignment))
   return { ...assignment, value: (setting && writtenValue(setting, assignment.value)) ?? assignment.value }
 }
 

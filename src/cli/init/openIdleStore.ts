@@ -6,7 +6,7 @@ import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { type Upload, uploadKind, uploadOf } from "../../access/uploads/Upload.ts"
 import { userKind } from "../../access/users/User.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { revisionKind } from "../../manage/config/stored/Revisions.ts"
+import { revisionKindName } from "../../manage/config/stored/Revisions.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
@@ -54,7 +54,7 @@ export const openIdleStore = Effect.fnUntraced(function* (base: LoadedSettings) 
     ofFirstWorker,
     (level, message) => void (level === "info" || printNotice(message))
   )
-  if ((yield* engine.readRecords(revisionKind.name, "", 1)).length > 0) {
+  if ((yield* engine.readRecords(revisionKindName, "", 1)).length > 0) {
     return yield* refuse(`the broker in ${settings.node.dataDir} is set up already: it has stored settings.`)
   }
   const userNames: Array<string> = []

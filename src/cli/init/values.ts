@@ -1,5 +1,6 @@
 // Checks the values that `emqttd init` is about to store.
 import { Effect, Result, type Schema } from "effect"
+import { catalog } from "../../app/settings/catalog.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { changeValues } from "../../config/stored/changeValues.ts"
 import { errorLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
@@ -12,7 +13,7 @@ export type Values = Readonly<Record<string, Schema.Json>>
 /** Returns the settings that the broker would have with these stored values. */
 export const tryValues = (base: LoadedSettings, set: Values) =>
   Result.gen(function* () {
-    const { values } = yield* changeValues(new Map(), { set })
+    const { values } = yield* changeValues(catalog, new Map(), { set })
     return { settings: (yield* withStored(base, values)).settings, stored: valuesInEffect(base, values) }
   }).pipe(
     Effect.fromResult,

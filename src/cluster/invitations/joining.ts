@@ -2,6 +2,7 @@
 import { Effect, Result, Schema } from "effect"
 import { rmSync } from "node:fs"
 import { isIPv6 } from "node:net"
+import type { Catalog } from "../../config/Catalog.ts"
 import { decodeSettings } from "../../config/decodeSettings.ts"
 import {
   keepMembership,
@@ -47,8 +48,8 @@ export type JoinResponse = typeof JoinResponse.Type
 export const newInvitationHint = "Get a new line with emqttd ctl cluster invite on a member."
 
 /** The settings of the whole node, also in a worker. The sources have been checked. */
-export const nodeSettingsOf = (sources: ReadonlyArray<SettingsSource>): Settings =>
-  Result.getOrThrow(decodeSettings(sources, { isPart: true }))
+export const nodeSettingsOf = (catalog: Catalog, sources: ReadonlyArray<SettingsSource>): Settings =>
+  Result.getOrThrow(decodeSettings(catalog, sources, { isPart: true }))
 
 /** `host` is the address of this machine that other members will use, or "". */
 export const newMembership = ({ cluster, node }: Settings, host: string): KeptMembership => {

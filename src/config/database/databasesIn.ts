@@ -3,27 +3,27 @@
 // connections fails. So the other stored settings stay in force, and a message rule keeps its queue until the repair.
 import { Record, Result } from "effect"
 import type { Database } from "../../base/platform/outbound/Database.ts"
+import { declarationsOf } from "../Catalog.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
 import { authenticatorTables } from "../sections/authentication.ts"
-import { sinkDeclarations } from "../sections/declarations.ts"
 import type { Settings } from "../Settings.ts"
-import { databaseOf, storeDatabaseOf, type UrlSettings } from "./databaseOf.ts"
-import type { DatabaseKind } from "./splitUrl.ts"
+import type { DatabaseTable } from "../SettingsDeclaration.ts"
+import { databaseOf, storeDatabaseOf } from "./databaseOf.ts"
 
 type Found = readonly [key: string, Result.Result<Database, string>]
 
-const inTable = (kind: DatabaseKind | undefined, table: string, settings: UrlSettings): ReadonlyArray<Found> =>
-  kind === undefined || settings.url === "" ? [] : [[`${table}.url`, databaseOf(kind, table, settings)]]
+const inTable = ({ kind, table, values }: DatabaseTable): ReadonlyArray<Found> =>
+  kind === undefined || values.url === "" ? [] : [[`${table}.url`, databaseOf(kind, table, values)]]
 
 const urlsIn = (settings: Settings): ReadonlyArray<Found> => {
-  const { sinks, store: { ca, engine, url } } = settings
+  const { ca, engine, url } = settings.store
   return [
     ...engine === "postgres" && url !== "" ? [["store.url", storeDatabaseOf(url, ca)] as const] : [],
     ...Record.toEntries(authenticatorTables).flatMap(([table, { database }]) => {
       const values = settings[table]
-      return "url" in values && "tls" in values ? inTable(database, table, values) : []
+      return "url" in values && "tls" in values ? inTable({ kind: database, table, values }) : []
     }),
-    ...sinks.flatMap((sink) => inTable(sinkDeclarations[sink.type].database, `sinks.${sink.name}`, sink))
+    ...declarationsOf(settings).flatMap(({ databases }) => databases?.(settings) ?? []).flatMap(inTable)
   ]
 }
 

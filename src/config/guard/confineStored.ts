@@ -2,12 +2,14 @@
 // settings that have stored keys, so it does not have to trust the node that took the change.
 // Invariants: a stored key names no program and no file with a secret. Its paths stay in the folder `files`. A table
 // with a stored address has `dialLimits`, and no secret of the file.
-import { Record, Result } from "effect"
+import { Result } from "effect"
 import * as path from "node:path"
 import { unixPath } from "../../base/platform/hostPort.ts"
+import { type Catalog, catalogOf, settingsBy } from "../Catalog.ts"
 import { namesFile } from "../Secret.ts"
-import { sections, type Settings, settingsBy } from "../Settings.ts"
+import type { Settings } from "../Settings.ts"
 import { hidden } from "../shownAddress.ts"
+import { sectionOf } from "../stored/keys.ts"
 import { isFileOnly, type Section } from "../table.ts"
 import { workerSettings } from "../workerSettings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
@@ -27,9 +29,9 @@ import {
 
 const fileOnly = "only the settings file, the environment or a flag can set this"
 
-const isFileOnlyKey = (key: string): boolean => {
-  const [name, ...below] = key.split(".")
-  const section = Record.toEntries(sections).find(([table]) => table === name)?.[1]
+const isFileOnlyKey = (catalog: Catalog, key: string): boolean => {
+  const [, ...below] = key.split(".")
+  const section = sectionOf(catalog, key)
   if (section === undefined) return false
   const last = below[section.example === undefined ? 0 : 1]
   return section.isFileOnly ?? Object.values(section.fields).some((one) => one.key === last && isFileOnly(section, one))
@@ -79,11 +81,14 @@ export const confineStored = (
   const stored = new Set(storedKeys)
   if (stored.size === 0) return Result.succeed(decoded)
   const folder = filesFolder(decoded.node.dataDir)
+  const catalog = catalogOf(decoded)
   const tables = tablesOf(decoded)
   const errors = [
-    ...[...stored].filter(isFileOnlyKey).map((key) => ({ key, message: fileOnly })),
+    ...[...stored].filter((key) => isFileOnlyKey(catalog, key)).map((key) => ({ key, message: fileOnly })),
     ...tables.flat().flatMap((entry) => {
-      const message = stored.has(entry.key) && !isFileOnlyKey(entry.key) ? valueError(entry, folder) : undefined
+      const message = stored.has(entry.key) && !isFileOnlyKey(catalog, entry.key)
+        ? valueError(entry, folder)
+        : undefined
       return message === undefined ? [] : [{ key: entry.key, message }]
     }),
     ...tables.flatMap((table) => foreignSecrets(table, stored))
@@ -99,7 +104,7 @@ export const confineStored = (
       ...(entries.some((entry) => isAddress(entry) || entry.setting.marks.includes("dials")) ? { dialLimits } : {})
     }
   }
-  return Result.succeed(settingsBy((section, name) => {
+  return Result.succeed(settingsBy(decoded, (section, name) => {
     const part = decoded[name]
     if (!Array.isArray(part)) return confined(name, section, part)
     // Listeners.ts knows the default listeners by their identity.

@@ -1,17 +1,15 @@
 // Walks through the tables of the settings, and gives each value its key and its declaration. Pure.
-import { Predicate, Record, Redacted, Schema } from "effect"
+import { Predicate, Redacted, Schema } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import { sectionsOf } from "../Catalog.ts"
 import { namesFile } from "../Secret.ts"
-import { sections, type Settings } from "../Settings.ts"
+import type { Settings } from "../Settings.ts"
+import type { KeyError } from "../SettingsDeclaration.ts"
 import { valueAt } from "../SettingsSource.ts"
 import { hidden } from "../shownAddress.ts"
 import type { Section, Setting } from "../table.ts"
 
-export interface KeyError {
-  /** As in "bridges.cloud.password". */
-  readonly key: string
-  readonly message: string
-}
+export type { KeyError }
 
 export interface TableEntry {
   /** As in "bridges.cloud.password". */
@@ -23,7 +21,11 @@ export interface TableEntry {
 }
 
 /** The values of one table. `table` is `settings[name]`, or one of its named tables. */
-export const entriesOf = (name: string, { example, fields }: Section, table: unknown): ReadonlyArray<TableEntry> => {
+export const entriesOf = (
+  name: string,
+  { example, fields }: Pick<Section, "example" | "fields">,
+  table: unknown
+): ReadonlyArray<TableEntry> => {
   const prefix = example === undefined ? name : `${name}.${String(valueAt(table, ["name"]))}`
   return Object.entries(fields)
     .map(([property, setting]) => ({
@@ -36,7 +38,7 @@ export const entriesOf = (name: string, { example, fields }: Section, table: unk
 }
 
 export const tablesOf = (settings: Settings): ReadonlyArray<ReadonlyArray<TableEntry>> =>
-  Record.toEntries(sections).flatMap(([name, section]) =>
+  sectionsOf(settings).flatMap(([name, section]) =>
     [settings[name]].flat().map((table) => entriesOf(name, section, table))
   )
 

@@ -3,7 +3,17 @@
 import { Record } from "effect"
 import { choice, choiceList, duration, integer, isTopicFilter, textList } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
-import { authenticatorDeclarations } from "./declarations.ts"
+import { declaration as certificate } from "./authenticators/certificate.ts"
+import { declaration as clientIdFile } from "./authenticators/clientIdFile.ts"
+import { declaration as dynamicSecurity } from "./authenticators/dynamicSecurity.ts"
+import { declaration as http } from "./authenticators/http.ts"
+import { declaration as jwt } from "./authenticators/jwt.ts"
+import { declaration as ldap } from "./authenticators/ldap.ts"
+import { declaration as mysql } from "./authenticators/mysql.ts"
+import { declaration as passwordFile } from "./authenticators/passwordFile.ts"
+import { declaration as postgres } from "./authenticators/postgres.ts"
+import { declaration as redis } from "./authenticators/redis.ts"
+import { declaration as users } from "./authenticators/users.ts"
 import { scramMechanisms } from "./scramMechanisms.ts"
 
 export const access = section({
@@ -35,6 +45,21 @@ export const access = section({
 
 export type AccessSettings = typeof access.defaults
 export type AnonymousAccess = AccessSettings["anonymous"]
+
+/** access/authenticators/authenticatorModules.ts has the code of each. */
+export const authenticatorDeclarations = {
+  client_id_file: clientIdFile,
+  password_file: passwordFile,
+  dynamic_security: dynamicSecurity,
+  users,
+  jwt,
+  http,
+  postgres,
+  mysql,
+  redis,
+  ldap,
+  certificate
+}
 
 /** "anonymous" has no table and no folder. It belongs to the chain, and follows `[access]`. */
 export const authenticatorTypes = [...Record.keys(authenticatorDeclarations), "anonymous"] as const

@@ -1,4 +1,4 @@
-// Each authenticator declares its table `[auth_<type>]` in its `declaration.ts`, and a reload applies that table.
+// Each authenticator declares its table `[auth_<type>]` in `authenticators/`, and a reload applies that table.
 // This file has the type of such a declaration, and the settings that database and directory authenticators share.
 import type { Dialling } from "../../base/platform/outbound/addressGuard.ts"
 import type { DatabaseKind } from "../database/splitUrl.ts"

@@ -3,7 +3,7 @@ import { Record } from "effect"
 import { choice, codec, duration, integer, listOf, quotedList, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 import { isTree } from "../SettingsSource.ts"
-import { authenticatorDeclarations } from "./declarations.ts"
+import { authenticatorDeclarations } from "./authentication.ts"
 
 type Declarations = typeof authenticatorDeclarations
 export type BackendType = {

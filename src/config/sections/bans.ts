@@ -1,8 +1,8 @@
 // `[bans]`: how bans work, and when a client that reconnects too often is banned.
 import { duration, integer, trueOrFalse } from "../settingCodecs.ts"
-import { inCategory, section, setting } from "../table.ts"
+import { section, setting } from "../table.ts"
 
-const bans = section({
+export const bans = section({
   isLive: true,
   explanation: `
     Banned clients: \`emqttd ctl bans add|remove|list\`. Bans are kept in the store.`,
@@ -25,5 +25,3 @@ const bans = section({
       disconnect is forgotten.`
   }
 })
-
-export const tables = { bans: inCategory("Access rules", bans) }

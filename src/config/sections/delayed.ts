@@ -1,8 +1,8 @@
 // `[delayed]`: messages to `$delayed/SECONDS/TOPIC`.
 import { integer, size, trueOrFalse } from "../settingCodecs.ts"
-import { inCategory, section, setting } from "../table.ts"
+import { section, setting } from "../table.ts"
 
-const delayed = section({
+export const delayed = section({
   isLive: true,
   explanation: `
     The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time
@@ -34,5 +34,3 @@ const delayed = section({
       The size of the messages of one publisher, {range}.`
   }
 })
-
-export const tables = { delayed: inCategory("Messages", delayed) }

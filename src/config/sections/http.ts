@@ -85,6 +85,7 @@ const frameAncestors = wordList(
 )
 
 export const http = section({
+  suggested: "last",
   isLive: true,
   fields: {
     ...listenerFields,
@@ -161,12 +162,13 @@ export const httpListenerDefaults = defaultsOf(listenerFields)
 
 export const httpListeners = namedSection({
   example: "public",
+  suggested: "last",
   isLive: true,
   explanation: `
     A table [http_listeners.NAME] opens the API on another address. It has the keys of [http] from \`enabled\` to
     \`ciphers\`, with the same defaults.`,
   fields: listenerFields
-}, tableSchema(listenerFields, httpListenerDefaults))
+}, () => tableSchema(listenerFields, httpListenerDefaults))
 
 export type HttpSettings = typeof http.defaults
 export type HttpListenerSettings = ValuesOf<typeof listenerFields>

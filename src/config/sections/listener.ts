@@ -252,6 +252,8 @@ export const defaultWebSocketListener: ListenerSettings = {
 
 export const listeners = namedSection({
   example: "tcp",
+  canWait: true,
+  suggested: "first",
   defaults: [defaultListener, defaultWebSocketListener],
   isLive: true,
   explanation: `
@@ -271,4 +273,4 @@ export const listeners = namedSection({
     onlyIf(fields.type, tlsTypes, fields.maxRecordSize)
   ],
   fields
-}, tableSchema(fields, defaultsOf(fields)))
+}, () => tableSchema(fields, defaultsOf(fields)))

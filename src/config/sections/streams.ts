@@ -28,6 +28,7 @@ export const streamDefaults = defaultsOf(fields)
 
 export const streams = namedSection({
   example: "sensors",
+  canWait: true,
   hasUniformNames: true,
   hasUniformTables: true,
   isLive: true,
@@ -36,6 +37,6 @@ export const streams = namedSection({
     later (docs/guides/history.md). Each table [streams.NAME] is one stream. NAME has 1 to 64 letters, digits, - and _.
     A reload applies changes.`,
   fields
-}, tableSchema(fields, streamDefaults))
+}, () => tableSchema(fields, streamDefaults))
 
 export type StreamSettings = Named<ValuesOf<typeof fields>>

@@ -1,8 +1,8 @@
 // `[tenants]`: how many tenants there may be, and whether a login creates one.
 import { integer, trueOrFalse, wordList } from "../settingCodecs.ts"
-import { inCategory, section, setting } from "../table.ts"
+import { section, setting } from "../table.ts"
 
-const tenants = section({
+export const tenants = section({
   isLive: true,
   explanation: `
     Tenants: isolated topics and client ids for each customer. \`emqttd ctl tenants add NAME\` makes one
@@ -31,5 +31,3 @@ const tenants = section({
       which no plugin names one is refused.`
   }
 })
-
-export const tables = { tenants: inCategory("Authentication", tenants) }

@@ -17,12 +17,13 @@ export const zoneTables = {
   queue: sessionQueue
 }
 
-const zone = Schema.Struct({
-  limits: partialTableSchema(zoneTables.limits),
-  connection: partialTableSchema(zoneTables.connection),
-  session: partialTableSchema(zoneTables.session),
-  queue: partialTableSchema(zoneTables.queue)
-})
+const zone = () =>
+  Schema.Struct({
+    limits: partialTableSchema(zoneTables.limits),
+    connection: partialTableSchema(zoneTables.connection),
+    session: partialTableSchema(zoneTables.session),
+    queue: partialTableSchema(zoneTables.queue)
+  })
 
 export const zones = namedSection({
   example: "field",

@@ -2,6 +2,7 @@
 import { Result, Schema } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { JsonError, readJson } from "../../base/platform/json/readJson.ts"
+import type { Catalog } from "../Catalog.ts"
 import { suggestionFor } from "../decodeSettings.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
 import { parseToml } from "../parseToml.ts"
@@ -37,19 +38,22 @@ export const isTooLarge = (values: StoredValues): boolean =>
 const isJson = Schema.is(Schema.Json)
 
 export const changeValues = (
+  catalog: Catalog,
   former: StoredValues,
   { set = {}, unset = [] }: Change
 ): Result.Result<ChangedValues, ReadonlyArray<KeyError>> => {
   if (JSON.stringify([set, unset]).length > 2 * maxBytes) return Result.fail([tooLarge])
-  const given = [...leavesOf(Object.fromEntries(Object.entries(set).map(([key, one]) => [key, parsed(key, one)])))]
+  const given = [
+    ...leavesOf(Object.fromEntries(Object.entries(set).map(([key, one]) => [key, parsed(catalog, key, one)])))
+  ]
   if (given.length + unset.length > maxKeys) return Result.fail([tooLarge])
   const formerKeys = [...former.keys()]
   // A stored key can always be removed, even if this release does not know it.
   const unknown = [
-    ...given.map(([key]) => key).filter((key) => !isWellFormed(key) || settingAt(key) === undefined),
-    ...unset.filter((key) => !isKnown(key) && !formerKeys.some((one) => isWithinTable(one, key)))
+    ...given.map(([key]) => key).filter((key) => !isWellFormed(key) || settingAt(catalog, key) === undefined),
+    ...unset.filter((key) => !isKnown(catalog, key) && !formerKeys.some((one) => isWithinTable(one, key)))
   ]
-  if (unknown.length > 0) return Result.fail(unknown.slice(0, 20).map(unknownKey))
+  if (unknown.length > 0) return Result.fail(unknown.slice(0, 20).map((key) => unknownKey(catalog, key)))
   // With a new secret and with ******** for the same key, the old secret would count as set again.
   const lastIndex = new Map(given.map(([key], index) => [key, index]))
   const repeated = given.find(([key], index) => lastIndex.get(key) !== index)
@@ -60,8 +64,8 @@ export const changeValues = (
   for (const [key, value] of given) {
     const present = former.get(key)
     const isSentBack = present !== undefined && isJson(value) && hasHiddenPart(value) &&
-      isDeepStrictEqual(value, shownValue(key, present))
-    values.set(key, isSentBack ? present : normalized(key, parsed(key, value)))
+      isDeepStrictEqual(value, shownValue(catalog, key, present))
+    values.set(key, isSentBack ? present : normalized(catalog, key, parsed(catalog, key, value)))
     if (!isSentBack) setKeys.push(key)
   }
   return isTooLarge(values) ? Result.fail([tooLarge]) : Result.succeed({ values, setKeys })
@@ -71,22 +75,23 @@ const isWellFormed = (key: string): boolean =>
   key.split(".").every((level) => /^[\w-]{1,64}$/.test(level) && level !== "__proto__")
 
 /** True for a setting, a table, or a kind of tables such as "bridges". */
-const isKnown = (key: string): boolean =>
-  isWellFormed(key) && sectionOf(key) !== undefined && (key === tableOf(key) || settingAt(key) !== undefined)
+const isKnown = (catalog: Catalog, key: string): boolean =>
+  isWellFormed(key) && sectionOf(catalog, key) !== undefined &&
+  (key === tableOf(catalog, key) || settingAt(catalog, key) !== undefined)
 
-const unknownKey = (whole: string): KeyError => {
+const unknownKey = (catalog: Catalog, whole: string): KeyError => {
   const key = whole.length > 200 ? `${whole.slice(0, 200)}…` : whole
   if (!isWellFormed(key)) {
     return { key, message: "expected names of up to 64 letters a-z, digits, - and _, with dots between them" }
   }
-  if (isKnown(key)) return { key, message: "this is a table; name one of its keys" }
-  const suggestion = suggestionFor(key.split("."))
+  if (isKnown(catalog, key)) return { key, message: "this is a table; name one of its keys" }
+  const suggestion = suggestionFor(catalog, key.split("."))
   return { key, message: suggestion === undefined ? "unknown key" : `unknown key; did you mean ${suggestion}?` }
 }
 
 /** A command line has only texts. So lists and tables may come as JSON or TOML in a text. */
-const parsed = (key: string, value: unknown): unknown => {
-  const kind = settingAt(key)?.codec.shape.kind
+const parsed = (catalog: Catalog, key: string, value: unknown): unknown => {
+  const kind = settingAt(catalog, key)?.codec.shape.kind
   if (typeof value !== "string" || kind === "text" || kind === "path" || !/^\s*[[{]/.test(value)) return value
   const json = readJson(value, 8)
   if (isJson(json) && !(json instanceof JsonError)) return json
@@ -94,8 +99,8 @@ const parsed = (key: string, value: unknown): unknown => {
 }
 
 /** Turns "5" into 5, and "a, b" into a list. Secrets and invalid values stay as they are. */
-const normalized = (key: string, value: unknown): Schema.Json => {
-  const setting = settingAt(key)
+const normalized = (catalog: Catalog, key: string, value: unknown): Schema.Json => {
+  const setting = settingAt(catalog, key)
   // With a unit, it would get no warning.
   const doubtful = setting && likelySeconds(setting, value)
   if (doubtful !== undefined) return String(doubtful)

@@ -1,29 +1,31 @@
 // Finds the declaration and the table of a key such as "bridges.cloud.addresses". Pure.
-import { Record } from "effect"
+import type { Catalog } from "../Catalog.ts"
 import { zoneTables } from "../sections/zone.ts"
-import { sections } from "../Settings.ts"
+import { coreSections } from "../Settings.ts"
 import { isTree, type Path, type Tree } from "../SettingsSource.ts"
 import type { Section, Setting } from "../table.ts"
 
-const byName: ReadonlyMap<string, Section> = new Map(Record.toEntries(sections))
-
 /** The settings of a table. Those of a zone have keys with two levels, such as "queue.capacity". */
 export const settingsOf = (section: Section): ReadonlyArray<Setting> =>
-  section === sections.zones
+  section === coreSections.zones
     ? Object.entries(zoneTables).flatMap(([table, fields]) =>
       Object.values<Setting>(fields).map((one) => ({ ...one, key: `${table}.${one.key}`, marks: [] }))
     )
     : Object.values(section.fields)
 
-export const sectionOf = (key: string): Section | undefined => byName.get(key.split(".", 1)[0] ?? "")
+export const sectionOf = (catalog: Catalog, key: string): Section | undefined => {
+  const [name = ""] = key.split(".", 1)
+  return catalog.has(name) ? catalog.sections[name] : undefined
+}
 
 /** Returns "bridges.cloud" for "bridges.cloud.addresses", and "limits" for "limits.max_connections". */
-export const tableOf = (key: string): string => key.split(".", sectionOf(key)?.example === undefined ? 1 : 2).join(".")
+export const tableOf = (catalog: Catalog, key: string): string =>
+  key.split(".", sectionOf(catalog, key)?.example === undefined ? 1 : 2).join(".")
 
 /** Returns undefined for a table or an unknown key. */
-export const settingAt = (key: string): Setting | undefined => {
-  const section = sectionOf(key)
-  const inTable = key.slice(tableOf(key).length + 1)
+export const settingAt = (catalog: Catalog, key: string): Setting | undefined => {
+  const section = sectionOf(catalog, key)
+  const inTable = key.slice(tableOf(catalog, key).length + 1)
   return section && settingsOf(section).find((one) => one.key === inTable)
 }
 

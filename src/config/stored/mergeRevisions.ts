@@ -3,6 +3,7 @@
 // Nodes that agree on which values are valid make the same record, with the same id.
 import { Effect } from "effect"
 import { createHash } from "node:crypto"
+import type { Catalog } from "../Catalog.ts"
 import { tableOf } from "./keys.ts"
 import {
   bounded,
@@ -20,6 +21,7 @@ export type IsValid = (values: StoredValues) => Effect.Effect<boolean>
 export const isMerge = (id: string): boolean => id.includes("-m")
 
 export const mergeRevisions = Effect.fnUntraced(function* (
+  catalog: Catalog,
   latest: Revision,
   other: Revision,
   isValid: IsValid
@@ -30,8 +32,8 @@ export const mergeRevisions = Effect.fnUntraced(function* (
   const differing = changedKeys(latest.values, other.values)
   const byKey = withKeys(latest.values, other.values, differing.filter((key) => winnerOf(key) === other))
   const preferred = winnerFirst(lastEdit(other), lastEdit(latest)) < 0 ? other : latest
-  const whole = withWholeTables(withWholeTables(byKey, latest, other), other, latest)
-  const values = yield* validPart(preferred.values, whole, isValid)
+  const whole = withWholeTables(catalog, withWholeTables(catalog, byKey, latest, other), other, latest)
+  const values = yield* validPart(catalog, preferred.values, whole, isValid)
   const overruled = changedKeys(byKey, values)
 
   const lost = [...lostChanges(latest, other, values, overruled), ...lostChanges(other, latest, values, overruled)]
@@ -91,31 +93,36 @@ const withKeys = (values: StoredValues, source: StoredValues, keys: ReadonlyArra
 }
 
 /** The keys of a listener or a bridge belong together. Those of a zone or of a table such as `limits` stand alone. */
-const unitOf = (key: string): string => tableOf(key).includes(".") && !key.startsWith("zones.") ? tableOf(key) : key
+const unitOf = (catalog: Catalog, key: string): string =>
+  tableOf(catalog, key).includes(".") && !key.startsWith("zones.") ? tableOf(catalog, key) : key
 
 /** Undoes the removal of a table if a key of `keeper` survives it. Half a listener could be open to everybody. */
-const withWholeTables = (merged: StoredValues, keeper: Revision, remover: Revision): StoredValues => {
-  const unitsIn = (values: StoredValues) => new Set([...values.keys()].map(unitOf))
+const withWholeTables = (catalog: Catalog, merged: StoredValues, keeper: Revision, remover: Revision): StoredValues => {
+  const unitsIn = (values: StoredValues) => new Set([...values.keys()].map((key) => unitOf(catalog, key)))
   const [surviving, ofRemover] = [unitsIn(merged), unitsIn(remover.values)]
-  const keys = [...keeper.values.keys()].filter((key) => surviving.has(unitOf(key)) && !ofRemover.has(unitOf(key)))
+  const keys = [...keeper.values.keys()].filter((key) =>
+    surviving.has(unitOf(catalog, key)) && !ofRemover.has(unitOf(catalog, key))
+  )
   return withKeys(merged, keeper.values, keys)
 }
 
 /** Goes from `start` as far towards `wanted` as the values stay valid. */
-const validPart = Effect.fnUntraced(function* (start: StoredValues, wanted: StoredValues, isValid: IsValid) {
-  let values = start
-  // A table may need another one that comes later, as a message rule needs its sink.
-  for (let before: StoredValues | undefined; before !== values;) {
-    before = values
-    for (const groupOf of [() => "", tableOf, unitOf]) {
-      for (const keys of Map.groupBy(changedKeys(values, wanted), groupOf).values()) {
-        const tried = withKeys(values, wanted, keys)
-        if (yield* isValid(tried)) values = tried
+const validPart = Effect.fnUntraced(
+  function* (catalog: Catalog, start: StoredValues, wanted: StoredValues, isValid: IsValid) {
+    let values = start
+    // A table may need another one that comes later, as a message rule needs its sink.
+    for (let before: StoredValues | undefined; before !== values;) {
+      before = values
+      for (const groupOf of [() => "", tableOf, unitOf]) {
+        for (const keys of Map.groupBy(changedKeys(values, wanted), (key) => groupOf(catalog, key)).values()) {
+          const tried = withKeys(values, wanted, keys)
+          if (yield* isValid(tried)) values = tried
+        }
       }
     }
+    return values
   }
-  return values
-})
+)
 
 /** A value that the rival has seen and replaced is not lost. */
 const lostChanges = (

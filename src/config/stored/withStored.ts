@@ -1,6 +1,7 @@
 // Puts stored values beneath the file, the environment and the flags, and checks them together like a file.
 // A key of the file, the environment or a flag always wins over a stored one.
 import { Result } from "effect"
+import { catalogOf } from "../Catalog.ts"
 import { decodeSettings, namesListeners } from "../decodeSettings.ts"
 import { confineStored } from "../guard/confineStored.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
@@ -46,10 +47,11 @@ export const withStored = (
 ): Result.Result<LoadedSettings, ReadonlyArray<KeyError>> => {
   const values = valuesInEffect(base, all)
   if (values.size === 0 && base.needsStored === undefined) return Result.succeed(base)
+  const catalog = catalogOf(base.settings)
   const stored = storedSource(values)
   const sources = [...(keepsWebSocket(base, values) ? [webSocketSource] : []), stored, ...base.sources]
   const originOf: LoadedSettings["originOf"] = (path) => base.originOf(path) ?? stored.originOf(path)
-  return decodeSettings(sources, { storedKeys: [...values.keys()] }).pipe(
+  return decodeSettings(catalog, sources, { storedKeys: [...values.keys()] }).pipe(
     Result.mapError((errors) => errors.map(({ message, path }): KeyError => ({ key: path, message }))),
     Result.flatMap((decoded) => confineStored(decoded, values.keys())),
     Result.map((confined) => {
@@ -57,8 +59,8 @@ export const withStored = (
       const warnings = [
         ...new Set([
           ...base.warnings,
-          ...durationWarnings(stored),
-          ...secretWarnings(stored),
+          ...durationWarnings(catalog, stored),
+          ...secretWarnings(catalog, stored),
           ...settingsWarnings(settings)
         ])
       ]

@@ -45,8 +45,10 @@ export const handlers: Handlers<typeof BackupsApi> = (node) => {
   }
 }
 
-const secretsOf = ({ builtIn, nodeSettings: { revisions: { latest } } }: ManagedNode): ReadonlyArray<string> => [
-  ...differenceOf(latest.values, withoutSecrets(latest.values)).map(({ key }) => key),
+const secretsOf = (
+  { builtIn, nodeSettings: { revisions: { catalog, latest } } }: ManagedNode
+): ReadonlyArray<string> => [
+  ...differenceOf(catalog, latest.values, withoutSecrets(catalog, latest.values)).map(({ key }) => key),
   ...builtIn.records.all.flatMap(({ keysWithSecrets }) => keysWithSecrets)
 ]
 

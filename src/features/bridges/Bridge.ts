@@ -1,6 +1,5 @@
 // One bridge of the settings with its connections. Each connection has a session of its own, so there is a queue for
 // each.
-import type { BridgeSettings } from "../../config/Settings.ts"
 import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { RateMeter } from "../../base/std/RateMeter.ts"
@@ -8,6 +7,7 @@ import { bridgeQueueNearlyFull } from "./alerts.ts"
 import type { BridgeConnections } from "./BridgeConnections.ts"
 import type { BridgeStatus, QueueLimit } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
+import type { BridgeSettings } from "./settings/bridges.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 
 interface BridgeParts extends Pick<Bridge, "connections" | "loops" | "settings" | "tally"> {

@@ -3,9 +3,9 @@
 // connection exists at a time.
 import type { Effect, Fiber, FileSystem } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import type { BridgeSettings } from "./settings/bridges.ts"
 import { remoteLimits } from "./settings/remoteLimits.ts"
 import { bridgeClientId } from "../../config/sessionIds.ts"
-import type { BridgeSettings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import type { ConsumerParts } from "../../broker/consumer/SessionClient.ts"
 import { WaitingMessages } from "../../broker/consumer/WaitingMessages.ts"

@@ -3,6 +3,7 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, Result } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import type { BridgeSettings } from "./settings/bridges.ts"
 import { withMadeBridges } from "./settings/madeBridges.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
 import { remoteLimits } from "./settings/remoteLimits.ts"
@@ -14,7 +15,7 @@ import {
   maxBridgeConnections,
   remoteClientId
 } from "../../config/sessionIds.ts"
-import type { BridgeSettings, Settings } from "../../config/Settings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import {
   type ConnectionServices,
   publishLimitsOf,

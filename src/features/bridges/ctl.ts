@@ -2,7 +2,8 @@
 // but a node and a topic.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { addressOfNode, madeBridgeName } from "./settings/madeBridges.ts"
+import { madeBridgeName } from "../../broker/session/bridges/MadeBridge.ts"
+import { addressOfNode } from "./settings/madeBridges.ts"
 import { sum } from "../../base/std/collections.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, optionalArgument } from "../../base/terminal/flags.ts"

@@ -1,10 +1,11 @@
 // Lists, makes, removes, starts and stops bridges. A change applies to the whole cluster.
 import { Effect } from "effect"
+import { type MadeBridge, madeBridgeName } from "../../broker/session/bridges/MadeBridge.ts"
 import type { BridgeState, BridgeStatus, ConnectionStatus } from "./BridgeStatus.ts"
 import { bridgeErrors } from "./settings/bridgeErrors.ts"
 import { addressRefusal } from "../../config/guard/changeErrors.ts"
 import { brokerLimitsOf } from "../../config/guard/dialLimitsOf.ts"
-import { addressOfNode, type MadeBridge, madeBridgeName, withMadeBridges } from "./settings/madeBridges.ts"
+import { addressOfNode, withMadeBridges } from "./settings/madeBridges.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "./settings/bridges.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"

@@ -6,7 +6,6 @@ import { isUtf8 } from "node:buffer"
 import { spawn } from "node:child_process"
 import { readPem } from "../../access/readText.ts"
 import { readSecret, shownCommand } from "../../config/Secret.ts"
-import type { BridgeSettings } from "../../config/Settings.ts"
 import { hidden } from "../../config/shownAddress.ts"
 import { reapOrphansOf } from "../../base/platform/firstProcess.ts"
 import { killGroup } from "../../base/platform/killGroup.ts"
@@ -14,6 +13,7 @@ import type { DialTarget } from "../../base/platform/outbound/dial.ts"
 import { tlsError } from "../../base/platform/outbound/dialTls.ts"
 import { errorCode } from "../../base/std/errors.ts"
 import { GrowingBytes } from "../../base/std/GrowingBytes.ts"
+import type { BridgeSettings } from "./settings/bridges.ts"
 
 export interface RemoteAccess {
   readonly tls: DialTarget["tls"]

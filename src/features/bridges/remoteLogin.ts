@@ -1,9 +1,10 @@
 // Makes the CONNECT and the status for a remote broker from the settings of the bridge. The bridge and `emqttd bridge
 // test` use it. Pure.
 import { Redacted } from "effect"
+import type { BridgeSettings } from "./settings/bridges.ts"
 import { remoteLimits } from "./settings/remoteLimits.ts"
 import { acceptedTopicAliases, announcedReceiveMaximum } from "../../config/sections/connection.ts"
-import type { BridgeSettings, ConnectionSettings } from "../../config/Settings.ts"
+import type { ConnectionSettings } from "../../config/Settings.ts"
 import { markName } from "../../mqtt/bridgeMark.ts"
 import { type ClientConnect, encodeConnect } from "../../mqtt/encodeClient.ts"
 import { noMaximumPacketSize, PacketType } from "../../mqtt/Packet.ts"

@@ -1,5 +1,6 @@
 // `[home_assistant]`: the broker's own entities in Home Assistant.
 import { integer, text, trueOrFalse } from "../../config/settingCodecs.ts"
+import type { SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
 import { section, setting } from "../../config/table.ts"
 
 const prefix = text(
@@ -28,3 +29,13 @@ export const homeAssistant = section({
       sensors.`
   }
 })
+
+declare module "../../config/Settings.ts" {
+  interface Settings {
+    readonly home_assistant: typeof homeAssistant.defaults
+  }
+}
+
+export const settings: SettingsDeclaration = {
+  tables: () => ({ home_assistant: { ...homeAssistant, category: "Operation", place: ["store", 50] } })
+}

@@ -2,10 +2,10 @@
 // They are kept in the store, so that an operator can look at them, fix the cause and try them again. Each message rule
 // has a limited number of them; the oldest one goes first.
 import { Buffer } from "node:buffer"
-import type { MessageRuleSettings } from "../../config/Settings.ts"
 import { getOrInsert, increment, sumOf } from "../../base/std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Envelope, envelopeOf, storedForm, storedJson, storedRecord } from "./Envelope.ts"
+import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { textOf } from "./sql/Value.ts"
 
 export const deadLetterKind = "set aside"

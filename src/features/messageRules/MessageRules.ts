@@ -3,9 +3,10 @@
 import { Effect, Exit, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { entriesOf, pathsOf, revealed } from "../../config/guard/tablesOf.ts"
-import { sinks } from "./settings/sinks.ts"
+import type { MessageRuleSettings } from "./settings/messageRules.ts"
+import { type SinkSettings, tableOfSink } from "./settings/sinks.ts"
 import { ruleZone } from "../../config/sessionIds.ts"
-import type { MessageRuleSettings, Settings, SinkSettings } from "../../config/Settings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
 import { type Extension, type ExtensionHost, failIfAny, type LazyExtension } from "../../manage/feature/Extension.ts"
@@ -75,7 +76,8 @@ const sinkOfRepublish = {
 }
 
 const hasNoFiles = (sink: SinkSettings | undefined): boolean =>
-  entriesOf("sinks", sinks, sink).every((one) => one.setting.codec.use?.kind === "output" || pathsOf(one).length === 0)
+  sink === undefined || entriesOf("sinks", tableOfSink(sink), sink)
+    .every((one) => one.setting.codec.use?.kind === "output" || pathsOf(one).length === 0)
 
 const comparable = (sink: SinkSettings | undefined) =>
   new Map(Object.entries(sink ?? {}).map(([name, value]) => [name, [value].flat().map(revealed)]))

@@ -1,12 +1,12 @@
 // Brings the results of a message rule with `notify` to the notifier, which groups, throttles and retries them.
 // Invariant: while the channel fails, no result leaves the rule's queue.
-import type { MessageRuleSettings } from "../../config/Settings.ts"
 import type { Notifier } from "../alerts/channels/Notifier.ts"
 import { RuleResults } from "../alerts/channels/RuleResults.ts"
 import { truncated } from "../../base/std/text.ts"
 import { templateFields } from "./Envelope.ts"
 import type { Taken } from "./RuleReaders.ts"
 import type { RuleTally } from "./RunningRule.ts"
+import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { jsonOf } from "./sql/Value.ts"
 import { filledText, type Template } from "./template.ts"
 

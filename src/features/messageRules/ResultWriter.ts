@@ -5,9 +5,9 @@
 // settings, the result is held until the target has taken another one.
 // Invariant: each result is reported once, as written, refused or expired.
 import { Effect, type Fiber } from "effect"
-import type { SinkSettings } from "../../config/Settings.ts"
 import { fnv1a } from "../../base/std/hash.ts"
 import type { Taken } from "./RuleReaders.ts"
+import type { SinkSettings } from "./settings/sinks.ts"
 import { failureOfDefect, fullReason, SinkFailed, type SinkRefusal, type Writer } from "./Sink.ts"
 
 export interface WriterOwner {

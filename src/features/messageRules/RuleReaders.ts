@@ -3,7 +3,6 @@
 // until it is empty.
 import { Effect } from "effect"
 import { ruleClientId } from "../../config/sessionIds.ts"
-import type { MessageRuleSettings } from "../../config/Settings.ts"
 import { outletFor } from "../../broker/connection/ConnectionServices.ts"
 import {
   type ConsumerParts,
@@ -20,6 +19,7 @@ import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { messageRuleFaulty } from "./alerts.ts"
 import { type Envelope, opened } from "./Envelope.ts"
 import { RuleSession, type RuleSessions } from "./RuleSession.ts"
+import type { MessageRuleSettings } from "./settings/messageRules.ts"
 
 export interface RuleReadersParts extends Pick<ReaderParts, "damaged" | "services" | "sessions" | "take" | "window"> {
   readonly rule: MessageRuleSettings

@@ -1,8 +1,8 @@
 // A sink writes the results of message rules somewhere: into a database, to a web service, into a file. Each type of
 // sink is a folder in `sinks/`. `write` never reports success for a result that the target has not taken.
 import { Data, Effect, type Scope } from "effect"
-import type { SinkSettings } from "../../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"
+import type { SinkSettings } from "./settings/sinks.ts"
 import type { Columns } from "./sql/Scope.ts"
 import type { Statement } from "./sql/Syntax.ts"
 import type { ValueMap } from "./sql/Value.ts"

@@ -2,9 +2,11 @@
 // that the sinks name. It opens no connection. `emqttd check` and `emqttd import` call it, and so does the broker when
 // it starts a rule.
 import { Data, Effect } from "effect"
-import type { MessageRuleSettings, Settings, SinkSettings } from "../../config/Settings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { openSink } from "./openSink.ts"
 import { ruleWarnings } from "./ruleWarnings.ts"
+import type { MessageRuleSettings } from "./settings/messageRules.ts"
+import type { SinkSettings } from "./settings/sinks.ts"
 import type { SinkHost } from "./Sink.ts"
 import { bridgeError, eventError } from "./sources.ts"
 import { type ParsedRule, parseRule } from "./sql/parseRule.ts"

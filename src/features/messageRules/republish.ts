@@ -1,7 +1,6 @@
 // Publishes the results of a message rule again, under another topic. Each message counts how many rules it has passed.
 // So rules that feed each other cannot loop for ever.
 import { Effect } from "effect"
-import type { MessageRuleSettings } from "../../config/Settings.ts"
 import { originWithOwner } from "../../metrics/ledger/Owner.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
@@ -13,6 +12,7 @@ import { InputError } from "../../base/std/InputError.ts"
 import type { RepublishTemplates } from "./checkRules.ts"
 import { type Envelope, hasBytes, templateFields } from "./Envelope.ts"
 import { bytesInJson, type RuleNotices } from "./RuleNotices.ts"
+import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { SinkFailed, type Writer } from "./Sink.ts"
 import { bytesOf, jsonOf, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 import { filled, filledBytes, isJsonTemplate, type Template, valueAt } from "./template.ts"

@@ -1,8 +1,8 @@
 // Collects the warnings about a message rule and its templates. They do not keep it from starting. Pure.
 import { Result } from "effect"
-import { sinkDeclarations } from "../../config/sections/declarations.ts"
-import type { MessageRuleSettings, SinkSettings } from "../../config/Settings.ts"
 import { nearest } from "../../config/suggest.ts"
+import type { MessageRuleSettings } from "./settings/messageRules.ts"
+import { type SinkSettings, typeOfSink } from "./settings/sinks.ts"
 import { fieldsOf } from "./sql/fields.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import { allWithin, expressionsOf, type Path, type Statement } from "./sql/Syntax.ts"
@@ -16,8 +16,8 @@ export const templatesOf = (
 ): ReadonlyArray<readonly [key: string, Template]> => {
   const ofTarget = sink === undefined
     ? [["publish_topic", publishTopic] as const]
-    : sinkDeclarations[sink.type].templates?.(sink).map((text) => ["sink", text] as const) ?? []
-  const given = sink === undefined ? undefined : sinkDeclarations[sink.type].givenFields
+    : typeOfSink(sink).templates?.(sink).map((text) => ["sink", text] as const) ?? []
+  const given = sink === undefined ? undefined : typeOfSink(sink).givenFields
   return [["template", template] as const, ...ofTarget].flatMap(([key, text]) => {
     const parsed = parseTemplate(text)
     if (Result.isFailure(parsed)) return []

@@ -1,9 +1,9 @@
 // The sources that a message rule can name after FROM: a topic filter, "$bridges/mqtt:NAME" for the incoming messages
 // of a bridge, or an event such as "$events/client_connected". Pure.
 import { isOfBridge } from "../../config/sessionIds.ts"
-import type { BridgeSettings } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { matches } from "../../mqtt/Topic.ts"
+import type { BridgeSettings } from "../bridges/settings/index.ts"
 
 /** The name of the bridge. Undefined: the source is a topic filter or an event. */
 export const bridgeOf = (source: string): string | undefined => /^\$bridges\/(?:mqtt:)?(.*)$/s.exec(source)?.[1]

@@ -1,7 +1,6 @@
 // Runs the SQL of a message rule that is not stored yet on recent messages, and proposes a table for its results.
 import { Effect, Result } from "effect"
-import { sinkDeclarations } from "../../config/sections/declarations.ts"
-import { type SinkType, typesWithTables } from "./settings/sinks.ts"
+import { type SinkType, tableDialects, typesWithTables } from "./settings/sinks.ts"
 import { MessageColumns } from "./MessageColumns.ts"
 import { lintTemplate, unusedFields } from "./ruleWarnings.ts"
 import { newMessageId } from "./RunningRule.ts"
@@ -156,7 +155,7 @@ export const requireTableName = (table: string): Effect.Effect<void, Invalid> =>
 
 export const tableDialectOf = (type: SinkType) =>
   Effect.mapError(
-    Effect.fromNullishOr(sinkDeclarations[type].tables),
+    Effect.fromNullishOr(tableDialects.get(type)),
     () => new Invalid({ message: `name: only a sink of the type ${typesWithTables.join(" or ")} has tables` })
   )
 

@@ -1,7 +1,6 @@
 // One plugin as the hooks of the broker see it. It counts the results and applies the configured policy if a result is
 // missing. The failures of one hook never switch another hook off. The log says when a hook goes off and on.
 import { Effect } from "effect"
-import type { PluginPolicy, PluginsSettings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Origin } from "../../mqtt/Message.ts"
@@ -10,6 +9,7 @@ import { backoffMillis } from "../../base/std/backoff.ts"
 import { pluginDown, pluginFailing } from "./alerts.ts"
 import { type Hook, type HookCall, type Outcome, pass, type PluginInfo, type SideEffect } from "./calls.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
+import type { PluginPolicy, PluginsSettings } from "./settings/plugins.ts"
 
 /**
  * Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (openInProcess.ts). A host ends with the

@@ -1,9 +1,10 @@
 // Finds the warnings about plugins that a start of the broker would log, for `emqttd check`. Each plugin is loaded in a
 // thread, because only its exports say which hooks it has. No hook is called.
 import { Effect } from "effect"
-import type { PluginsSettings, Settings } from "../../config/Settings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { type PluginInfo, startOf } from "./calls.ts"
 import { findPlugins } from "./pluginFiles.ts"
+import type { PluginsSettings } from "./settings/plugins.ts"
 import { ThreadHost } from "./ThreadHost.ts"
 
 /** Returns a warning if the plugin checks clients or subscriptions, but all of them pass when it fails. */

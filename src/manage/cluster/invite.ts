@@ -12,6 +12,7 @@ import {
 } from "../../cluster/invitations/joining.ts"
 import { newToken } from "../../cluster/links/invitation.ts"
 import { readClusterFiles } from "../../cluster/readClusterFiles.ts"
+import { catalogOf } from "../../config/Catalog.ts"
 import { withMembership } from "../../config/loadSettings.ts"
 import { clusterListensOn, isEverywhere, nodeNameOf, reachableAddresses } from "../../config/nodeAddresses.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
@@ -103,7 +104,8 @@ const addInvitation = Effect.fnUntraced(
     const advertised = membership.table.get(membership.self)?.address ?? ""
     const others = isEverywhere(host) && port > 0 ? reachableAddresses(host).map((one) => hostPort(one, port)) : []
     const { given = [], kept } = node.nodeSettings.inForce.base.membership ?? {}
-    const isGuessed = nodeSettingsOf(given).cluster.advertise === "" && !kept?.advertise &&
+    const isGuessed = nodeSettingsOf(catalogOf(node.currentSettings), given).cluster.advertise === "" &&
+      !kept?.advertise &&
       strangersOf(node).length === 0
     const addresses = request.advertise !== ""
       ? [request.advertise]
@@ -134,7 +136,7 @@ const openClusterPort = Effect.fnUntraced(function* (node: ManagedNode, request:
   if (restart === undefined || base.membership === undefined) {
     return yield* refuse("this broker cannot restart itself: start it with cluster.listen and cluster.secret_file")
   }
-  const settings = nodeSettingsOf(base.membership.given)
+  const settings = nodeSettingsOf(catalogOf(node.currentSettings), base.membership.given)
   const { cluster } = settings
   if (strangersOf(node).length > 0 || cluster.peers.length > 0 || unixPath(cluster.listen) !== undefined) {
     return yield* refuse(

@@ -3,6 +3,7 @@
 // Invariant: a refused change leaves the store and all nodes as they were, unless the error says otherwise. A revision
 // is stored only after this node has applied it, and the response comes when it is on disk.
 import { Clock, Effect } from "effect"
+import { catalogOf } from "../../config/Catalog.ts"
 import { enabledHttpListeners, httpTable, usesHttps } from "../../config/httpListeners.ts"
 import { http } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
@@ -58,7 +59,12 @@ const restoredValues = Effect.fnUntraced(function* (node: ManagedNode, { restore
   if (undo === undefined) return undefined
   const undone = yield* revisionNamed(node, undo)
   const parent = yield* revisionNamed(node, undone.parent || undone.id)
-  const values = undoneValues(parent.values, undone.values, node.nodeSettings.revisions.latest.values)
+  const values = undoneValues(
+    catalogOf(node.currentSettings),
+    parent.values,
+    undone.values,
+    node.nodeSettings.revisions.latest.values
+  )
   return yield* Effect.mapError(Effect.fromResult(values), (errors) => refused("outdated", errors))
 })
 
@@ -82,7 +88,7 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   }
   yield* Effect.mapError(nodeSettings.check(values), invalid)
 
-  const difference = differenceOf(parent.values, values)
+  const difference = differenceOf(catalogOf(node.currentSettings), parent.values, values)
   const tooNew = unknownKeys(node, values).flatMap(({ keys, member }) =>
     difference.filter(({ key }) => keys.includes(key))
       .map(({ key }) => ({

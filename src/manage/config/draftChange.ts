@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { createHmac, randomBytes } from "node:crypto"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
+import type { Catalog } from "../../config/Catalog.ts"
 import { changeErrors } from "../../config/guard/changeErrors.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { type Change, type ChangedValues, changeValues } from "../../config/stored/changeValues.ts"
@@ -49,8 +50,11 @@ export const draftChange = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Draft, Invalid | Refused, CurrentPrincipal> {
   const message = readOnlyBecause(node)
   if (message !== undefined) return yield* new Refused({ message, code: "switched_off" })
-  const { inForce: { base }, revisions: { latest: parent } } = node.nodeSettings
-  const changed = yield* Effect.mapError(Effect.fromResult(changeValues(restored ?? parent.values, change)), invalid)
+  const { inForce: { base }, revisions: { catalog, latest: parent } } = node.nodeSettings
+  const changed = yield* Effect.mapError(
+    Effect.fromResult(changeValues(catalog, restored ?? parent.values, change)),
+    invalid
+  )
   yield* limitGuesses(node, changed)
   const fixed = fixedErrors(base, changed.setKeys, change.unset ?? [], parent.values)
   if (fixed.length > 0) return yield* refused("set_elsewhere", fixed)
@@ -62,7 +66,7 @@ export const draftChange = Effect.fnUntraced(function* (
   const errors = [
     // `withStored` has guarded the secrets of the file, which no change can set again.
     ...changeErrors(before.settings, after.settings, setKeys).filter(({ key }) => fixedAt(base, key) === undefined),
-    ...keptSecrets(changed, setKeys, leftOut)
+    ...keptSecrets(catalog, changed, setKeys, leftOut)
   ]
   return errors.length > 0 ? yield* invalid(errors) : { values: changed.values, setKeys, parent, before, after }
 })
@@ -81,13 +85,14 @@ const fixedErrors = (
 
 /** `changeErrors` cannot compare the address of a table that has errors. So a repair must write its secrets again. */
 const keptSecrets = (
+  catalog: Catalog,
   { values }: ChangedValues,
   setKeys: ReadonlyArray<string>,
   invalidTables: ReadonlyArray<string>
 ): ReadonlyArray<KeyError> =>
   [...values]
-    .filter(([key]) => invalidTables.includes(tableOf(key)) && !setKeys.includes(key))
-    .filter(([key, value]) => hasHiddenPart(shownValue(key, value)))
+    .filter(([key]) => invalidTables.includes(tableOf(catalog, key)) && !setKeys.includes(key))
+    .filter(([key, value]) => hasHiddenPart(shownValue(catalog, key, value)))
     .map(([key]) => ({ key, message: "its table had an error, so write this secret again" }))
 
 /** Different values for one key. The dashboard sends a dry run at each pause in typing. */
@@ -116,9 +121,10 @@ const limitGuesses = Effect.fnUntraced(function* (node: ManagedNode, { setKeys, 
   if (principal === ctlPrincipal) return
   const { log, scheduler: { now } } = node.services
   const guard = guardOf(node)
+  const { catalog, latest } = node.nodeSettings.revisions
   for (const key of setKeys) {
-    const stored = node.nodeSettings.revisions.latest.values.get(key)
-    if (stored === undefined || !hasHiddenPart(shownValue(key, stored))) continue
+    const stored = latest.values.get(key)
+    if (stored === undefined || !hasHiddenPart(shownValue(catalog, key, stored))) continue
     const guesser = { address: "", clientId: key }
     if (guard.pauseOf(guesser, now) !== undefined) {
       const message =

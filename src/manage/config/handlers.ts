@@ -1,10 +1,10 @@
 // Shows, describes, exports and changes the stored settings.
 import { Effect, Record, Result, Schema } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { type Catalog, catalogOf } from "../../config/Catalog.ts"
 import { listSettings } from "../../config/listSettings.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { settingsTree, treeToToml } from "../../config/renderSettings.ts"
-import { sections } from "../../config/Settings.ts"
 import { assignmentSource, mergeTrees, type Tree, valueAt } from "../../config/SettingsSource.ts"
 import { hidden } from "../../config/shownAddress.ts"
 import { settingAt, settingsOf } from "../../config/stored/keys.ts"
@@ -29,12 +29,14 @@ export const handlers: Handlers<typeof ConfigApi> = (node) => {
     show: () =>
       Effect.map(node.settingsPeers.states, (all) => HttpServerResponse.jsonUnsafe({ ...configOf(node), ...all })),
     schema: ({ query }) =>
-      Effect.succeed(HttpServerResponse.jsonUnsafe({ tables: describeSettings(query.table?.split(",")) })),
+      Effect.succeed(
+        HttpServerResponse.jsonUnsafe({ tables: describeSettings(revisions.catalog, query.table?.split(",")) })
+      ),
     history: () => Effect.succeed({ revisions: historyOf(node) }),
     diff: Effect.fnUntraced(function* ({ query }) {
       const to = yield* revisionNamed(node, query.to ?? revisions.latest.id)
       const from = yield* revisionNamed(node, query.from ?? (to.parent || to.id))
-      return { from: from.number, to: to.number, difference: differenceOf(from.values, to.values) }
+      return { from: from.number, to: to.number, difference: differenceOf(revisions.catalog, from.values, to.values) }
     }),
     export: () =>
       Effect.succeed({
@@ -52,7 +54,11 @@ const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
     writable: reason === undefined,
     read_only_because: reason,
     stored: [...latest.values].sort(([one], [other]) => ascending(one, other))
-      .map(([key, value]) => ({ key, value: shownValue(key, value), overridden_by: fixedAt(base, key) })),
+      .map(([key, value]) => ({
+        key,
+        value: shownValue(catalogOf(base.settings), key, value),
+        overridden_by: fixedAt(base, key)
+      })),
     fixed: listSettings(loaded.settings, [loaded]).filter(({ key }) => fixedAt(base, key) !== undefined)
   }
 }
@@ -66,7 +72,7 @@ const historyOf = ({ nodeSettings: { revisions } }: ManagedNode): ReadonlyArray<
     node: one.node,
     time: one.time,
     state: one === latest ? "current" : lost.includes(one) ? "lost" : "earlier",
-    difference: differenceOf(revisions.get(one.parent)?.values ?? new Map(), one.values)
+    difference: differenceOf(revisions.catalog, revisions.get(one.parent)?.values ?? new Map(), one.values)
   }))
 }
 
@@ -97,7 +103,10 @@ const describeSetting = (section: Section, setting: Setting): SettingDeclaration
  * Turns the declarations of the settings into the response from which the page makes its forms. Without `names` it
  * describes all tables.
  */
-export const describeSettings = (names: ReadonlyArray<string> | undefined): ReadonlyArray<TableDeclaration> =>
+export const describeSettings = (
+  { sections }: Catalog,
+  names: ReadonlyArray<string> | undefined
+): ReadonlyArray<TableDeclaration> =>
   Record.toEntries(sections).filter(([name]) => names?.includes(name) ?? true).map(([name, section]) => ({
     name,
     category: section.category,
@@ -112,7 +121,7 @@ export const describeSettings = (names: ReadonlyArray<string> | undefined): Read
  * line with a secret is a comment, which leaves the stored secret in force.
  */
 export const exportToml = (base: LoadedSettings, { number, values }: Revision): string => {
-  const shown = new Map([...values].map(([key, value]) => [key, shownValue(key, value)]))
+  const shown = new Map([...values].map(([key, value]) => [key, shownValue(catalogOf(base.settings), key, value)]))
   const withWebSocket: StoredValues = keepsWebSocket(base, values) && !values.has("listeners.ws.enabled")
     ? new Map([...shown, ["listeners.ws.enabled", true]])
     : shown
@@ -133,7 +142,7 @@ const wholePaths = (base: LoadedSettings, values: StoredValues): Tree => {
   if (Result.isFailure(loaded)) return {}
   const tree = settingsTree(loaded.success.settings)
   return assignmentSource([...valuesInEffect(base, values).keys()].flatMap((key) => {
-    const [use, path] = [settingAt(key)?.codec.use, key.split(".")]
+    const [use, path] = [settingAt(catalogOf(base.settings), key)?.codec.use, key.split(".")]
     return use !== undefined && "mapPaths" in use ? [{ path, value: valueAt(tree, path), origin: "" }] : []
   })).tree
 }

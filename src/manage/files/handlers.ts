@@ -93,7 +93,7 @@ const usersIn = ({ builtIn, currentSettings, nodeSettings }: ManagedNode) => {
   }
   for (const { from, name } of rotationsIn(all)) inForce.push({ key: `the rotation of the CA ${from.id}`, name })
   const stored = [...nodeSettings.revisions.latest.values].filter(([key]) =>
-    ["pem", "dial"].includes(settingAt(key)?.codec.use?.kind ?? "")
+    ["pem", "dial"].includes(settingAt(nodeSettings.revisions.catalog, key)?.codec.use?.kind ?? "")
   )
   return (file: string): ReadonlyArray<string> => [
     ...new Set([

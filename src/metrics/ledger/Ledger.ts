@@ -3,7 +3,7 @@
 import { Record } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { type Quota, quotaNames, type QuotaSettings } from "../../config/sections/quotas.ts"
-import { defaultSettings, type Settings } from "../../config/Settings.ts"
+import { coreDefaults, type CoreSettings } from "../../config/Settings.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Identity } from "../../mqtt/Message.ts"
 import { networkKey } from "../../base/platform/addresses.ts"
@@ -46,8 +46,8 @@ export class Ledger {
    * change, and when a change of tenants affects it or `hasTenants`.
    */
   hasQuota: Readonly<Record<Quota, boolean>>
-  private defaults = defaultSettings.quotas
-  private tenantDefaults = defaultSettings.tenant_quotas
+  private defaults = coreDefaults.quotas
+  private tenantDefaults = coreDefaults.tenant_quotas
   private users = new Map<Owner, QuotaSettings["users"][number]>()
   private readonly tenants = new Map<Owner, OwnQuotas>()
   /** The number of tenants that have each quota as their own. */
@@ -57,7 +57,7 @@ export class Ledger {
   private readonly knownAddresses = new BoundedMap<Owner, boolean>(maxKnownAddresses)
   private workers = 1
 
-  constructor(settings = defaultSettings) {
+  constructor(settings = coreDefaults) {
     this.hasQuota = this.inUse()
     this.change(settings)
   }
@@ -67,7 +67,7 @@ export class Ledger {
     return this.tenants.size > 0
   }
 
-  change({ node, quotas, tenant_quotas }: Settings): void {
+  change({ node, quotas, tenant_quotas }: CoreSettings): void {
     this.workers = Math.max(1, node.workers)
     if (isDeepStrictEqual([quotas, tenant_quotas], [this.defaults, this.tenantDefaults])) return
     this.defaults = quotas

@@ -12,7 +12,7 @@ import { formatPasswordHash, isGenerated } from "../../../src/access/authenticat
 import { makeUser } from "../../../src/access/users/makeUser.ts"
 import { storedUser, type User } from "../../../src/access/users/User.ts"
 import { UserDatabase } from "../../../src/access/users/UserDatabase.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import type { Journal } from "../../../src/store/Journal.ts"
 import { authenticatorParts } from "../../support/authenticatorParts.ts"
 

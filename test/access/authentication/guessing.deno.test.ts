@@ -9,7 +9,8 @@ import {
 } from "../../../src/access/authentication/Authentication.ts"
 import type { Authenticator, AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { FailureGuard, type FailureLimits } from "../../../src/access/authentication/FailureGuard.ts"
-import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
 

@@ -4,10 +4,10 @@ import { createHmac } from "node:crypto"
 import { exportJWK, exportSPKI, generateKeyPair, type JWK, SignJWT } from "jose"
 import type { AuthenticatorFailure, AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { JwtAuthenticator } from "../../../src/access/authenticators/jwt/authenticator.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import type { AuthJwtSettings } from "../../../src/config/sections/authenticators/jwt.ts"
 import { type KeySet, secretKey } from "../../../src/access/tokens/KeySet.ts"
 import { TokenVerifier } from "../../../src/access/tokens/TokenVerifier.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
 
 /** TestClock begins here. */
 export const now = 0

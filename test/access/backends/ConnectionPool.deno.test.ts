@@ -5,7 +5,7 @@ import { Deferred, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { backendFailure } from "../../../src/access/backends/Backend.ts"
 import { BackendPool, type DatabaseConnection, type PoolSettings } from "../../../src/access/backends/ConnectionPool.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { host, pooled } from "./backendLog.ts"
 
 const away = backendFailure("away", "db: gone")

@@ -2,7 +2,7 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { makeSqlBackend } from "../../../src/access/backends/makeSqlBackend.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { authenticatorParts } from "../../support/authenticatorParts.ts"
 
 it.effect("the driver is loaded before the time-out of a request runs, and connects only for a request", () =>

@@ -2,12 +2,12 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Redacted, type Scope } from "effect"
 import type { Backend } from "../../../src/access/backends/Backend.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { makeBackend } from "./makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import { InputError } from "../../../src/base/std/InputError.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import type { AuthRedisSettings } from "../../../src/config/sections/authenticators/redis.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
 import { attacks, type Host, host, made, names, pooled } from "./backendLog.ts"
 
 let server: RedisServer | undefined

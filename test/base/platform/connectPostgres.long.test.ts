@@ -6,10 +6,10 @@ import * as fs from "node:fs"
 import * as net from "node:net"
 import * as path from "node:path"
 import { openPostgres } from "../../../src/access/backends/openPostgres.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"
 import { missingPostgres, postgresBinaries, PostgresServer } from "../../support/PostgresServer.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 
 const question = "SELECT CASE WHEN ssl THEN 'tls' ELSE 'plain' END AS way FROM pg_stat_ssl WHERE pid = pg_backend_pid()"
 

@@ -7,8 +7,8 @@ import { createServer as createHttpsServer } from "node:https"
 import { createServer, type Server, type Socket } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { catalog } from "../../../src/app/settings/catalog.ts"
 import { outbound } from "../../../src/config/sections/outbound.ts"
-import { sections } from "../../../src/config/Settings.ts"
 import { isFileOnly } from "../../../src/config/table.ts"
 import { defect } from "../../../src/metrics/generalAlerts.ts"
 import type { DialLimits } from "../../../src/base/platform/outbound/addressGuard.ts"
@@ -106,7 +106,7 @@ const ways: ReadonlyArray<readonly [key: string, address: string, more: Values]>
 ]
 
 it("the list has each table with an address", () => {
-  const withAddress = Record.toEntries(sections).filter(([, section]) =>
+  const withAddress = Record.toEntries(catalog.sections).filter(([, section]) =>
     Object.values(section.fields).some((one) => one.codec.use?.kind === "dial" && !isFileOnly(section, one))
   )
   assert.sameMembers([...new Set(ways.map(([key]) => key.split(".")[0]))], withAddress.map(([table]) => table))

@@ -1,7 +1,8 @@
 // What a connection makes of the PUBLISH and PUBREL packets of its client, with small fakes around it. Each packet goes
 // in as bytes, and each ack comes out as bytes.
 import { assert, describe, it } from "@effect/vitest"
-import { defaultSettings, type LimitsSettings, type Settings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import type { LimitsSettings, Settings } from "../../../src/config/Settings.ts"
 import { Incoming } from "../../../src/broker/connection/publish/Incoming.ts"
 import { Ledger } from "../../../src/metrics/ledger/Ledger.ts"
 import { ClientEvents } from "../../../src/metrics/ClientEvents.ts"

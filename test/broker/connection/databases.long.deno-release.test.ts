@@ -2,8 +2,9 @@
 // what is done while the database is away.
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it, type TestContext } from "vitest"
 import { Effect } from "effect"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import type { AuthRedisSettings } from "../../../src/config/sections/authenticators/redis.ts"
-import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 

@@ -2,8 +2,9 @@
 // without one.
 import { Effect, Exit, Scope } from "effect"
 import { afterEach, assert, describe, it } from "vitest"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import type { AuthHttpSettings } from "../../../src/config/sections/authenticators/http.ts"
-import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { type Asked, TestServer } from "../../access/http/TestServer.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 import { stopAllClocks } from "../../support/stopClock.ts"

@@ -1,6 +1,7 @@
 // Which clients the node refuses and with which reason, and when an overload begins and ends.
 import { assert, describe, it } from "@effect/vitest"
-import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { Handshakes, Overload } from "../../../src/broker/listener/Overload.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"

@@ -7,7 +7,8 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { connect } from "node:tls"
 import { Broker } from "../../../src/app/Broker.ts"
-import { defaultListener, defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import { defaultListener } from "../../../src/config/Settings.ts"
 import { type CertificateName, certificates, opensslMissing } from "../../support/certificates.ts"
 
 /** The files are checked on beats of five seconds, with a small margin. */

@@ -1,6 +1,7 @@
 // A WebSocket listener of a real broker, byte by byte: what clients get that are wrong here, and what the operator reads of them.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
-import { defaultSettings, defaultWebSocketListener } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import { defaultWebSocketListener } from "../../../src/config/Settings.ts"
 import { Effect } from "effect"
 import { generate } from "mqtt-packet"
 import { createServer, type Server } from "node:net"

@@ -1,8 +1,9 @@
 // `$delayed/SECONDS/TOPIC` on one node: the time, the guards, the store, the limits, and what operators can do.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
-import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { isDueBefore } from "../../../src/broker/publish/delayed/DelayedMessage.ts"
 import { splitDelay } from "../../../src/broker/publish/TopicRewriter.ts"
 import { BinaryHeap } from "../../../src/base/std/BinaryHeap.ts"

@@ -1,6 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { defaultSettings, type RetainSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import type { RetainSettings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import type { Message } from "../../../src/mqtt/Message.ts"
 import { Scheduler } from "../../../src/base/otp/Scheduler.ts"

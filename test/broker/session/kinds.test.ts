@@ -3,9 +3,12 @@ import { Effect } from "effect"
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
-import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
-import { defaultSettings, type MessageRuleSettings, type Settings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import {
+  messageRuleDefaults,
+  type MessageRuleSettings
+} from "../../../src/features/messageRules/settings/messageRules.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { callerIsTold } from "../../../src/metrics/generalAlerts.ts"
 import { openSqliteReader } from "../../../src/store/sqlite/openReader.ts"
 import { exportStore } from "../../../src/store/transfer/exportStore.ts"
@@ -15,6 +18,7 @@ import { adminCall } from "../../support/adminCall.ts"
 import { bridgeSettings } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 
 const ruleId = `rule:history:${defaultSettings.node.name}`
 const ownIds = ["bridge:cloud", ruleId]

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 import { TopicTable } from "../../../src/mqtt/TopicTable.ts"
 import {

@@ -3,11 +3,11 @@
 import { describe, expect, it } from "vitest"
 import { type ClientEvent, combinedEvents } from "../../../src/manage/events/api.ts"
 import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { withService } from "../../features/messageRules/withService.ts"
 import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 
 const rule = {

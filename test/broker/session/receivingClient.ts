@@ -1,7 +1,8 @@
 // The sending half of a session with a client at the other end of its outlet. The socket is a fake that keeps the
 // bytes; all other parts are real.
 import { type Packet, parser } from "mqtt-packet"
-import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { Ledger } from "../../../src/metrics/ledger/Ledger.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"

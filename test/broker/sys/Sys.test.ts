@@ -1,7 +1,8 @@
 // The actor of `$SYS` with a clock of the test's own: what it publishes when, to whom, and what is retained.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { defaultSettings, type SysSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import type { SysSettings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
 import { Scheduler } from "../../../src/base/otp/Scheduler.ts"

@@ -1,7 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { LoopWatch, stoppedMillis } from "../../../src/features/bridges/topics/LoopWatch.ts"
-import { bridgeTopicDefaults } from "../../../src/features/bridges/settings/bridges.ts"
-import type { BridgeTopic } from "../../../src/config/Settings.ts"
+import { type BridgeTopic, bridgeTopicDefaults } from "../../../src/features/bridges/settings/bridges.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 
 const entry: BridgeTopic = { ...bridgeTopicDefaults, filter: "#", direction: "both" }

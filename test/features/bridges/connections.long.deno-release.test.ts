@@ -2,8 +2,12 @@
 // while the number of connections changes or the bridge leaves the settings and comes back.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/features/bridges/settings/bridges.ts"
-import type { BridgeTopic, Settings } from "../../../src/config/Settings.ts"
+import {
+  bridgeDefaults,
+  type BridgeTopic,
+  bridgeTopicDefaults
+} from "../../../src/features/bridges/settings/bridges.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { jumpHash } from "../../../src/broker/session/bridges/BridgeSpread.ts"
 import { check, nothing } from "../../cluster/History.ts"
 import { Publisher, Subscriber } from "../../product/crash/clients.ts"

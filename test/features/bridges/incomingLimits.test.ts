@@ -2,8 +2,8 @@
 // again.
 import { generate } from "mqtt-packet"
 import { describe, expect, it } from "vitest"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { isStub, OversizedPackets } from "../../../src/features/bridges/RemoteInput.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
 import { FrameReader } from "../../../src/mqtt/FrameReader.ts"
 import { eventually } from "../../support/eventually.ts"
 import { publishPacket, ScriptedRemote } from "./support/ScriptedRemote.ts"

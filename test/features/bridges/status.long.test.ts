@@ -2,10 +2,14 @@
 // fast messages go. The bridges with `start = "manual"` keep messages and connect to nobody.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { madeBridgeName } from "../../../src/broker/session/bridges/MadeBridge.ts"
 import type { BridgeStatus } from "../../../src/features/bridges/BridgeStatus.ts"
-import { madeBridgeName } from "../../../src/features/bridges/settings/madeBridges.ts"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/features/bridges/settings/bridges.ts"
-import type { BridgeSettings, Settings } from "../../../src/config/Settings.ts"
+import {
+  bridgeDefaults,
+  type BridgeSettings,
+  bridgeTopicDefaults
+} from "../../../src/features/bridges/settings/bridges.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"

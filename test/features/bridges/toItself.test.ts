@@ -1,7 +1,9 @@
 // A bridge that gets its own messages back: from its own broker, or from a remote broker without the bridge bit.
 import { expect, it, onTestFinished } from "vitest"
-import { type BridgeSettings, defaultListener, defaultSettings } from "../../../src/config/Settings.ts"
-import { bridgeWarnings } from "../../../src/config/settingsWarnings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import { defaultListener } from "../../../src/config/Settings.ts"
+import type { BridgeSettings } from "../../../src/features/bridges/settings/bridges.ts"
+import { bridgeWarnings } from "../../../src/features/bridges/settings/bridgeWarnings.ts"
 import { BridgedBrokers, bridgeSettings, payloadsOf } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"

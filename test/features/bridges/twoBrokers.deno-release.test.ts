@@ -1,8 +1,12 @@
 // A bridge between two brokers of this process: what goes there, what comes back, and what waits while the remote
 // broker is away.
 import { assert, describe, it } from "@effect/vitest"
-import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/features/bridges/settings/bridges.ts"
-import type { BridgeSettings, BridgeTopic } from "../../../src/config/Settings.ts"
+import {
+  bridgeDefaults,
+  type BridgeSettings,
+  type BridgeTopic,
+  bridgeTopicDefaults
+} from "../../../src/features/bridges/settings/bridges.ts"
 import { defaultListener } from "../../../src/config/Settings.ts"
 import { TestBroker } from "../../support/broker.ts"
 import type { TestClient } from "../../support/TestClient.ts"

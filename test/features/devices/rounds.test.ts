@@ -1,8 +1,8 @@
 // The number of requests with which a node tells its peers of new client ids.
 import { setImmediate } from "node:timers/promises"
 import { expect, it } from "vitest"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { DeviceSync } from "../../../src/features/devices/DeviceSync.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
 
 const withPeers = (count) => {
   /** The requests to one of the peers. */

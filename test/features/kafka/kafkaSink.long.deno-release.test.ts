@@ -1,10 +1,11 @@
 // The parts of the sink for Kafka that need no server. test/features/kafka/sink/sink.long.test.ts has the others.
 import { Redacted } from "effect"
 import { describe, expect, it } from "vitest"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { changeErrors } from "../../../src/config/guard/changeErrors.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
-import { defaultSettings, type SinkSettings } from "../../../src/config/Settings.ts"
+import type { SinkSettings } from "../../../src/features/messageRules/settings/sinks.ts"
 import { Sequences } from "../../../src/features/kafka/sink/Sequences.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 import { type GivenSink, withSink } from "../messageRules/sinks/withSink.ts"
 
 /** It connects to nothing. */

@@ -2,11 +2,11 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { vi } from "vitest"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
 import { ResultWriter, type RunWrite } from "../../../src/features/messageRules/ResultWriter.ts"
 import type { Taken } from "../../../src/features/messageRules/RuleReaders.ts"
 import { SinkFailed, type Writer } from "../../../src/features/messageRules/Sink.ts"
 import { eventually } from "../../support/eventually.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 
 const taken = (count: number, clientId = "c"): ReadonlyArray<Taken> =>
   Array.from({ length: count }, (_, index) => ({

@@ -1,10 +1,13 @@
 // Errors of message rules that are found before anything starts. Each names the key of its setting.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
-import { defaultSettings, type MessageRuleSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import {
+  messageRuleDefaults,
+  type MessageRuleSettings
+} from "../../../src/features/messageRules/settings/messageRules.ts"
 import { checkRules } from "../../../src/features/messageRules/checkRules.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 
 const errorsOf = (...rules: ReadonlyArray<Partial<MessageRuleSettings>>) =>
   Effect.runPromise(checkRules({

@@ -2,13 +2,13 @@
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
 import { DeadLetters } from "../../../src/features/messageRules/DeadLetters.ts"
 import { ResultWriter, type RunWrite } from "../../../src/features/messageRules/ResultWriter.ts"
 import { SinkFailed, type Writer } from "../../../src/features/messageRules/Sink.ts"
 import { seeded } from "../../base/otp/turns.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 import { withService } from "./withService.ts"
 
 const resultOf = (id: number, clientId: string, text = "") => ({

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { readFileSync } from "node:fs"
-import { decodeSettings } from "../../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../../src/app/settings/catalog.ts"
 import { parseSettings } from "../../../src/config/parseSettings.ts"
 import { eventNames } from "../../../src/features/messageRules/sources.ts"
 import { parseRule } from "../../../src/features/messageRules/sql/parseRule.ts"

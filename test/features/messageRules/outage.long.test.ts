@@ -1,13 +1,15 @@
 // Results on their way to PostgreSQL while the database and the broker are killed: every acknowledged message is in the
 // table, and those of one client came in their order.
 import { assert, describe, it } from "@effect/vitest"
-import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
-import type { MessageRuleSettings } from "../../../src/config/Settings.ts"
+import {
+  messageRuleDefaults,
+  type MessageRuleSettings
+} from "../../../src/features/messageRules/settings/messageRules.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 
 const messages = 600
 const outageMillis = 3 * 24 * 3_600_000

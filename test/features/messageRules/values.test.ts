@@ -2,9 +2,10 @@
 import { assert, describe, it, type TestContext } from "@effect/vitest"
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
-import { messageRuleDefaults } from "../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../src/features/messageRules/settings/sinks.ts"
-import type { MessageRuleSettings } from "../../../src/config/Settings.ts"
+import {
+  messageRuleDefaults,
+  type MessageRuleSettings
+} from "../../../src/features/messageRules/settings/messageRules.ts"
 import { DeadLetters } from "../../../src/features/messageRules/DeadLetters.ts"
 import { opened, sealed } from "../../../src/features/messageRules/Envelope.ts"
 import { eventNames } from "../../../src/features/messageRules/sources.ts"
@@ -13,6 +14,7 @@ import { jsonOf } from "../../../src/features/messageRules/sql/Value.ts"
 import { run } from "../../cli/EmqttdProcess.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startHttpBroker } from "../../support/httpBroker.ts"
+import { sinkDefaults } from "../../support/sinkDefaults.ts"
 
 const frame = Buffer.from([1, 3, 2, 0, 0xfa, 0xb8])
 const ann = { username: "ann", password: Buffer.from("secret") }

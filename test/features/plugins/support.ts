@@ -2,8 +2,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import type { PluginSettings, PluginsSettings, Settings } from "../../../src/config/Settings.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import type { PluginStatus } from "../../../src/features/plugins/PluginStatus.ts"
+import type { PluginSettings, PluginsSettings } from "../../../src/features/plugins/settings/plugins.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 
 export interface PluginBroker extends InnerBroker {

@@ -1,7 +1,7 @@
 // The quotas of tenants, and the exemptions for the operator's services.
 import { randomUUID } from "node:crypto"
 import { describe, expect, it, onTestFinished } from "vitest"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { Ledger } from "../../../src/metrics/ledger/Ledger.ts"
 import { planEviction } from "../../../src/broker/session/outgoing/planEviction.ts"
 import { alertsOf } from "../alerts/logins.ts"

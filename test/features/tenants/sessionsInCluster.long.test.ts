@@ -1,6 +1,6 @@
 // Two tenants and the operator have the same client id in a cluster, with either kind of ownership.
 import { assert, describe, it, onTestFinished } from "vitest"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { publishesOf } from "../../support/bridgedBrokers.ts"

@@ -1,7 +1,7 @@
 // Changes of stored settings on one node, over HTTP and over the socket of ctl.
 import { afterAll, afterEach, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
-import { decodeSettings } from "../../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../../src/app/settings/catalog.ts"
 import { parseSettings } from "../../../src/config/parseSettings.ts"
 import { freePort } from "../../support/freePort.ts"
 import { fromToml } from "../../support/fromToml.ts"

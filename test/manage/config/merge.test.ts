@@ -1,7 +1,7 @@
 // The merge of stored settings after a split, with nodes that exchange their records by hand.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, Result } from "effect"
-import { loadSettings } from "../../../src/config/loadSettings.ts"
+import { catalog, loadSettings } from "../../../src/app/settings/catalog.ts"
 import { changeValues } from "../../../src/config/stored/changeValues.ts"
 import { changedKeys, revisionAfter, revisionOf, type StoredValues } from "../../../src/config/stored/Revision.ts"
 import { nodeErrors } from "../../../src/manage/config/stored/nodeErrors.ts"
@@ -27,7 +27,7 @@ class Node {
   restart(): Revisions {
     const putRecord = (_: string, id: string, record: Uint8Array | null = null) => this.records.set(id, record).size
     const stored = [...this.records].flatMap(([id, record]) => (record && revisionOf(id, record)) ?? [])
-    return this.revisions = new Revisions({ putRecord, deleteRecord: putRecord }, stored)
+    return this.revisions = new Revisions(catalog, { putRecord, deleteRecord: putRecord }, stored)
   }
 
   get values() {
@@ -46,7 +46,7 @@ class Node {
   }
 
   change(set: Record<string, unknown>, ...unset: Array<string>): void {
-    this.store(Result.getOrThrow(changeValues(this.revisions.latest.values, { set, unset })).values)
+    this.store(Result.getOrThrow(changeValues(catalog, this.revisions.latest.values, { set, unset })).values)
   }
 
   async receive(records: Iterable<[string, Uint8Array | null]>, validate = validator): Promise<void> {

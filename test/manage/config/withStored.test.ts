@@ -1,7 +1,7 @@
 // Stored values beneath the other sources, the order of revisions, and the protection against a lock-out.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, Result } from "effect"
-import { loadSettings } from "../../../src/config/loadSettings.ts"
+import { catalog, loadSettings } from "../../../src/app/settings/catalog.ts"
 import { defaultWebSocketListener } from "../../../src/config/Settings.ts"
 import { changeValues } from "../../../src/config/stored/changeValues.ts"
 import { noRevision, recordOf, type Revision, revisionAfter } from "../../../src/config/stored/Revision.ts"
@@ -15,7 +15,7 @@ const baseOf = (toml: string) =>
     loadSettings({ file: "a.toml", environment: {} }),
     FileSystem.layerNoop({ readFile: () => Effect.succeed(Buffer.from(toml)) })
   ))
-const valuesOf = (set: Record<string, unknown>) => Result.getOrThrow(changeValues(new Map(), { set })).values
+const valuesOf = (set: Record<string, unknown>) => Result.getOrThrow(changeValues(catalog, new Map(), { set })).values
 const settingsOf = (toml: string, set: Record<string, unknown> = {}) =>
   Result.getOrThrow(withStored(baseOf(toml), valuesOf(set))).settings
 
@@ -54,7 +54,7 @@ describe("values", () => {
   })
 
   it("can be stored for each key that the schema describes, with its default", () => {
-    const set = describeSettings(undefined).flatMap(({ name, named, settings }) =>
+    const set = describeSettings(catalog, undefined).flatMap(({ name, named, settings }) =>
       settings.map(({ default: value, key }) => [`${name}${named ? ".a" : ""}.${key}`, value] as const)
     )
     assert.deepStrictEqual([...valuesOf(Object.fromEntries(set))], set)
@@ -80,7 +80,7 @@ describe("revisions of a release that does not merge", () => {
     const longer = after(late, 4)
     const all = [first, early, late, longer]
     for (const order of [all, all.toReversed(), [early, longer, first, late]]) {
-      const revisions = new Revisions(journal, [])
+      const revisions = new Revisions(catalog, journal, [])
       for (const one of order) revisions.take(one.id, recordOf(one))
       assert.deepStrictEqual([revisions.latest, revisions.lost, [...revisions.unsettled.keys()]], [longer, [early], [
         early
@@ -88,11 +88,11 @@ describe("revisions of a release that does not merge", () => {
       revisions.add(after(longer, 5, [early.id]))
       assert.deepStrictEqual([revisions.lost, [...revisions.unsettled.keys()]], [[early], []])
     }
-    assert.strictEqual(new Revisions(journal, [first, late, early]).latest, early)
+    assert.strictEqual(new Revisions(catalog, journal, [first, late, early]).latest, early)
   })
 
   it("are limited, and a node that was away keeps its latest one until it has a later one", () => {
-    const revisions = new Revisions(journal, [])
+    const revisions = new Revisions(catalog, journal, [])
     for (let time = 0; time < 2 * maxRevisions; time++) revisions.add(after(revisions.latest, time))
     assert.lengthOf(revisions.all, maxRevisions + 1)
     assert.isFalse(revisions.take(revisions.latest.id, null))

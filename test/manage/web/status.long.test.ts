@@ -1,6 +1,6 @@
 // The status pages that install scripts and uptime monitors read, without credentials.
 import { assert, describe, it } from "@effect/vitest"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { statusResponse } from "../../../src/manage/web/health.ts"
 import { needs } from "../../support/applicable.ts"
 import { startCurlBroker } from "../../features/compat/emqxApi/curlBroker.ts"

@@ -1,6 +1,7 @@
 // Quotas and the node's limits for connections, sessions, subscriptions and messages, on one node.
 import { describe, expect, it, onTestFinished } from "vitest"
-import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
 import { OwnerRates } from "../../../src/broker/connection/publish/PublishRate.ts"
 import { Ledger } from "../../../src/metrics/ledger/Ledger.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"

@@ -4,8 +4,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { catalog } from "../../../src/app/settings/catalog.ts"
 import { treeToToml } from "../../../src/config/renderSettings.ts"
-import { knownKeys } from "../../../src/config/SettingsSchema.ts"
 import { EmqttdProcess, run } from "../../cli/EmqttdProcess.ts"
 import { withService } from "../../features/messageRules/withService.ts"
 import { freePort } from "../../support/freePort.ts"
@@ -115,7 +115,7 @@ describe("secrets in the settings", () => {
       (table.endsWith(".*") ? Object.values(tables[table.slice(0, -2)] ?? {}) : [tables[table] ?? {}])
         .some((one) => key in one)
     const suggestive = /^addresses$|(?:^|_)(?:url|req|params|command|password|secret|token|headers)$/
-    const missing = [...knownKeys].flatMap(([table, keys]) =>
+    const missing = [...catalog.knownKeys].flatMap(([table, keys]) =>
       keys.filter((key) => suggestive.test(key) && !has(table, key)).map((key) => `${table}.${key}`)
     )
     assert.deepStrictEqual(missing, [])

@@ -1,6 +1,6 @@
 import { assert } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings } from "../../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../../src/app/settings/catalog.ts"
 import { environmentSource } from "../../../src/config/environment.ts"
 import { parseSettings } from "../../../src/config/parseSettings.ts"
 import type { Texts } from "./objects.ts"

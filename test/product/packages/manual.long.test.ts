@@ -9,7 +9,7 @@ import { helpDocs } from "../../../scripts/release/helpDocs.ts"
 import { manCommand } from "../../../scripts/release/manCommand.ts"
 import { manSettings } from "../../../scripts/release/manSettings.ts"
 import { escaped } from "../../../scripts/release/roff.ts"
-import { knownKeys } from "../../../src/config/SettingsSchema.ts"
+import { catalog } from "../../../src/app/settings/catalog.ts"
 import { projectRoot } from "../../support/brokerCommand.ts"
 
 const of = { version: "1.2.3", date: "2026-01-02" }
@@ -33,10 +33,10 @@ describe("emqttd(8)", () => {
 
 describe("emqttd.toml(5)", () => {
   it("has every table and every setting of the schema, with its default", () => {
-    for (const [table, keys] of knownKeys) {
+    for (const [table, keys] of catalog.knownKeys) {
       assert.match(settings, new RegExp(`^\\.SS "\\[{1,2}${table.replaceAll(".", "\\.").replace("*", "\\w+")}\\]`, "m"))
       // The topics of a bridge are tables of their own.
-      const settled = keys.filter((key) => !knownKeys.has(`${table}.${key}`))
+      const settled = keys.filter((key) => !catalog.knownKeys.has(`${table}.${key}`))
       for (const key of settled) assert.match(settings, new RegExp(`^\\\\fB${key}\\\\fR = .`, "m"), `${table}.${key}`)
     }
     assert.include(settings, "\n.TP\n\\fBport\\fR = 1883\n")

@@ -1,7 +1,7 @@
 // Random histories of the queues and limits for publishers without a socket, of the store's quota, and of the sums of
 // workers. Each test compares the structure with a simple model after every step.
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { MessageStream } from "../../../src/manage/messages/MessageStream.ts"
 import { PrincipalPermissions, PrincipalRates } from "../../../src/manage/messages/publishMessages.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"

@@ -9,7 +9,7 @@ import { bucketCount, type Timestamp, winsOver } from "../../../cluster/replicas
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import { silenceKind } from "../../../manage/health/Silence.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
-import { revisionKind } from "../../../manage/config/stored/Revisions.ts"
+import { revisionKindName } from "../../../manage/config/stored/Revisions.ts"
 import { deviceLabelKind } from "../../../features/devices/DeviceLabel.ts"
 import { untilNone } from "../../../base/otp/until.ts"
 import type { SessionServices } from "../../../broker/session/SessionServices.ts"
@@ -100,7 +100,7 @@ export const replicaHandOvers = (
       })
     }
   }
-  const isSetting = (key: string) => key.startsWith(revisionKind.name)
+  const isSetting = (key: string) => key.startsWith(revisionKindName)
   return {
     retained: handOverOf(retained, () => true),
     // A member may keep a revision that this node has deleted.

@@ -29,7 +29,7 @@ import {
 } from "../../../config/KeptMembership.ts"
 import { hasSecret } from "../../../config/nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "../../../config/sections/cluster.ts"
-import { defaultSettings, type Settings } from "../../../config/Settings.ts"
+import { coreDefaults, type Settings } from "../../../config/Settings.ts"
 import { settingsOfWorker } from "../../../config/workerSettings.ts"
 import { readDataFile } from "../../../base/platform/dataFiles.ts"
 import { DialRefused } from "../../../base/platform/outbound/addressGuard.ts"
@@ -45,8 +45,8 @@ const refused = (message: string) => new ClusterFailed({ message, exitCode: 78 }
 const unavailable = (message: string) => new ClusterFailed({ message, exitCode: 69 })
 
 /** Returns the membership of the node. It is the former one if the node needs no token. */
-export const redeemToken = Effect.fnUntraced(function* ({ given, kept }: MembershipSources) {
-  const settings = nodeSettingsOf(given)
+export const redeemToken = Effect.fnUntraced(function* ({ catalog, given, kept }: MembershipSources) {
+  const settings = nodeSettingsOf(catalog, given)
   const { cluster, node: { dataDir } } = settings
   const ignore = (reason: string) => Effect.as(Effect.logWarning("cluster: the token is ignored", { reason }), kept)
   if (hasSecret(cluster)) return yield* ignore("cluster.secret_file or cluster.secret is set")
@@ -105,7 +105,7 @@ const askInviter = Effect.fnUntraced(function* (address: NodeAddress, settings: 
   const request = Schema.encodeSync(JoinRequest)({
     node: own.node,
     claim,
-    cluster: cluster.name === defaultSettings.cluster.name ? "" : cluster.name,
+    cluster: cluster.name === coreDefaults.cluster.name ? "" : cluster.name,
     ownership: cluster.ownership,
     standing,
     reached: socket.remoteAddress ?? ""

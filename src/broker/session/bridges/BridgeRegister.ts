@@ -2,17 +2,12 @@
 // name under which remote brokers know this cluster. Each entry is a record of the store, and the cluster copies it to
 // all nodes. Owned by Sessions.
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
-import {
-  decodeMade,
-  encodeMade,
-  type MadeBridge,
-  madeBridgeName
-} from "../../../features/bridges/settings/madeBridges.ts"
-import { bridgeZone } from "../../../config/sessionIds.ts"
+import { bridgeZone, isBridgeZone } from "../../../config/sessionIds.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import type { RecordKind } from "../../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"
+import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "./MadeBridge.ts"
 
 /** An operator has started or stopped the bridge. */
 export type BridgeOrder = "started" | "stopped"
@@ -81,6 +76,12 @@ export class BridgeRegister extends ReplicatedRecords<string> {
 
   get made(): ReadonlyArray<MadeBridge> {
     return [...this.entries].flatMap(([key, value]) => key.startsWith("made ") ? decodeMade(value) ?? [] : [])
+  }
+
+  /** The capacity of the queue, if `zone` is that of such a bridge. */
+  capacityOf(zone: string): number | undefined {
+    const text = isBridgeZone(zone) ? this.entries.get(`made ${zone.slice(bridgeZone("").length)}`) : undefined
+    return text === undefined ? undefined : decodeMade(text)?.queue
   }
 
   make(bridge: MadeBridge): void {

@@ -126,7 +126,7 @@ export const jwtIssuers = namedSection({
     A further issuer for the authenticator "jwt", with its own keys, audiences and claims. Each table [jwt_issuers.NAME]
     needs issuer. It inherits none of the settings below from [auth_jwt], whose other settings hold for all issuers.`,
   fields: issuerFields
-}, tableSchema(issuerFields, issuerDefaults))
+}, () => tableSchema(issuerFields, issuerDefaults))
 
 export type IssuerSettings = ValuesOf<typeof issuerFields> & Dialling
 

@@ -1,7 +1,7 @@
 // Lists the channels of this node, and tests them.
 import { Effect } from "effect"
-import type { ChannelSettings } from "../../../config/Settings.ts"
 import { shownSecretAddress } from "../../../config/settingCodecs.ts"
+import type { ChannelSettings } from "../settings/channels.ts"
 import type { ChannelStatus } from "./ChannelStatus.ts"
 import type { Handlers } from "../../../manage/server/Handlers.ts"
 import { dryRunChannel } from "./dryRun/handlers.ts"

@@ -1,7 +1,8 @@
 // Sends a test notification to a channel, and describes the steps.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import type { ChannelSettings, Settings } from "../../../config/Settings.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import type { ChannelSettings } from "../settings/channels.ts"
 import type { ChannelFailed } from "./Channel.ts"
 import { openChannel } from "./types/openChannel.ts"
 import { type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"

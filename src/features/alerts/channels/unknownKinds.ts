@@ -1,8 +1,8 @@
 // Finds the names in the setting `kinds` of a channel that no part of the broker declares.
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
-import type { ChannelSettings } from "../../../config/Settings.ts"
 import { nearest } from "../../../config/suggest.ts"
 import { alertKinds } from "../../../manage/health/alertKinds.ts"
+import type { ChannelSettings } from "../settings/channels.ts"
 
 export const unknownKinds = ({ kinds, name }: ChannelSettings): ReadonlyArray<KeyError> =>
   kinds.filter((kind) => !alertKinds.has(kind)).map((kind) => {

@@ -115,6 +115,7 @@ export const channelDefaults = defaultsOf(fields)
 
 export const channels = namedSection({
   example: "phone",
+  canWait: true,
   hasUniformTables: true,
   isLive: true,
   explanation: `
@@ -122,7 +123,7 @@ export const channels = namedSection({
     webhook or topic (docs/reference/channels.md).`,
   conditions: Object.values(typeFields).map((one) => onlyIf(type, typesWith(one.key), one)),
   fields
-}, tableSchema(fields, channelDefaults))
+}, () => tableSchema(fields, channelDefaults))
 
 export type ChannelSettings = (typeof channels.defaults)[number] & Dialling
 

@@ -1,5 +1,7 @@
 // `[backup]`: scheduled backups of the node's SQLite stores.
 import { duration, filePath, integer } from "../../../config/settingCodecs.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import type { CrossError, SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
 import { section, setting } from "../../../config/table.ts"
 
 export const backup = section({
@@ -22,3 +24,26 @@ export const backup = section({
 })
 
 export type BackupSettings = typeof backup.defaults
+
+declare module "../../../config/Settings.ts" {
+  interface Settings {
+    readonly backup: typeof backup.defaults
+  }
+}
+
+const backupErrors = ({ backup, store }: Settings): ReadonlyArray<CrossError> => {
+  if (backup.directory === "" || (store.engine === "sqlite" && store.durability !== "memory")) return []
+  const instead = store.engine === "postgres" ? "use pg_dump for PostgreSQL" : "this node keeps its data in memory"
+  return [{ paths: [["backup", "directory"]], message: `scheduled backups need an SQLite store; ${instead}` }]
+}
+
+const backupWarnings = ({ backup: { directory, intervalMillis, keep } }: Settings): ReadonlyArray<string> =>
+  directory === "" && (intervalMillis !== backup.defaults.intervalMillis || keep !== backup.defaults.keep)
+    ? ["backup.directory is not set, so there are no scheduled backups"]
+    : []
+
+export const settings: SettingsDeclaration = {
+  tables: () => ({ backup: { ...backup, category: "Operation", place: ["store", 10] } }),
+  errors: backupErrors,
+  warnings: backupWarnings
+}

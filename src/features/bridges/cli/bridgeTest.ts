@@ -6,13 +6,14 @@ import { adviceFor, certificateJson, certificateText, stepJson, stepText } from 
 import { type AddressDryRun, dryRunClientId, type StepFailed, type StepName, tryAddress } from "../dryRun/tryRemote.ts"
 import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import { remoteClientId } from "../../../config/sessionIds.ts"
-import type { BridgeSettings, Settings } from "../../../config/Settings.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
 import { nearest } from "../../../config/suggest.ts"
 import { validateTopicName } from "../../../mqtt/Topic.ts"
 import { tryOr } from "../../../base/std/errors.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { plain } from "../../../base/terminal/render.ts"
+import type { BridgeSettings } from "../settings/bridges.ts"
 
 export interface BridgeTest {
   readonly name: string

@@ -1,9 +1,9 @@
 // Tries the draft of a bridge.
 import { Effect } from "effect"
+import type { BridgeSettings } from "../settings/bridges.ts"
 import { adviceFor, certificateText, stepText } from "./stepText.ts"
 import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "./tryRemote.ts"
 import { dialLimitsOf } from "../../../config/guard/dialLimitsOf.ts"
-import type { BridgeSettings } from "../../../config/Settings.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
 import { validateTopicName } from "../../../mqtt/Topic.ts"
 import { Invalid } from "../../../manage/errors.ts"

@@ -2,6 +2,7 @@
 // loop, and values that a cloud service refuses. Pure; used by decodeSettings, and for a bridge that the management API
 // adds.
 import { Redacted } from "effect"
+import type { CrossError } from "../../../config/SettingsDeclaration.ts"
 import {
   hasWildcard,
   isSystemTopic,
@@ -14,11 +15,11 @@ import { type DialAddress, dialAddress } from "../../../base/platform/outbound/d
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { azureDevice, azureTopics } from "./bridgePresets.ts"
-import type { CrossError } from "../../../config/listenerErrors.ts"
 import { formatDuration } from "../../../base/std/Quantity.ts"
+import type { BridgeSettings, BridgeTopic } from "./bridges.ts"
 import { type RemoteLimits, remoteLimits, topicError } from "./remoteLimits.ts"
 import { describeValue } from "../../../config/settingCodecs.ts"
-import type { BridgeSettings, BridgeTopic, Settings } from "../../../config/Settings.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import type { Path } from "../../../config/SettingsSource.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
 

@@ -164,6 +164,9 @@ const presetsWith = (has: (limits: RemoteLimits) => boolean) => presetNames.filt
 
 export const bridges = namedSection({
   example: "cloud",
+  canWait: true,
+  keepsFiles: true,
+  suggested: "first",
   hasUniformTables: true,
   isLive: true,
   explanation: `
@@ -188,7 +191,7 @@ export const bridges = namedSection({
     onlyIf(fields.peer, presetsWith(({ maxConnections }) => maxConnections > 1), fields.connections)
   ],
   fields
-}, tableSchema(fields, bridgeDefaults))
+}, () => tableSchema(fields, bridgeDefaults))
 
 export type BridgeTopic = ValuesOf<typeof topicFields> & {
   /** A suffix of the topic at the remote broker. Only bridges of `ctl bridges start NODE TOPIC` have it. */

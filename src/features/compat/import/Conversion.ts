@@ -3,11 +3,13 @@
 // Invariants: the settings are valid, because a value that emqttd would refuse becomes a note. A closed gate stays
 // closed, whatever a converter sets before or afterwards.
 import { Result } from "effect"
+import type { Catalog } from "../../../config/Catalog.ts"
 import { decodeSettings, formatError } from "../../../config/decodeSettings.ts"
 import { formatDuration, parseDuration, parseSize } from "../../../base/std/Quantity.ts"
 import { treeToToml } from "../../../config/renderSettings.ts"
-import { sections, type Settings } from "../../../config/Settings.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import { isTree, mergeTrees, type Path, type Tree, valueAt, withoutPaths } from "../../../config/SettingsSource.ts"
+import { sectionOf } from "../../../config/stored/keys.ts"
 
 /** A line of the other broker's settings. */
 export interface ForeignLine {
@@ -41,9 +43,9 @@ const gateOf = ([table = "", name]: Path): Gate | undefined =>
  * Fits a limit into the range that our setting declares. Infinity means "no limit". Returns the value itself if it fits
  * or is no amount.
  */
-const nearestValue = (path: string, value: unknown): unknown => {
+const nearestValue = (catalog: Catalog, path: string, value: unknown): unknown => {
   const keys = path.replace(/^zones\.[^.]+\./, "").split(".")
-  const fields = Object.entries(sections).find(([name]) => name === keys[0])?.[1].fields ?? {}
+  const fields = sectionOf(catalog, keys.join("."))?.fields ?? {}
   const codec = Object.values(fields).find(({ key }) => key === keys.at(-1))?.codec
   if (codec?.shape.kind !== "number") return value
   const { also, maximum, minimum, unit } = codec.shape
@@ -66,6 +68,7 @@ interface Alternative {
 
 export class Conversion {
   #tree: Tree = {}
+  readonly #catalog: Catalog
   readonly #title: string
   /** The text of each note, and its location. */
   readonly #notes = new Map<string, string>()
@@ -77,7 +80,8 @@ export class Conversion {
   readonly #names = new Set<string>()
 
   /** `title` names the converted file. */
-  constructor(title: string) {
+  constructor(catalog: Catalog, title: string) {
+    this.#catalog = catalog
     this.#title = title
   }
 
@@ -97,7 +101,7 @@ export class Conversion {
 
   /** Like `set`, but an amount beyond the range of the setting becomes the nearest one. Infinity means "no limit". */
   setNearest(path: string, value: unknown, source: ForeignLine): void {
-    const nearest = nearestValue(path, value)
+    const nearest = nearestValue(this.#catalog, path, value)
     if (!Object.is(nearest, value) && value !== Infinity) {
       this.note(source, `the import takes ${nearest}, the nearest value that ${path} accepts`)
     }
@@ -244,7 +248,7 @@ export class Conversion {
   #decode() {
     this.#closeGates()
     const originOf = (path: Path) => valueAt(this.#tree, path) === undefined ? undefined : path.join(".")
-    return decodeSettings([{ tree: this.#tree, originOf }])
+    return decodeSettings(this.#catalog, [{ tree: this.#tree, originOf }])
   }
 
   #tryAlternatives(): void {

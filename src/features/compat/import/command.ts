@@ -3,23 +3,25 @@
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { textFlag } from "../../../base/terminal/flags.ts"
+import type { Catalog } from "../../../config/Catalog.ts"
 
-export const importCommand = Command.make("import", {
-  file: Argument.String("file").pipe(
-    Argument.withDescription(
-      "The other broker's settings: mosquitto.conf, emq.conf, emqttd.config, rewrite.config, emqx.conf, cluster.hocon, or an env file or Compose file of EMQX"
+export const importCommand = (catalog: Catalog) =>
+  Command.make("import", {
+    file: Argument.String("file").pipe(
+      Argument.withDescription(
+        "The other broker's settings: mosquitto.conf, emq.conf, emqttd.config, rewrite.config, emqx.conf, cluster.hocon, or an env file or Compose file of EMQX"
+      )
+    ),
+    output: textFlag("output", "FILE", "Write the result to this new file (default: standard output)").pipe(
+      Flag.withAlias("o")
     )
-  ),
-  output: textFlag("output", "FILE", "Write the result to this new file (default: standard output)").pipe(
-    Flag.withAlias("o")
-  )
-}, ({ file, output }) =>
-  Effect.gen(function* () {
-    const { importSettings } = yield* Effect.promise(() => import("./importSettings.ts"))
-    yield* importSettings(file, output)
-  })).pipe(
-    Command.withDescription("Convert the settings of another broker: Mosquitto, the original emqttd, EMQ or EMQX"),
-    Command.withExamples([
-      { command: "emqttd import /etc/mosquitto/mosquitto.conf --output emqttd.toml" }
-    ])
-  )
+  }, ({ file, output }) =>
+    Effect.gen(function* () {
+      const { importSettings } = yield* Effect.promise(() => import("./importSettings.ts"))
+      yield* importSettings(catalog, file, output)
+    })).pipe(
+      Command.withDescription("Convert the settings of another broker: Mosquitto, the original emqttd, EMQ or EMQX"),
+      Command.withExamples([
+        { command: "emqttd import /etc/mosquitto/mosquitto.conf --output emqttd.toml" }
+      ])
+    )

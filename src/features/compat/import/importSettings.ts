@@ -5,12 +5,12 @@ import { lookup } from "node:dns/promises"
 import { existsSync } from "node:fs"
 import { networkInterfaces } from "node:os"
 import { basename, dirname, resolve } from "node:path"
+import { type Catalog, catalogOf } from "../../../config/Catalog.ts"
 import { emqxReleaseOf, otherBroker } from "../../../config/otherBrokers.ts"
 import { readTextFile } from "../../../config/readTextFile.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { tlsFindings } from "../../../broker/listener/certificates/tlsFindings.ts"
 import { accessErrors, certificateErrors } from "../../../manage/config/stored/fileErrors.ts"
-import { checkRules, lintRules } from "../../messageRules/checkRules.ts"
 import { unixPath } from "../../../base/platform/hostPort.ts"
 import { isWithin, networksOf } from "../../../base/platform/network.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
@@ -41,10 +41,10 @@ const kindOf = (name: string, text: string) => {
 }
 
 /** Returns undefined for a file of no known broker. */
-const convert = Effect.fnUntraced(function* (file: string) {
+const convert = Effect.fnUntraced(function* (catalog: Catalog, file: string) {
   const text = yield* readTextFile(file)
   const name = basename(file)
-  const to = new Conversion(name)
+  const to = new Conversion(catalog, name)
   const kind = kindOf(name, text)
   switch (kind) {
     case "mosquitto":
@@ -67,13 +67,13 @@ const convert = Effect.fnUntraced(function* (file: string) {
   }
 })
 
-export const importSettings = Effect.fnUntraced(function* (file: string, output: string | undefined) {
+export const importSettings = Effect.fnUntraced(function* (catalog: Catalog, file: string, output: string | undefined) {
   if (file === standardStream) {
     return yield* exitWith(ExitCode.Usage, [
       "emqttd: import needs the path of the file, to find the files that it names"
     ])
   }
-  const conversion = yield* Effect.catch(convert(file), ({ message }) => failed(message))
+  const conversion = yield* Effect.catch(convert(catalog, file), ({ message }) => failed(message))
   if (conversion === undefined) {
     return yield* failed(`${file}: these are not settings of Mosquitto, the original emqttd, EMQ or EMQX`)
   }
@@ -117,21 +117,26 @@ export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
       `${message}; correct the file or its path`
     )
   }
-  for (const rule of settings.message_rules) {
-    const path = `message_rules.${rule.name}`
-    const alone = { ...settings, message_rules: [rule] }
-    const [error] = yield* checkRules(alone, { dataDir: settings.node.dataDir })
-    if (error !== undefined) to.leaveOut(path, `the rule is left out: ${error}`)
-    else for (const warning of yield* lintRules(alone)) to.noteAbout(path, warning)
-  }
-  for (const source of settings.kafka_sources) {
-    const { checkSource } = yield* Effect.promise(() => import("../../kafka/source/checkSource.ts"))
-    const checked = checkSource(source)
-    if (Result.isSuccess(checked)) continue
-    const why = checked.failure.map(({ key, message }) => `${key}: ${message}`).join("; ")
-    to.leaveOut(`kafka_sources.${source.name}`, `the source is left out: ${why}`)
-  }
+  yield* checkEach(to, settings, "message_rules", "rule")
+  yield* checkEach(to, settings, "kafka_sources", "source")
   return to
+})
+
+/** Lets a feature check each of its named tables alone, and leaves out those with an error. */
+const checkEach = Effect.fnUntraced(function* (to: Conversion, settings: Settings, kind: string, noun: string) {
+  const catalog = catalogOf(settings)
+  if (!catalog.has(kind)) return
+  const [tables, checks] = [settings[kind], catalog.sections[kind].declaredBy?.fileChecks]
+  if (checks === undefined || !Array.isArray(tables)) return
+  for (const table of tables) {
+    const { errors, warnings } = yield* Effect.promise(checks.load)
+    const path = `${kind}.${table.name}`
+    const alone = { ...settings, [kind]: [table] }
+    const found = errors === undefined ? [] : yield* errors(alone, "report")
+    const why = found.map(({ key, line, message }) => line ?? `${key}: ${message}`).join("; ")
+    if (found.length > 0) to.leaveOut(path, `the ${noun} is left out: ${why}`)
+    else for (const warning of warnings === undefined ? [] : yield* warnings(alone)) to.noteAbout(path, warning)
+  }
 })
 
 /** "0.0.0.0" takes its port on all addresses of IPv4 and on ::1. "::" takes it on all addresses. */

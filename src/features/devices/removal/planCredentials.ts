@@ -4,7 +4,7 @@
 import type { ClientCertificate } from "../../../access/certificates/ClientCertificates.ts"
 import type { Who } from "../../../access/rules/Rule.ts"
 import type { KeptRule, RuleTable } from "../../../access/rules/RuleDatabase.ts"
-import { authenticatorDeclarations } from "../../../config/sections/declarations.ts"
+import { authenticatorDeclarations } from "../../../config/sections/authentication.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { DeviceTraces, Login, RemovalItem } from "./api.ts"
 

@@ -1,8 +1,8 @@
 // `[devices]`: how many devices the broker remembers, and for how long.
 import { duration, integer } from "../../../config/settingCodecs.ts"
-import { inCategory, section, setting } from "../../../config/table.ts"
+import { section, setting } from "../../../config/table.ts"
 
-const devices = section({
+export const devices = section({
   isLive: true,
   explanation: `
     The list of devices: \`emqttd ctl devices list\`. It has each client id that has logged in, and is kept in the store.`,
@@ -16,5 +16,3 @@ const devices = section({
       connected only once, for less than ten minutes, stays for 25 hours at most.`
   }
 })
-
-export const tables = { devices: inCategory("Clients and sessions", devices) }

@@ -1,3 +1,20 @@
+// Declares the settings of devices and their watches.
 import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
+import { devices } from "./devices.ts"
+import { watchErrors } from "./watchErrors.ts"
+import { watches } from "./watches.ts"
 
-export const settings: SettingsDeclaration = {}
+declare module "../../../config/Settings.ts" {
+  interface Settings {
+    readonly devices: typeof devices.defaults
+    readonly watches: typeof watches.defaults
+  }
+}
+
+export const settings: SettingsDeclaration = {
+  tables: () => ({
+    devices: { ...devices, category: "Clients and sessions", place: ["sparkplug", 10] },
+    watches: { ...watches, category: "Operation", place: ["store", 40] }
+  }),
+  errors: ({ watches }) => watchErrors(watches)
+}

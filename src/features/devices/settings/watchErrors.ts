@@ -1,6 +1,6 @@
 // Checks that the settings of a watch fit each other. Pure.
-import type { CrossError } from "../../../config/listenerErrors.ts"
 import { isPlainFilter } from "../../../config/sections/streams.ts"
+import type { CrossError } from "../../../config/SettingsDeclaration.ts"
 import type { WatchSettings } from "./watches.ts"
 
 const errorOf = (watch: WatchSettings): readonly [keys: ReadonlyArray<string>, message: string] | undefined => {

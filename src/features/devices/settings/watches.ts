@@ -29,12 +29,13 @@ export const watchDefaults = defaultsOf(fields)
 
 export const watches = namedSection({
   example: "meters",
+  canWait: true,
   hasUniformTables: true,
   isLive: true,
   explanation: `
     A watch raises an alert when a device or a topic stops (docs/reference/devices.md). Each table [watches.NAME] needs
     devices, tags or topics, and offline_for or no_message_for.`,
   fields
-}, tableSchema(fields, watchDefaults))
+}, () => tableSchema(fields, watchDefaults))
 
 export type WatchSettings = Named<ValuesOf<typeof fields>>

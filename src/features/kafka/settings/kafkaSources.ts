@@ -2,8 +2,8 @@
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 import { duration, integer, mqttText, size, text, trueOrFalse } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
+import { qosOrPlaceholder, retainOrPlaceholder } from "../../messageRules/settings/index.ts"
 import { kafkaFields } from "./kafkaFields.ts"
-import { qosOrPlaceholder, retainOrPlaceholder } from "../../messageRules/settings/messageRules.ts"
 import { isPlainFilter } from "../../../config/sections/streams.ts"
 
 const topicName = text("the name of a Kafka topic", (value) => /^[\w.-]{0,249}$/.test(value))
@@ -64,6 +64,9 @@ export const kafkaSourceDefaults = defaultsOf(fields)
 
 export const kafkaSources = namedSection({
   example: "commands",
+  canWait: true,
+  keepsFiles: true,
+  suggested: "last",
   hasUniformTables: true,
   isLive: true,
   explanation: `
@@ -71,7 +74,7 @@ export const kafkaSources = namedSection({
     [kafka_sources.NAME] is one source. NAME has 1 to 64 letters, digits, - and _. In a cluster one node reads, and
     another one takes over. A reload applies changes.`,
   fields
-}, tableSchema(fields, kafkaSourceDefaults))
+}, () => tableSchema(fields, kafkaSourceDefaults))
 
 export type KafkaSourceSettings = Named<ValuesOf<typeof fields>> & Dialling
 

@@ -1,6 +1,6 @@
 // The sink for Apache Kafka.
+import { sinkType } from "../../messageRules/settings/index.ts"
 import { kafkaFields } from "../settings/kafkaFields.ts"
-import { sinkType } from "../../messageRules/settings/sinkType.ts"
 import { choice, text, textList } from "../../../config/settingCodecs.ts"
 import { setting } from "../../../config/table.ts"
 

@@ -1,24 +1,33 @@
 // Makes a Kafka record of a result, and chooses what a rule stores for that. Pure.
 import { Result } from "effect"
-import type { SinkSettings } from "../../../config/Settings.ts"
 import { pathHeader, topicHeader } from "../../../mqtt/kafkaPath.ts"
-import { isTopicName } from "../client/KafkaClient.ts"
-import type { Bytes, NewRecord } from "../client/recordBatch.ts"
-import { type Envelope, hasBytes, labelOf, templateFields } from "../../messageRules/Envelope.ts"
-import type { Keep } from "../../messageRules/Sink.ts"
-import type { Statement } from "../../messageRules/sql/Syntax.ts"
-import { isList, jsonOf, partOf, textOf, type Value, type ValueMap } from "../../messageRules/sql/Value.ts"
 import {
+  type Envelope,
+  exactText,
+  filledRaw,
   filledText,
+  hasBytes,
   invalidTemplate,
   isJsonTemplate,
+  isList,
+  jsonOf,
+  type Keep,
+  labelOf,
   type Parsed,
   parseTemplate,
+  partOf,
+  type Statement,
   type Template,
-  valueAt
-} from "../../messageRules/template.ts"
-import { exactText, filledRaw } from "../../messageRules/sinks/filledRaw.ts"
-import { Unfit } from "../../messageRules/sinks/writeFitting.ts"
+  templateFields,
+  textOf,
+  Unfit,
+  type Value,
+  valueAt,
+  type ValueMap
+} from "../../messageRules/index.ts"
+import type { SinkSettings } from "../../messageRules/settings/index.ts"
+import { isTopicName } from "../client/KafkaClient.ts"
+import type { Bytes, NewRecord } from "../client/recordBatch.ts"
 
 export interface Outgoing extends NewRecord {
   /** The ID of the result. */

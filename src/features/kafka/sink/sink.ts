@@ -1,13 +1,18 @@
 // Writes each result as a record to Apache Kafka.
 import { Effect, Result } from "effect"
+import {
+  type Envelope,
+  type OpenSink,
+  parseTemplate,
+  SinkFailed,
+  type SinkRefusal,
+  Unfit,
+  wrongSetting
+} from "../../messageRules/index.ts"
 import { kafkaTarget } from "../settings/kafkaTarget.ts"
 import { openKafka } from "../client/KafkaClient.ts"
 import { isAvailable } from "../client/recordBatch.ts"
 import { catching } from "../../../base/std/errors.ts"
-import type { Envelope } from "../../messageRules/Envelope.ts"
-import { type OpenSink, SinkFailed, type SinkRefusal, wrongSetting } from "../../messageRules/Sink.ts"
-import { parseTemplate } from "../../messageRules/template.ts"
-import { Unfit } from "../../messageRules/sinks/writeFitting.ts"
 import { asSinkFailed, Producer, type WriteOutcome } from "./Producer.ts"
 import { RecordPaths } from "./RecordPaths.ts"
 import { type Outgoing, parseTemplates, recordsOf } from "./recordsOf.ts"

@@ -2,17 +2,22 @@
 // Invariant: the topic matches the source's filter and does not begin with `$`, whatever the record contains.
 import { Result } from "effect"
 import { Buffer } from "node:buffer"
-import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import { tenantsRoot } from "../../../config/tenantNames.ts"
-import { newMap, textOf, textOfBytes, textOrBytes, type Value, type ValueMap } from "../../messageRules/sql/Value.ts"
 import {
   filled,
   filledBytes,
   isJsonTemplate,
+  newMap,
   parseTemplate,
   type Template,
-  valueAt
-} from "../../messageRules/template.ts"
+  textOf,
+  textOfBytes,
+  textOrBytes,
+  type Value,
+  valueAt,
+  type ValueMap
+} from "../../messageRules/index.ts"
+import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
+import { tenantsRoot } from "../../../config/tenantNames.ts"
 import { markName } from "../../../mqtt/bridgeMark.ts"
 import { hasControl } from "../../../mqtt/controlCharacters.ts"
 import { pathHeader } from "../../../mqtt/kafkaPath.ts"

@@ -1,8 +1,15 @@
 // The dead letters of a Kafka source. They are kept among those of the message rules, so they have the same records,
 // limits and hand-over.
+import {
+  bytesOf,
+  type DeadLetters,
+  isList,
+  type RefusedResult,
+  textOrBytes,
+  type Value,
+  type ValueMap
+} from "../../messageRules/index.ts"
 import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import type { DeadLetters, RefusedResult } from "../../messageRules/DeadLetters.ts"
-import { bytesOf, isList, textOrBytes, type Value, type ValueMap } from "../../messageRules/sql/Value.ts"
 import { type Header, type KafkaRecord, sizeOf } from "./batches.ts"
 
 export interface DeadLetter {

@@ -87,6 +87,7 @@ export const messageRuleDefaults = defaultsOf(fields)
 
 export const messageRules = namedSection({
   example: "temperatures",
+  canWait: true,
   hasUniformNames: true,
   hasUniformTables: true,
   isLive: true,
@@ -95,6 +96,6 @@ export const messageRules = namedSection({
     publishes them again (docs/concepts/message-rules.md). Each table [message_rules.NAME] is one rule. NAME has letters,
     digits, - and _. A reload applies changes.`,
   fields
-}, tableSchema(fields, messageRuleDefaults))
+}, () => tableSchema(fields, messageRuleDefaults))
 
 export type MessageRuleSettings = Named<ValuesOf<typeof fields>>

@@ -3,21 +3,56 @@
 import { Record, type Types } from "effect"
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 import { choice, duration, integer, size } from "../../../config/settingCodecs.ts"
-import { defaultsOf, namedSection, onlyIf, type Setting, setting, tableSchema } from "../../../config/table.ts"
-import { sinkDeclarations } from "../../../config/sections/declarations.ts"
-import { serverFields } from "./sinkType.ts"
+import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
+import {
+  defaultsOf,
+  type Fields,
+  type Named,
+  namedSection,
+  onlyIf,
+  type Setting,
+  setting,
+  tableSchema,
+  type ValuesOf
+} from "../../../config/table.ts"
+import { declaration as file } from "../sinks/file/declaration.ts"
+import { declaration as http } from "../sinks/http/declaration.ts"
+import { declaration as influx } from "../sinks/influx/declaration.ts"
+import { declaration as mysql } from "../sinks/mysql/declaration.ts"
+import { declaration as postgres } from "../sinks/postgres/declaration.ts"
+import { declaration as redis } from "../sinks/redis/declaration.ts"
+import { serverFields, type TableDialect } from "./sinkType.ts"
 
-export type SinkType = keyof typeof sinkDeclarations
+const ownTypes = { postgres, mysql, influx, redis, http, file }
 
-export const sinkTypes = Record.keys(sinkDeclarations)
+type OwnTypes = typeof ownTypes
+
+/** Another feature adds a type by module augmentation, and by `sinkTypes` and `sinkModules` of its declaration. */
+export interface SinkDeclarations extends OwnTypes {}
+
+declare module "../../../config/SettingsDeclaration.ts" {
+  interface SettingsDeclaration {
+    readonly sinkTypes?: Partial<SinkDeclarations>
+  }
+}
+
+export type SinkType = keyof SinkDeclarations
+
+export const sinkTypesIn = (all: ReadonlyArray<SettingsDeclaration>) =>
+  all.reduce((types, { sinkTypes }) => ({ ...types, ...sinkTypes }), ownTypes) as SinkDeclarations
 
 /** The broker proposes and creates tables for these. */
-export const typesWithTables = sinkTypes.filter((name) => sinkDeclarations[name].tables !== undefined)
+export const tableDialects: ReadonlyMap<SinkType, TableDialect> = new Map(
+  Record.toEntries(ownTypes).flatMap(([name, { tables }]) => tables === undefined ? [] : [[name, tables] as const])
+)
 
-const named = Object.entries(sinkDeclarations).map(([name, { note }]) => note ? `"${name}" (${note})` : `"${name}"`)
+export const typesWithTables = [...tableDialects.keys()]
 
-const type = setting("type", "Type", choice(sinkTypes), "postgres", "required", "trust")`
-  Where the results go: ${named.slice(0, -1).join(", ")} or ${named.at(-1) ?? ""}. Required.`
+const typeSetting = (types: SinkDeclarations) => {
+  const named = Record.toEntries(types).map(([name, { note }]) => note ? `"${name}" (${note})` : `"${name}"`)
+  return setting("type", "Type", choice(Record.keys(types)), "postgres", "required", "trust")`
+    Where the results go: ${named.slice(0, -1).join(", ")} or ${named.at(-1) ?? ""}. Required.`
+}
 
 const { poolSize, ...toServer } = serverFields
 
@@ -37,41 +72,65 @@ const forWriting = {
     The longest pause between two attempts, {range}.`
 }
 
-const common = { type, ...toServer, ...forWriting }
+type SinkFields =
+  & { readonly type: Setting<SinkType> }
+  & typeof toServer
+  & typeof forWriting
+  & Types.UnionToIntersection<SinkDeclarations[SinkType]["fields"]>
 
 /**
  * The own settings of a type follow the last shared one before them, or else stand before those for writing. Nodes of
  * different releases compare digests of the tables, so the order of released settings must stay.
  */
-const entries = Object.entries<Setting>(common)
-for (const name of sinkTypes) {
-  let at = entries.findIndex(([, one]) => one === forWriting.batchSize)
-  for (const [property, own] of Object.entries<Setting>(sinkDeclarations[name].fields)) {
-    const found = entries.findIndex(([other, { key }]) => other === property || key === own.key)
-    if (found === -1) entries.splice(at++, 0, [property, own])
-    else if (entries[found]?.[1] === own) at = found + 1
-    else throw new Error(`The sink ${name} declares the setting ${own.key} again. Share it, or give it another name.`)
+const fieldsOf = (types: SinkDeclarations): SinkFields => {
+  const entries = Object.entries<Setting>({ type: typeSetting(types), ...toServer, ...forWriting })
+  for (const name of Record.keys(types)) {
+    let at = entries.findIndex(([, one]) => one === forWriting.batchSize)
+    for (const [property, own] of Object.entries<Setting>(types[name].fields)) {
+      const found = entries.findIndex(([other, { key }]) => other === property || key === own.key)
+      if (found === -1) entries.splice(at++, 0, [property, own])
+      else if (entries[found]?.[1] === own) at = found + 1
+      else throw new Error(`The sink ${name} declares the setting ${own.key} again. Share it, or give it another name.`)
+    }
   }
+  return Object.fromEntries(entries) as SinkFields
 }
 
-const fields = Object.fromEntries(entries) as
-  & typeof common
-  & Types.UnionToIntersection<(typeof sinkDeclarations)[SinkType]["fields"]>
+/** The table `[sinks.<name>]` as the features of this program make it. */
+interface SinkTable {
+  readonly example: string
+  readonly fields: Fields
+  readonly types: SinkDeclarations
+  readonly declarations: ReadonlyArray<SettingsDeclaration>
+}
 
-export const sinkDefaults = defaultsOf(fields)
+const madeBy = Symbol("table")
 
-export const sinks = namedSection({
-  example: "database",
-  hasUniformTables: true,
-  isLive: true,
-  explanation: `
-    Message rules write to sinks. Each table [sinks.NAME] is one database, Kafka topic, web service or file, and
-    several rules can use it.`,
-  conditions: entries.flatMap(([property, one]) => {
-    const types = sinkTypes.filter((name) => property in sinkDeclarations[name].fields)
-    return types.length === 0 ? [] : [onlyIf(type, types, one)]
-  }),
-  fields
-}, tableSchema(fields, sinkDefaults))
+/** A sink carries the declaration of its table, as settings carry their catalog. */
+export type SinkSettings = Named<ValuesOf<SinkFields>> & Dialling & { readonly [madeBy]: () => SinkTable }
 
-export type SinkSettings = (typeof sinks.defaults)[number] & Dialling
+export const tableOfSink = (sink: SinkSettings): SinkTable => sink[madeBy]()
+
+export const typeOfSink = (sink: SinkSettings) => tableOfSink(sink).types[sink.type]
+
+export const sinksSection = (declarations: ReadonlyArray<SettingsDeclaration>) => {
+  const types = sinkTypesIn(declarations)
+  const fields = fieldsOf(types)
+  const table: SinkTable = { example: "database", fields, types, declarations }
+  const defaults = { ...defaultsOf(fields), [madeBy]: () => table }
+  return namedSection({
+    example: table.example,
+    canWait: true,
+    keepsFiles: true,
+    hasUniformTables: true,
+    isLive: true,
+    explanation: `
+      Message rules write to sinks. Each table [sinks.NAME] is one database, Kafka topic, web service or file, and
+      several rules can use it.`,
+    conditions: Object.entries<Setting>(fields).flatMap(([property, one]) => {
+      const owners = Record.keys(types).filter((name) => property in types[name].fields)
+      return owners.length === 0 ? [] : [onlyIf(fields.type, owners, one)]
+    }),
+    fields
+  }, () => tableSchema(fields, defaults))
+}

@@ -3,8 +3,7 @@
 import { Effect } from "effect"
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { type ReachSettings, withPassword } from "../../../access/backends/transport.ts"
-import { sinkDeclarations } from "../../../config/sections/declarations.ts"
-import type { SinkSettings } from "../../../config/Settings.ts"
+import { type SinkSettings, typeOfSink } from "../settings/sinks.ts"
 import { type SinkFailed, wrongSetting } from "../Sink.ts"
 
 /** The password is read before each connection, because tokens in files change. */
@@ -14,8 +13,10 @@ export const reach = (settings: SinkSettings): Effect.Effect<ReachSettings, Sink
     Effect.mapError(({ message }) => wrongSetting(message))
   )
 
-export const needsUrl = ({ name, type, url }: SinkSettings): Effect.Effect<void, SinkFailed> => {
-  if (url !== "") return Effect.void
-  const example = sinkDeclarations[type].form.usual["url"] || "https://host/path"
-  return Effect.fail(wrongSetting(`sinks.${name}.url is missing. Enter the address to write to, as in "${example}"`))
+export const needsUrl = (sink: SinkSettings): Effect.Effect<void, SinkFailed> => {
+  if (sink.url !== "") return Effect.void
+  const example = typeOfSink(sink).form.usual["url"] || "https://host/path"
+  return Effect.fail(
+    wrongSetting(`sinks.${sink.name}.url is missing. Enter the address to write to, as in "${example}"`)
+  )
 }

@@ -3,7 +3,7 @@
 import { type Cause, Effect, type Scope, Semaphore } from "effect"
 import type { BackendFailure, ServerError } from "../../../access/backends/Backend.ts"
 import { ConnectionPool, type DatabaseConnection } from "../../../access/backends/ConnectionPool.ts"
-import type { SinkSettings } from "../../../config/Settings.ts"
+import type { SinkSettings } from "../settings/sinks.ts"
 import { SinkFailed, sinkFailed, type Verdict } from "../Sink.ts"
 
 const isAboutData = ({ reasons }: Cause.Cause<SinkFailed>): boolean =>

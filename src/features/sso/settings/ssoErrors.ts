@@ -1,5 +1,5 @@
 // Checks that the settings of `[sso]` fit each other. Pure.
-import type { CrossError } from "../../../config/listenerErrors.ts"
+import type { CrossError } from "../../../config/SettingsDeclaration.ts"
 import type { SsoSettings } from "./sso.ts"
 import { isUnencrypted } from "../../../config/settingCodecs.ts"
 

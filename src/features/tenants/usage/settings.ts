@@ -1,8 +1,9 @@
 // `[usage]`: how long the usage of tenants is kept, and how many of them the metrics show.
 import { integer } from "../../../config/settingCodecs.ts"
-import { inCategory, section, setting } from "../../../config/table.ts"
+import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
+import { section, setting } from "../../../config/table.ts"
 
-const usage = section({
+export const usage = section({
   isLive: true,
   explanation: `
     The daily usage of tenants, for billing: \`emqttd ctl usage\` (docs/reference/tenants.md).`,
@@ -16,4 +17,12 @@ const usage = section({
   }
 })
 
-export const tables = { usage: inCategory("Operation", usage) }
+declare module "../../../config/Settings.ts" {
+  interface Settings {
+    readonly usage: typeof usage.defaults
+  }
+}
+
+export const settings: SettingsDeclaration = {
+  tables: () => ({ usage: { ...usage, category: "Operation", place: ["tenants", 10] } })
+}

@@ -4,6 +4,7 @@
 // is not deleted before it is merged.
 import { Effect } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import type { Catalog } from "../../../config/Catalog.ts"
 import { tomlValue } from "../../../config/renderSettings.ts"
 import { isMerge, type IsValid, mergeRevisions } from "../../../config/stored/mergeRevisions.ts"
 import {
@@ -36,12 +37,14 @@ const joining = (values: Revision["values"], merge: Merge): ReadonlyArray<Record
   const made = revisionAfter(noRevision, { ...merge, author: "emqttd store prepare-join", settles: [], values })
   // Edits with the number 0 lose against each edit of the cluster.
   const revision = { ...withLineage({ ...made, number: 0 }, noRevision), number: 1 }
-  return values.size === 0 ? [] : [{ kind: revisionKind.name, key: revision.id, value: recordOf(revision) }]
+  return values.size === 0 ? [] : [{ kind: revisionKindName, key: revision.id, value: recordOf(revision) }]
 }
 
-/** The key is the id of the revision. */
-export const revisionKind = {
-  name: "settings_revision",
+export const revisionKindName = "settings_revision"
+
+/** The key is the id of the revision. The catalog says which values are secrets. */
+export const revisionKindOf = (catalog: Catalog) => ({
+  name: revisionKindName,
   title: "revisions of stored settings",
   since: "0.3.0",
   codec: { decode: revisionOf, encode: recordOf },
@@ -49,21 +52,22 @@ export const revisionKind = {
   join: {
     ...mergeByKey,
     kept: (rows, merge): ReadonlyArray<RecordRow> => merge ? joining(latestValuesIn(rows), merge) : [],
-    describe: (rows) => [...latestValuesIn(rows)].map(([key, value]) => `${key} = ${tomlValue(shownValue(key, value))}`)
+    describe: (rows) =>
+      [...latestValuesIn(rows)].map(([key, value]) => `${key} = ${tomlValue(shownValue(catalog, key, value))}`)
   },
   // Only old revisions are deleted. One that comes back loses against the latest.
   deletion: "expires",
   damage: "lock",
   // A secret becomes ********, which no node applies. So a restored node names the missing secrets.
-  backup: { withoutSecrets: (revision) => ({ ...revision, values: withoutSecrets(revision.values) }) },
+  backup: { withoutSecrets: (revision) => ({ ...revision, values: withoutSecrets(catalog, revision.values) }) },
   export: "warn",
   state: "settings"
-} satisfies RecordKind<Revision>
+} satisfies RecordKind<Revision>)
 
 /** Reads the store without a broker. The winner comes first. */
 export const readRevisions = Effect.fnUntraced(function* (reader: Pick<Engine, "readRecords">) {
   const revisions: Array<Revision> = []
-  yield* eachRecord(reader, revisionKind.name, loader(revisionOf, (revision) => revisions.push(revision)))
+  yield* eachRecord(reader, revisionKindName, loader(revisionOf, (revision) => revisions.push(revision)))
   return revisions.sort(winnerFirst)
 })
 
@@ -71,14 +75,17 @@ export const readLatestRevision = (reader: Pick<Engine, "readRecords">): Effect.
   Effect.map(readRevisions(reader), ([latest = noRevision]) => latest)
 
 export class Revisions extends ReplicatedRecords<Revision> {
+  readonly catalog: Catalog
   latest = noRevision
   readonly onAdded = new Signal()
   /** The results of `traced` for revisions whose parent has been deleted. */
   private readonly orphans = new WeakMap<Revision, Revision>()
 
   /** `stored` are the revisions that the store has. */
-  constructor(journal: RecordJournal, stored: ReadonlyArray<Revision>) {
-    super(journal, revisionKind, revisionKind.limit)
+  constructor(catalog: Catalog, journal: RecordJournal, stored: ReadonlyArray<Revision>) {
+    const kind = revisionKindOf(catalog)
+    super(journal, kind, kind.limit)
+    this.catalog = catalog
     for (const revision of stored) this.restore(revision.id, revision)
   }
 
@@ -145,7 +152,7 @@ export class Revisions extends ReplicatedRecords<Revision> {
       for (const head of unmerged) {
         const into = made.at(-1) ?? this.traced(latest)
         if (!this.heads(into).includes(head)) continue
-        made.push(yield* mergeRevisions(into, this.traced(head), yield* validator([into, head])))
+        made.push(yield* mergeRevisions(this.catalog, into, this.traced(head), yield* validator([into, head])))
       }
       return made
     })

@@ -3,9 +3,7 @@ import type { Effect } from "effect"
 import type { Uploads } from "../../../access/uploads/Uploads.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
-import type { LazyExtension } from "../../feature/Extension.ts"
 import type { Listeners } from "../../../broker/listener/Listeners.ts"
-import type { MessageRules } from "../../../features/messageRules/MessageRules.ts"
 import type { Sessions } from "../../../broker/session/Sessions.ts"
 import type { Engine } from "../../../store/Engine.ts"
 import type { Reloaded } from "../../node/api.ts"
@@ -14,7 +12,6 @@ import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
 export interface SettingsHost {
   readonly services: ConnectionServices
   readonly sessions: Sessions
-  readonly messageRules: LazyExtension<MessageRules>
   readonly listeners: Listeners
   readonly builtIn: { readonly uploads: Uploads }
   readonly clusteredNode: Pick<ClusteredNode, "guard"> | undefined

@@ -1,12 +1,12 @@
 // Finds the errors that decoding cannot see: in the files that settings name, and in the SQL of message rules. It
 // starts nothing and opens no connection. `emqttd check` uses it, and so does a node before it takes stored settings.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
-import { Effect, Result } from "effect"
+import { Effect } from "effect"
 import { existsSync } from "node:fs"
-import { checkSsoFiles } from "../../../features/sso/readSsoFiles.ts"
+import { declarationsOf } from "../../../config/Catalog.ts"
+import type { FileChecks } from "../../../config/SettingsDeclaration.ts"
 import { checkAuthenticators } from "../../../access/authentication/makeAuthenticators.ts"
 import { makeRulesReaderWith } from "../../../access/rules/makeRulesReader.ts"
-import { checkBridges } from "../../../features/bridges/remoteAccess.ts"
 import { databaseFiles } from "../../../config/database/databasesIn.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { encryptedListeners } from "../../../config/httpListeners.ts"
@@ -40,9 +40,6 @@ const errorsOf = <A, R>(
 ): Effect.Effect<ReadonlyArray<KeyError>, never, R> =>
   Effect.match(checked, { onFailure: ({ errors }) => errors.map((message) => ({ key, message })), onSuccess: () => [] })
 
-export const ssoFileErrors = ({ sso }: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
-  Effect.match(checkSsoFiles(sso), { onFailure: ({ key, message }) => [{ key, message }], onSuccess: () => [] })
-
 const acmeFileErrors = Effect.fnUntraced(function* ({ acme: { ca, domains, eabKey } }: Settings) {
   if (domains.length === 0) return []
   const checked = <A, R>(key: string, read: Effect.Effect<A, { readonly message: string }, R>) =>
@@ -70,36 +67,30 @@ export const certificateErrors = Effect.fnUntraced(function* (settings: Settings
   return [...errors, ...yield* acmeFileErrors(settings)]
 })
 
-/** Their code is loaded only if the settings have a message rule. */
-const ruleChecks = Effect.promise(() => import("../../../features/messageRules/checkRules.ts"))
+/** Runs one of the `fileChecks` of each feature that these settings need. */
+export const checkFeatures = Effect.fnUntraced(function* <A>(
+  settings: Settings,
+  run: (checks: FileChecks) => Effect.Effect<ReadonlyArray<A>> | undefined
+) {
+  const found: Array<A> = []
+  for (const { fileChecks } of declarationsOf(settings)) {
+    if (fileChecks?.isNeeded(settings) !== true) continue
+    const check = run(yield* Effect.promise(fileChecks.load))
+    if (check !== undefined) found.push(...yield* check)
+  }
+  return found
+})
 
-/** Each line begins with the key of its setting. */
-export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
-  settings.message_rules.length === 0
-    ? Effect.succeed([])
-    : Effect.flatMap(ruleChecks, ({ checkRules }) => checkRules(settings, { dataDir: settings.node.dataDir }))
+export const featureErrors = (settings: Settings, purpose: "apply" | "report") =>
+  checkFeatures(settings, ({ errors }) => errors?.(settings, purpose))
 
-/** Their code is loaded only if the settings have one. */
-export const kafkaSourceErrors = ({ kafka_sources }: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
-  kafka_sources.length === 0 ? Effect.succeed([]) : Effect.map(
-    Effect.promise(() => import("../../../features/kafka/source/checkSource.ts")),
-    ({ checkSource }) => kafka_sources.map(checkSource).flatMap((one) => Result.isFailure(one) ? one.failure : [])
-  )
-
-/** Their code is loaded only if the settings have a channel or a heartbeat. */
-export const channelFileErrors = (settings: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
-  settings.channels.length === 0 && settings.alerts.heartbeatUrl === "" ? Effect.succeed([]) : Effect.flatMap(
-    Effect.promise(() => import("../../../features/alerts/channels/checkChannels.ts")),
-    ({ checkChannels }) => checkChannels(settings)
-  )
-
-/** Warns of mistakes in TLS set-ups, of the files of secrets, bridges and databases, and of suspect message rules. */
+/** Warns of mistakes in TLS set-ups, of the files of secrets and databases, and of what the features find. */
 export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
   const ofTls = (yield* tlsFindings(settings)).filter(({ level }) => level === "warning")
     .map(({ message, setting }) => `${setting}: ${message}`)
-  const ofRules = settings.message_rules.length === 0 ? [] : yield* (yield* ruleChecks).lintRules(settings)
+  const ofFeatures = yield* checkFeatures(settings, ({ warnings }) => warnings?.(settings))
   const missing = databaseFiles(settings).filter(({ file }) => !existsSync(file))
     .map(({ file, key }) => `${key}: ${file} does not exist, so TLS to the database fails`)
   const ofSecrets = yield* secretFileWarnings(settings)
-  return [...ofTls, ...missing, ...ofSecrets, ...yield* checkBridges(settings.bridges), ...ofRules]
+  return [...ofTls, ...missing, ...ofSecrets, ...ofFeatures]
 })

@@ -1,11 +1,11 @@
 // Says what other settings would do to this node, as in "closes listener ws, disconnects 12 clients". A dry run
 // responds with this, and so does a change. It changes nothing.
-import { Effect, Equal, Record } from "effect"
+import { Effect, Equal } from "effect"
+import { declarationsOf, sectionsOf } from "../../../config/Catalog.ts"
 import { leastCapacity } from "../../../config/sections/queue.ts"
 import { changedForRestart } from "../../../config/changedSettings.ts"
 import { httpTable } from "../../../config/httpListeners.ts"
-import { bridgeZone, ruleZone } from "../../../config/sessionIds.ts"
-import { type ListenerSettings, sections, type Settings } from "../../../config/Settings.ts"
+import type { ListenerSettings, Settings } from "../../../config/Settings.ts"
 import { valueAt } from "../../../config/SettingsSource.ts"
 import { isLive, type Named, type Section } from "../../../config/table.ts"
 import { zonedSettings } from "../../../config/zonedSettings.ts"
@@ -19,6 +19,18 @@ import { keptAt } from "../../../broker/stream/log/StreamLog.ts"
 import type { Foreseen } from "../../node/api.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
+interface Losses {
+  /** Says which data of a feature the settings `next` would delete on this node. */
+  readonly foreseeLosses: (host: SettingsHost, next: Settings) => Iterable<string>
+}
+
+declare module "../../../config/SettingsDeclaration.ts" {
+  interface SettingsDeclaration {
+    /** Its `isNeeded` gets the settings in force. */
+    readonly losses?: LazyCode<Losses>
+  }
+}
+
 const clients = (count: number): string => counted(count, "client")
 
 const addressOf = ({ address, port }: Pick<ListenerSettings, "address" | "port">): string =>
@@ -31,15 +43,17 @@ export const foreseeEffects = Effect.fnUntraced(function* (host: SettingsHost, g
     status === "running" && !next.listeners.some((one) => one.name === name && one.enabled)
   )
   const revoked = yield* host.countRevoked(next)
+  const needed = declarationsOf(former).flatMap(({ losses }) => losses?.isNeeded(former) ? [losses] : [])
+  const ofFeatures = yield* Effect.forEach(needed, ({ load }) => Effect.promise(load))
   const effects = [
     ...closing.map(({ connections, name }) => `closes listener ${name}, disconnects ${clients(connections)}`),
     ...ofListeners("listener", former.listeners, next.listeners),
     ...ofHttp(former, next),
-    ...Record.toEntries(sections).flatMap(([table, section]) =>
+    ...sectionsOf(next).flatMap(([table, section]) =>
       table === "listeners" || table === "http_listeners" ? [] : ofTable(table, section, former[table], next[table])
     ),
     ...(revoked === 0 ? [] : [`disconnects ${clients(revoked)} that may not connect any more`]),
-    ...yield* inSlices(host.services.scheduler, () => foreseeLosses(host, next))
+    ...yield* inSlices(host.services.scheduler, () => foreseeLosses(host, next, ofFeatures))
   ]
   return {
     effects,
@@ -97,16 +111,20 @@ interface Amount {
 }
 
 /** Returns no line if there is no message. */
-const lineOf = (amounts: ReadonlyArray<Amount>, line: (amount: string) => string): ReadonlyArray<string> => {
+export const lineOf = (amounts: ReadonlyArray<Amount>, line: (amount: string) => string): ReadonlyArray<string> => {
   const sum = (field: keyof Amount) => sumOf(amounts, (one) => one[field])
   return sum("messages") === 0 ? [] : [line(`${counted(sum("messages"), "message")} (${bytesText(sum("bytes"))})`)]
 }
 
 /** Says which data of this node other settings would delete, and how much. It reads only figures that are in memory. */
-function* foreseeLosses(host: SettingsHost, next: Settings): Work<ReadonlyArray<string>> {
+function* foreseeLosses(
+  host: SettingsHost,
+  next: Settings,
+  ofFeatures: ReadonlyArray<Losses>
+): Work<ReadonlyArray<string>> {
   return [
     ...ofStreams(host, next),
-    ...ofBridgesAndRules(host, next),
+    ...ofFeatures.flatMap((one) => [...one.foreseeLosses(host, next)]),
     ...yield* ofQueues(host, next),
     ...yield* ofRetained(host, next)
   ]
@@ -147,35 +165,13 @@ function* ofStreams({ services: { streams } }: SettingsHost, next: Settings) {
   }
 }
 
-function* ofBridgesAndRules({ currentSettings: former, messageRules, sessions }: SettingsHost, next: Settings) {
-  const queued = (zone: string) =>
-    [...sessions.ofBridgesAndRules()].filter(({ services }) => services.zone === zone)
-      .map((session) => ({ messages: session.pending, bytes: queuedBytesOf(session) }))
-  const removed = (zone: string, owner: string) =>
-    lineOf(queued(zone), (amount) => `deletes ${amount} in the queue of ${owner} after 7 days, unless it returns`)
-  for (const { name, topics } of former.bridges) {
-    const after = next.bridges.find((one) => one.name === name)
-    if (after === undefined) yield* removed(bridgeZone(name), `bridge ${name}`)
-    else if (topics.some((one) => one.direction !== "in" && !after.topics.some(Equal.equals(one)))) {
-      yield* lineOf(
-        queued(bridgeZone(name)),
-        (amount) =>
-          `deletes up to ${amount} in the queue of bridge ${name}, if they match no topic or exceed its max_age`
-      )
-    }
-  }
-  for (const { name, setAsideBytes, setAsideMessages } of former.message_rules) {
-    const after = next.message_rules.find((one) => one.name === name)
-    if (after === undefined) yield* removed(ruleZone(name), `message rule ${name}`)
-    else if (after.setAsideMessages < setAsideMessages || after.setAsideBytes < setAsideBytes) {
-      const count = messageRules.current?.deadLetters.count(name) ?? 0
-      const most = after.setAsideBytes < setAsideBytes ? count : count - after.setAsideMessages
-      if (most > 0) {
-        yield `deletes up to ${counted(most, "dead letter")} of message rule ${name} when the next one comes`
-      }
-    }
-  }
-}
+/** What waits in each of the broker's own sessions of this zone. */
+export const queuedIn = ({ sessions }: SettingsHost, zone: string): ReadonlyArray<Amount> =>
+  [...sessions.ofBridgesAndRules()].filter(({ services }) => services.zone === zone)
+    .map((session) => ({ messages: session.pending, bytes: queuedBytesOf(session) }))
+
+export const removedQueue = (host: SettingsHost, zone: string, owner: string): ReadonlyArray<string> =>
+  lineOf(queuedIn(host, zone), (amount) => `deletes ${amount} in the queue of ${owner} after 7 days, unless it returns`)
 
 function* ofQueues(host: SettingsHost, next: Settings): Work<ReadonlyArray<string>> {
   const { currentSettings: former, services: { memory }, sessions } = host

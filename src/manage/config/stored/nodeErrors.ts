@@ -1,5 +1,6 @@
 // Finds out whether this node can apply settings, without changing anything: it reads their files and tries their ports.
 import { Effect, type Scope } from "effect"
+import { type Catalog, catalogOf } from "../../../config/Catalog.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { enabledHttpListeners, httpTable } from "../../../config/httpListeners.ts"
 import { clusterListensOn } from "../../../config/nodeAddresses.ts"
@@ -10,14 +11,7 @@ import { settingAt } from "../../../config/stored/keys.ts"
 import { unixPath } from "../../../base/platform/hostPort.ts"
 import { tcp } from "../../../base/platform/runtimeTcp.ts"
 import { hostPort, type TcpHandlers } from "../../../base/platform/Tcp.ts"
-import {
-  accessErrors,
-  certificateErrors,
-  channelFileErrors,
-  kafkaSourceErrors,
-  messageRuleErrors,
-  ssoFileErrors
-} from "./fileErrors.ts"
+import { accessErrors, certificateErrors, featureErrors } from "./fileErrors.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
 /** The ports that this process has open. A listener may take over a port from another one of its kind. */
@@ -41,36 +35,17 @@ export const nodeErrors = Effect.fnUntraced(function* (
   open?: OpenPorts
 ): Effect.fn.Return<ReadonlyArray<KeyError>> {
   return [
-    ...(yield* accessErrors(settings)).map(atOwnSetting),
+    ...(yield* accessErrors(settings)).map((error) => atOwnSetting(catalogOf(settings), error)),
     ...yield* certificateErrors(settings),
-    ...yield* ssoFileErrors(settings),
-    ...(yield* messageRuleErrors(settings)).map(errorOfLine),
-    ...yield* kafkaSourceErrors(settings),
-    ...yield* channelFileErrors(withStoredChannels(settings)),
+    ...(yield* featureErrors(settings, "apply")).map(({ key, message }) => ({ key, message })),
     ...(open === undefined ? [] : yield* portErrors(settings, open))
   ]
 })
 
 /** The error of an authenticator may be about a named table. A form shows it at that field. */
-const atOwnSetting = (error: KeyError): KeyError => {
+const atOwnSetting = (catalog: Catalog, error: KeyError): KeyError => {
   const [, key = "", message = ""] = /^(\w+\.[\w-]+\.\w+): (.*)$/s.exec(error.message) ?? []
-  return settingAt(key) === undefined ? error : { key, message }
-}
-
-/** A broken channel of the file is an alert, and must not keep stored settings from applying. Stored ones have limits. */
-const withStoredChannels = (settings: Settings): Settings => ({
-  ...settings,
-  alerts: { ...settings.alerts, heartbeatUrl: "" },
-  channels: settings.channels.filter((channel) => "dialLimits" in channel)
-})
-
-/** Splits "message_rules.a.sql:1:8: expected FROM" into its key and "line 1, column 8: expected FROM". */
-const errorOfLine = (whole: string): KeyError => {
-  const [, key = "", line, column, message = whole] = /^([^:]*)(?::(\d+):(\d+))?: (.*)$/s.exec(whole) ?? []
-  // The error of a rule may begin with the key of its sink that causes it.
-  const [, ofSink, rest = ""] = /^(sinks\.[\w-]+\.\w+):? (.*)$/s.exec(message) ?? []
-  if (ofSink !== undefined) return { key: ofSink, message: rest }
-  return { key, message: line === undefined ? message : `line ${line}, column ${column}: ${message}` }
+  return settingAt(catalog, key) === undefined ? error : { key, message }
 }
 
 const turnAway: TcpHandlers<void> = { open: (socket) => socket.destroy(), data() {}, drain() {}, close() {} }

@@ -3,6 +3,7 @@
 // Stored settings never keep a node from starting. If a table that limits access is left out, the listeners
 // that it guards stay closed.
 import { Effect, Result } from "effect"
+import { catalogOf } from "../../../config/Catalog.ts"
 import { changeErrors } from "../../../config/guard/changeErrors.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { httpTable } from "../../../config/httpListeners.ts"
@@ -97,12 +98,13 @@ export const usableSettings = Effect.fnUntraced(function* (
 const workingTables = Effect.fnUntraced(function* (base: LoadedSettings, values: StoredValues, check: Check) {
   const ofBase = new Set((yield* check(base.settings)).map(errorLine))
   const added: Check = (next) => Effect.map(check(next), (all) => all.filter((one) => !ofBase.has(errorLine(one))))
-  let leftOut = [...new Set([...values.keys()].map(tableOf))]
+  const catalog = catalogOf(base.settings)
+  let leftOut = [...new Set([...values.keys()].map((key) => tableOf(catalog, key)))]
   let loaded = base
   const add = (tables: ReadonlyArray<string>): Effect.Effect<void> =>
     Effect.suspend(() => {
       const others = leftOut.filter((table) => !tables.includes(table))
-      const tried = new Map([...values].filter(([key]) => !others.includes(tableOf(key))))
+      const tried = new Map([...values].filter(([key]) => !others.includes(tableOf(catalog, key))))
       const half = tables.length >> 1
       return Effect.matchEffect(checkedSettings(base, tried, added), {
         onSuccess: (working) => Effect.sync(() => void ([loaded, leftOut] = [working, others])),

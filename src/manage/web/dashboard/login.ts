@@ -10,8 +10,9 @@ import {
   type NewLogin,
   principalNameOf
 } from "../../../access/accounts/Logins.ts"
+import { declarationsOf } from "../../../config/Catalog.ts"
 import { channelForms } from "../../../features/alerts/settings/channels.ts"
-import { sinkDeclarations } from "../../../config/sections/declarations.ts"
+import { sinkTypesIn } from "../../../features/messageRules/settings/sinks.ts"
 import type { SinkForm } from "../../../features/messageRules/settings/sinkType.ts"
 import { hasDashboardClient } from "../../../features/sso/settings/sso.ts"
 import type { Settings } from "../../../config/Settings.ts"
@@ -198,7 +199,10 @@ export const describeLogin = async (
       anonymous: links.includes("anonymous") ? access.anonymous : null,
       paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""])),
       channels: Record.map(channelForms, ({ needed }) => needed),
-      sinks: Record.map(sinkDeclarations, ({ form, tables }) => ({ ...form, hasTables: tables !== undefined }))
+      sinks: Record.map(
+        sinkTypesIn(declarationsOf(settings())),
+        ({ form, tables }) => ({ ...form, hasTables: tables !== undefined })
+      )
     }
     : {
       ...own,

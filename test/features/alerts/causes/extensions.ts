@@ -3,9 +3,10 @@ import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { bridgeDown, bridgeQueueNearlyFull } from "../../../../src/features/bridges/alerts.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../../src/features/bridges/settings/bridges.ts"
-import { messageRuleDefaults } from "../../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../../src/features/messageRules/settings/sinks.ts"
-import type { MessageRuleSettings } from "../../../../src/config/Settings.ts"
+import {
+  messageRuleDefaults,
+  type MessageRuleSettings
+} from "../../../../src/features/messageRules/settings/messageRules.ts"
 import {
   deadLetters,
   messageRuleFaulty,
@@ -13,6 +14,7 @@ import {
   sinkFailing
 } from "../../../../src/features/messageRules/alerts.ts"
 import { pluginDown } from "../../../../src/features/plugins/alerts.ts"
+import { sinkDefaults } from "../../../support/sinkDefaults.ts"
 import { openInbox } from "../channels/Inbox.ts"
 import { adminCall } from "../../../support/adminCall.ts"
 import { freePort } from "../../../support/freePort.ts"

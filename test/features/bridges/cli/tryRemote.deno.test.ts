@@ -2,10 +2,10 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
 import { afterAll } from "vitest"
+import { defaultSettings } from "../../../../src/app/settings/catalog.ts"
 import { adviceFor } from "../../../../src/features/bridges/dryRun/stepText.ts"
 import { type DryRun, type Step, tryRemote } from "../../../../src/features/bridges/dryRun/tryRemote.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../../src/features/bridges/settings/bridges.ts"
-import { defaultSettings } from "../../../../src/config/Settings.ts"
 import { plainTls } from "../../../base/platform/Dialed.ts"
 import { type Accepted, RemoteServers } from "../../../base/platform/RemoteServers.ts"
 

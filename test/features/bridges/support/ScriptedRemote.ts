@@ -1,7 +1,8 @@
 // A broker with one bridge, whose remote broker the test plays packet by packet. Both end with the test.
 import type { IConnackPacket } from "mqtt-packet"
 import { onTestFinished } from "vitest"
-import type { BridgeSettings, BridgeTopic, Settings } from "../../../../src/config/Settings.ts"
+import type { Settings } from "../../../../src/config/Settings.ts"
+import type { BridgeSettings, BridgeTopic } from "../../../../src/features/bridges/settings/bridges.ts"
 import { type Accepted, RemoteServers } from "../../../base/platform/RemoteServers.ts"
 import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
 import { eventually } from "../../../support/eventually.ts"

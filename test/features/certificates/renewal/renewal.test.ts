@@ -11,6 +11,7 @@ import { connect } from "node:tls"
 import type { TestContext } from "vitest"
 import { readUpload } from "../../../../src/access/uploads/Upload.ts"
 import { maxUploads } from "../../../../src/access/uploads/Uploads.ts"
+import { defaultSettings } from "../../../../src/app/settings/catalog.ts"
 import {
   begun,
   expectsChallenge,
@@ -21,7 +22,7 @@ import {
 } from "../../../../src/features/certificates/renewal/Attempts.ts"
 import { filesFolder } from "../../../../src/config/guard/filesFolder.ts"
 import type { AcmeSettings } from "../../../../src/config/sections/acme.ts"
-import { defaultListener, defaultSettings } from "../../../../src/config/Settings.ts"
+import { defaultListener } from "../../../../src/config/Settings.ts"
 import { issueCertificate } from "../../../../src/features/certificates/issueCertificate.ts"
 import { makeCa, makeCertificate } from "../../../../src/broker/listener/certificates/makeCertificate.ts"
 import {

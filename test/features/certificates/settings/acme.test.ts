@@ -1,7 +1,7 @@
 // The checks of `[acme]` that need several settings. No broker starts here.
 import { assert, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings } from "../../../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../../../src/app/settings/catalog.ts"
 import { parseSettings } from "../../../../src/config/parseSettings.ts"
 
 const keysWithErrors = (text: string): ReadonlyArray<string> =>

@@ -1,4 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
+import { catalog } from "../../../../src/app/settings/catalog.ts"
 import { Conversion } from "../../../../src/features/compat/import/Conversion.ts"
 import { convertEmq } from "../../../../src/features/compat/import/convertEmq.ts"
 import {
@@ -11,7 +12,7 @@ import { hocon, read } from "./converted.ts"
 
 const releases = new Map([["emqttd.config", 1], ["emq.conf", 2], ["emqx.conf", 5]])
 const converted = (file: string, lines: ReadonlyArray<FlatSetting>, release = releases.get(file) ?? 0) =>
-  read(convertEmq(lines, { release, etc: "etc", find: (path) => path }, new Conversion(file)).toToml())
+  read(convertEmq(lines, { release, etc: "etc", find: (path) => path }, new Conversion(catalog, file)).toToml())
 
 describe("settings of the original and its successors", () => {
   it("emq.conf", () => {

@@ -1,5 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { catalog } from "../../../../src/app/settings/catalog.ts"
 import { Conversion } from "../../../../src/features/compat/import/Conversion.ts"
 import { convertRules } from "../../../../src/features/compat/import/emqx/convertRules.ts"
 import { Section } from "../../../../src/features/compat/import/emqx/Section.ts"
@@ -7,7 +8,7 @@ import { ensureStart } from "../../../../src/features/compat/import/importSettin
 import { hocon, read } from "./converted.ts"
 
 const emqx = async (...lines: ReadonlyArray<string>) => {
-  const to = new Conversion("emqx.conf")
+  const to = new Conversion(catalog, "emqx.conf")
   convertRules(to, new Section(hocon(lines.join("\n")), ""))
   return read((await Effect.runPromise(ensureStart(to))).toToml())
 }

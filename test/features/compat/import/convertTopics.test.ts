@@ -3,6 +3,7 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { afterAll, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { readFileSync } from "node:fs"
+import { catalog } from "../../../../src/app/settings/catalog.ts"
 import { importSettings } from "../../../../src/features/compat/import/importSettings.ts"
 import { ImportFolder, read } from "./converted.ts"
 
@@ -11,7 +12,7 @@ afterAll(() => folder.remove())
 
 const imported = async (name: string, text: string) => {
   const file = folder.write(name, text)
-  await Effect.runPromise(Effect.provide(importSettings(file, `${file}.toml`), NodeFileSystem.layer))
+  await Effect.runPromise(Effect.provide(importSettings(catalog, file, `${file}.toml`), NodeFileSystem.layer))
   const { notes, tree } = read(readFileSync(`${file}.toml`, "utf8"))
   return { tree, notes: notes.join("\n") }
 }

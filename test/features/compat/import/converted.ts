@@ -6,13 +6,13 @@ import * as Toml from "effect/encoding/Toml"
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
+import { catalog, decodeSettings } from "../../../../src/app/settings/catalog.ts"
 import { Conversion } from "../../../../src/features/compat/import/Conversion.ts"
 import { HoconError, type HoconTable, parseHocon } from "../../../../src/features/compat/import/emqx/parseHocon.ts"
 import { importSettings } from "../../../../src/features/compat/import/importSettings.ts"
 import { mosquittoLines } from "../../../../src/features/compat/import/mosquitto/Options.ts"
 import { convertMosquitto } from "../../../../src/features/compat/import/mosquitto/readMosquitto.ts"
 import type { Machine } from "../../../../src/features/compat/import/mosquitto/sectionsOf.ts"
-import { decodeSettings } from "../../../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../../../src/config/parseSettings.ts"
 import { EmqttdProcess, run } from "../../../cli/EmqttdProcess.ts"
 
@@ -31,7 +31,8 @@ export const hocon = (text: string): HoconTable => {
 
 export const mosquittoOn = (machine: Partial<Machine>, lines: ReadonlyArray<string>) => {
   const whole: Machine = { hostName: "barn", hasIpv6: true, dynamicSecurity: new Map(), ...machine }
-  const toml = convertMosquitto(mosquittoLines("m.conf", lines.join("\n")), whole, new Conversion("m.conf")).toToml()
+  const toml = convertMosquitto(mosquittoLines("m.conf", lines.join("\n")), whole, new Conversion(catalog, "m.conf"))
+    .toToml()
   const { notes, tree } = read(toml)
   const isOfDefault = (note: string) => /[:,] without \w+ {2}\(/.test(note)
   return { toml, tree, notes: notes.filter((note) => !isOfDefault(note)), defaults: notes.filter(isOfDefault) }
@@ -47,7 +48,7 @@ export const importFiles = async (files: Record<string, string>, given?: ImportF
     const [file = ""] = Object.entries(files).map(([name, text]) => folder.write(name, text))
     let toml = ""
     await Effect.runPromise(
-      importSettings(file, undefined).pipe(
+      importSettings(catalog, file, undefined).pipe(
         Effect.provideService(Console.Console, { ...console, log: (text) => void (toml = text) }),
         Effect.provide(NodeFileSystem.layer)
       )

@@ -1,9 +1,9 @@
 // docs/reference/import-keys.md is made from the tables of the import. Run this file with --update after a change of them.
 import { assert, expect, it } from "@effect/vitest"
+import { catalog } from "../../../../src/app/settings/catalog.ts"
 import { brokerKeys, listenerKeys } from "../../../../src/features/compat/import/emqx/keys.ts"
 import type { KeyTable } from "../../../../src/features/compat/import/KeyTable.ts"
 import { bridgeOptions, brokerOptions, listenerOptions } from "../../../../src/features/compat/import/mosquitto/keys.ts"
-import { knownKeys } from "../../../../src/config/SettingsSchema.ts"
 
 const code = (words: string) => words.split(/\s+/).map((word) => `\`${word}\``).join(" ")
 
@@ -62,7 +62,7 @@ it("no row hides another, and each setting of a row exists", () => {
     for (const row of table.rows) {
       for (const key of row.keys.split(/\s+/)) assert.strictEqual(table.find(key), row, key)
       const [key, section = "listeners.*"] = row.text.split(".").toReversed()
-      if (row.read !== undefined) assert.include(knownKeys.get(section) ?? [], key)
+      if (row.read !== undefined) assert.include(catalog.knownKeys.get(section) ?? [], key)
     }
   }
 })

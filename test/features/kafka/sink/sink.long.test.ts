@@ -2,10 +2,10 @@
 import { Effect, Redacted } from "effect"
 import { randomBytes, randomUUID } from "node:crypto"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { sinkDefaults } from "../../../../src/features/messageRules/settings/sinks.ts"
 import { trySink } from "../../../../src/features/messageRules/dryRun/sink/handlers.ts"
 import type { ValueMap } from "../../../../src/features/messageRules/sql/Value.ts"
 import { compressions, isAvailable } from "../../../../src/features/kafka/client/recordBatch.ts"
+import { sinkDefaults } from "../../../support/sinkDefaults.ts"
 import {
   type GivenSink,
   publishAtOnce,

@@ -4,13 +4,13 @@ import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, assert, beforeAll, describe, it } from "vitest"
 import { messageRuleDefaults } from "../../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../../src/features/messageRules/settings/sinks.ts"
 import { storeFailure } from "../../../../src/store/Engine.ts"
 import { BrokerCluster } from "../../../cluster/BrokerCluster.ts"
 import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { startInnerBroker } from "../../../support/innerBroker.ts"
 import { Kafka, kafkaStartMillis, kafkaUsers, missingKafka } from "../../../support/Kafka.ts"
+import { sinkDefaults } from "../../../support/sinkDefaults.ts"
 import {
   alertsOf,
   beforeCommits,

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Redacted, Result } from "effect"
 import { readFileSync } from "node:fs"
-import { decodeSettings } from "../../../../src/config/decodeSettings.ts"
+import { decodeSettings } from "../../../../src/app/settings/catalog.ts"
 import { parseSettings } from "../../../../src/config/parseSettings.ts"
 import { checkRules } from "../../../../src/features/messageRules/checkRules.ts"
 import { eventually } from "../../../support/eventually.ts"

@@ -1,9 +1,7 @@
 // The dry run of a sink, and the proposed table, with real servers. Each connection has limits, as it has in the API.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { sinkDeclarations } from "../../../../src/config/sections/declarations.ts"
 import { outbound } from "../../../../src/config/sections/outbound.ts"
-import { sinkDefaults } from "../../../../src/features/messageRules/settings/sinks.ts"
 import { trySink } from "../../../../src/features/messageRules/dryRun/sink/handlers.ts"
 import { openSink } from "../../../../src/features/messageRules/openSink.ts"
 import { proposeTable } from "../../../../src/features/messageRules/sinks/sql/proposeTable.ts"
@@ -16,6 +14,7 @@ import { mariaDb, mysql, type MysqlProduct, MysqlServer } from "../../../support
 import { missingPostgres, PostgresServer } from "../../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../../support/RedisServer.ts"
 import { isReleaseCheck } from "../../../support/releaseCheck.ts"
+import { sinkDeclarations, sinkDefaults } from "../../../support/sinkDefaults.ts"
 import { type GivenSink, writeOnce } from "./withSink.ts"
 
 const dialLimits = { ...outbound.defaults, allow: ["127.0.0.1"], ownPorts: [] }

@@ -1,14 +1,18 @@
 // Opens a sink for a test: alone, or behind rules in a real broker.
 import { Effect, Exit, Result, Scope } from "effect"
-import { messageRuleDefaults } from "../../../../src/features/messageRules/settings/messageRules.ts"
-import { sinkDefaults } from "../../../../src/features/messageRules/settings/sinks.ts"
-import { defaultSettings, type MessageRuleSettings, type SinkSettings } from "../../../../src/config/Settings.ts"
+import { defaultSettings } from "../../../../src/app/settings/catalog.ts"
+import {
+  messageRuleDefaults,
+  type MessageRuleSettings
+} from "../../../../src/features/messageRules/settings/messageRules.ts"
+import type { SinkSettings } from "../../../../src/features/messageRules/settings/sinks.ts"
 import type { Envelope } from "../../../../src/features/messageRules/Envelope.ts"
 import { openSink } from "../../../../src/features/messageRules/openSink.ts"
 import type { RuleStatus } from "../../../../src/features/messageRules/RuleStatus.ts"
 import { fullReason, type SinkFailed } from "../../../../src/features/messageRules/Sink.ts"
 import type { ValueMap } from "../../../../src/features/messageRules/sql/Value.ts"
 import { DurableBroker } from "../../../support/durableBroker.ts"
+import { sinkDefaults } from "../../../support/sinkDefaults.ts"
 
 export type GivenSink = Partial<SinkSettings> & Pick<SinkSettings, "type">
 

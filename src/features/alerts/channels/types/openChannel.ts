@@ -1,7 +1,7 @@
 // Opens a channel of the settings: it reads the secrets and the CA, and opens no connection. The code of each type is
 // loaded when the first channel needs it.
 import { Effect, type Scope } from "effect"
-import type { ChannelSettings, ChannelType } from "../../../../config/Settings.ts"
+import type { ChannelSettings, ChannelType } from "../../settings/channels.ts"
 import type { Channel, ChannelFailed, ChannelHost } from "../Channel.ts"
 import { type OpenChannel, readChannel } from "./readChannel.ts"
 

@@ -4,10 +4,10 @@ import { Effect, Redacted, type Scope } from "effect"
 import { readPem } from "../../../../access/readText.ts"
 import { channelUrlErrors } from "../../settings/channelErrors.ts"
 import { readSecret, type Secret } from "../../../../config/Secret.ts"
-import type { ChannelSettings } from "../../../../config/Settings.ts"
 import { headersOf } from "../../../../config/webSecrets.ts"
 import { type Header, isValidHeader } from "../../../../base/platform/outbound/httpExchange.ts"
 import { pemBlocks } from "../../../../base/platform/pem.ts"
+import type { ChannelSettings } from "../../settings/channels.ts"
 import { type Channel, ChannelFailed, type ChannelHost } from "../Channel.ts"
 
 /** The settings of a channel, with its secrets in plain text. */

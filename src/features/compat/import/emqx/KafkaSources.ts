@@ -1,7 +1,7 @@
 // Converts the consumer sources of EMQX for Kafka. A source of emqttd publishes by itself, so it takes the place of a
 // rule that only republishes. Plain code without I/O.
-import type { Expression, Statement } from "../../../messageRules/sql/Syntax.ts"
 import { InputError } from "../../../../base/std/InputError.ts"
+import type { Expression, Statement } from "../../../messageRules/sql/index.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type Action, isEnabled, payloadChange } from "./Action.ts"
 import { connectorTuning, kafkaConnectionOf, loginChange, takeKeys } from "./convertKafka.ts"

@@ -1,6 +1,6 @@
 // Changes the SQL of a message rule of EMQX where emqttd needs other words for the same effect. All other text stays as
 // it is. Each function takes SQL that `parseRule` accepts. Pure.
-import { type Token, tokensOf } from "../../../messageRules/sql/tokens.ts"
+import { type Token, tokensOf } from "../../../messageRules/sql/index.ts"
 
 type Edit = readonly [from: number, to: number, text: string]
 

@@ -1,7 +1,7 @@
 // Tries the draft of a sink.
 import { Effect } from "effect"
-import type { SinkSettings } from "../../../../config/Settings.ts"
 import { openSink } from "../../openSink.ts"
+import type { SinkSettings } from "../../settings/sinks.ts"
 import { fullReason, type SinkFailed, type SinkHost } from "../../Sink.ts"
 import type { TemplateInvalid } from "../../template.ts"
 import { type Handlers, logChange } from "../../../../manage/server/Handlers.ts"

@@ -1,0 +1,39 @@
+// What other features use of message rules: the contract of a sink, templates, values and dead letters.
+export type { DeadLetters, RefusedResult } from "./DeadLetters.ts"
+export { type Envelope, hasBytes, labelOf, templateFields } from "./Envelope.ts"
+export {
+  type Keep,
+  type OpenSink,
+  SinkFailed,
+  sinkFailed,
+  type SinkHost,
+  type SinkRefusal,
+  type Verdict,
+  wrongSetting
+} from "./Sink.ts"
+export { exactText, filledRaw } from "./sinks/filledRaw.ts"
+export { Unfit } from "./sinks/writeFitting.ts"
+export type { Statement } from "./sql/Syntax.ts"
+export {
+  bytesOf,
+  isList,
+  jsonOf,
+  newMap,
+  partOf,
+  textOf,
+  textOfBytes,
+  textOrBytes,
+  type Value,
+  type ValueMap
+} from "./sql/Value.ts"
+export {
+  filled,
+  filledBytes,
+  filledText,
+  invalidTemplate,
+  isJsonTemplate,
+  type Parsed,
+  parseTemplate,
+  type Template,
+  valueAt
+} from "./template.ts"

@@ -1,3 +1,0 @@
-import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
-
-export const settings: SettingsDeclaration = {}
