@@ -5,7 +5,7 @@
 FROM debian:bookworm-slim
 
 ARG BINARY=dist/emqttd
-ARG VERSION=0.4.0
+ARG VERSION=0.5.0
 
 LABEL org.opencontainers.image.title="emqttd" \
       org.opencontainers.image.description="MQTT broker, versions 3.1, 3.1.1 and 5" \

@@ -6,10 +6,10 @@ import * as path from "node:path"
 import { cacheFolder } from "../../test/support/serverProcess.ts"
 import { projectRoot } from "./brokers.ts"
 
-/** 0.3.0. Set it to the new commit after each release. */
-export const lastReleaseCommit = "c9556edf"
+/** 0.4.0. Set it to the new commit after each release. */
+export const lastReleaseCommit = "963614f6"
 /** The release before it. A cluster refuses its nodes. */
-const olderReleaseCommit = "e6fc523"
+const olderReleaseCommit = "c9556edf"
 
 export const lastRelease = (): string => executableOf(lastReleaseCommit)
 

@@ -5,8 +5,6 @@ import type { Installation } from "./Installation.ts"
 export const beginOn = async ({ cluster, credentials, diary, plant }: Installation, former: string): Promise<void> => {
   diary.step("three nodes begin on the former release")
   await cluster.start(former)
-  // The default of 0.3.0 holds the messages of only some seconds.
-  await cluster.set({ "queue.capacity": "100000" })
   await credentials.requireCertificates()
   await plant.add("", ofOperator)
 }
@@ -18,7 +16,6 @@ export const upgrade = async ({ cluster, diary, plant }: Installation): Promise<
     await cluster.start()
     await plant.served()
   }
-  await cluster.ctl(["config", "unset", "queue.capacity"])
 }
 
 export const switchOn = async ({ backups, cluster, diary, kafka, mailbox, people, plant }: Installation) => {

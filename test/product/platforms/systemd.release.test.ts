@@ -101,7 +101,7 @@ describe.each(formats)("the .$format under systemd", canEnclose, ({ format, inst
     await run(`${remove}; dpkg -P emqttd; rm -rf /var/lib/emqttd`)
   })
 
-  it("replaces the long settings file of the last release if nobody has edited it", async () => {
+  it("has the short settings file after an upgrade if nobody has edited it", async () => {
     await run(`${install} ${former}; ${install} ${next}`)
     assert.strictEqual(await run(`cat ${settings}`), shortSettings)
     await run(`${remove}; dpkg -P emqttd; rm -rf /var/lib/emqttd`)
@@ -121,7 +121,7 @@ describe.each(formats)("the .$format under systemd", canEnclose, ({ format, inst
   it("upgrades the last release under load, asks nothing, and keeps an edited settings file", async () => {
     await run(`${install} ${former}; systemctl stop emqttd
       echo ${login.password} | emqttd init --user ${login.username} --hosts localhost
-      sed -i 's/^#max_inflight = .*/max_inflight = 17/' ${settings}; systemctl start emqttd`)
+      printf '[session]\\nmax_inflight = 17\\n' >>${settings}; systemctl start emqttd`)
     const edited = await run(`cat ${settings}`)
     await losesNothing(enclosure, () => run(`${install} ${next}`))
     assert.strictEqual(await runningVersion(), `emqttd ${packageJson.version}`)
