@@ -1545,7 +1545,7 @@ export interface BrokerSettings {
     readonly token?: string | undefined
     /** A file with the token, instead of token. Later starts do not need the file. */
     readonly token_file?: string | undefined
-    /** Has no effect, so remove it. A rolling upgrade needs release 0.3.0 on all nodes. */
+    /** Has no effect, so remove it. */
     readonly allow_protocol_1?: boolean | undefined
     /** TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one checks it with ca. SIGHUP reads the files again, for new links. */
     readonly tls?: boolean | undefined

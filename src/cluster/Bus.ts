@@ -7,7 +7,7 @@
 
 /**
  * The byte after the length of a frame. Each kind belongs to one part. A peer ignores unknown kinds, so that versions
- * can mix.
+ * can mix. Release 0.4.0 can still send 0xb8, 0xc8, 0xd8 and the free numbers in 0x40 to 0x5c and 0x88 to 0x8c.
  */
 export const FrameKind = {
   /** Links.ts: handshake, credit, heartbeat. 0x00 to 0x0f */
@@ -58,25 +58,14 @@ export const FrameKind = {
   Overtake: 0xaa,
   OvertakeResponse: 0xab,
   /** QueueRelay.ts: the queues of shared groups. 0xb8 to 0xbf */
-  /** Only for previous/announcements.ts, as `TakesDelayed` and `TakesRequests`. */
-  HasGroupQueues: 0xb8,
   GroupOffer: 0xb9,
   GroupGrant: 0xba,
   GroupLoad: 0xbb,
-  /** Moves of sessions. Claims, announcements, questions and searches are only for previous/. 0x40 to 0x5f */
-  Claim: 0x40,
-  ClaimResponse: 0x41,
-  Yield: 0x42,
+  /** Moves of sessions. 0x40 to 0x5f */
   SessionPart: 0x43,
   SessionTaken: 0x44,
-  Announce: 0x45,
-  Release: 0x46,
-  Settled: 0x47,
   Barrier: 0x48,
   BarrierPassed: 0x49,
-  Question: 0x4a,
-  QuestionResponse: 0x4b,
-  AllAnnounced: 0x4c,
   SessionEnded: 0x4d,
   Offer: 0x4e,
   OfferRefused: 0x4f,
@@ -88,14 +77,6 @@ export const FrameKind = {
   ConnectionsQuestion: 0x55,
   ConnectionsResponse: 0x56,
   Wills: 0x57,
-  /** A claim that only the holder of the client id responds to. */
-  Search: 0x58,
-  /** The response to a search while the session is between two nodes. */
-  SearchAgain: 0x59,
-  /** A node asks this before an order closes a connection. The next two kinds are the responses. */
-  AskWanted: 0x5a,
-  SessionWanted: 0x5b,
-  SessionUnwanted: 0x5c,
   /** Polls.ts */
   Poll: 0x5d,
   Votes: 0x5e,
@@ -121,25 +102,19 @@ export const FrameKind = {
   StreamRequest: 0xb0,
   StreamResponse: 0xb1,
   StreamCancel: 0xb2,
-  /** Sessions during a restart. The first six are only for previous/. 0x88 to 0x8f */
-  AwaitsMembers: 0x88,
-  Absence: 0x89,
-  StopNoted: 0x8a,
-  SessionQuery: 0x8b,
-  SessionQueryResponse: 0x8c,
+  /** Sessions during a restart. 0x88 to 0x8f */
+  /** Only 0.4.0 sends this (OlderNodes.ts). */
   OlderMembers: 0x8d,
   /** AwaitedMembers.ts: the members that have stopped */
   Stopped: 0x8e,
   /** SessionIndex.ts */
   Index: 0x8f,
   /** DelayedHandOver.ts: the delayed messages of a node that leaves. 0xc8 to 0xcf */
-  TakesDelayed: 0xc8,
   DelayedChunk: 0xc9,
   DelayedAck: 0xca,
   /** OwnerCounts.ts: quotas. 0xd0 to 0xd7 */
   OwnerCounts: 0xd0,
   /** PeerRequests.ts: requests with a name. 0xd8 to 0xdf */
-  TakesRequests: 0xd8,
   Request: 0xd9,
   Response: 0xda,
   RequestCancel: 0xdb,

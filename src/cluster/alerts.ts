@@ -106,7 +106,6 @@ export const clusterTrouble: AlertKind = {
   concern: "member",
   counters: [
     "cluster_frames_bad_total",
-    "cluster_words_dropped_total",
     "cluster_facts_dropped_total",
     "cluster_receipts_dropped_total"
   ],

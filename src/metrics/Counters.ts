@@ -287,9 +287,7 @@ export class Counters {
    * these sessions may be lost.
    */
   cluster_gaps_dropped_total = 0
-  /**
-   * Internal messages about sessions, dropped because a node did not accept them and more than 100,000 were waiting.
-   */
+  /** Always 0. It stays for the dashboards and queries that name it. */
   cluster_words_dropped_total = 0
   /** With cluster.ownership = "database": calls to the table of owners, and the rows that they have read or changed. */
   cluster_owner_batches_total = 0

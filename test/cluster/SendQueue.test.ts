@@ -93,12 +93,12 @@ describe("SendQueue", () => {
   it("still accepts requests and responses about sessions when it is full for others", () => {
     const queue = new SendQueue(100_000, 1_000_000)
     queue.push(FrameKind.Messages, Buffer.alloc(99_990))
-    for (const kind of [FrameKind.Messages, FrameKind.SessionPart, FrameKind.RetainedDelta, FrameKind.Announce]) {
+    for (const kind of [FrameKind.Messages, FrameKind.SessionPart, FrameKind.RetainedDelta, FrameKind.Index]) {
       assert.isFalse(queue.push(kind, bytes("some bytes")), `${kind}`)
     }
     for (
       const kind of [
-        FrameKind.Claim,
+        FrameKind.Poll,
         FrameKind.OwnerOrder,
         FrameKind.SessionTaken,
         FrameKind.Barrier,
@@ -107,6 +107,6 @@ describe("SendQueue", () => {
     ) {
       assert.isTrue(queue.push(kind, bytes("some bytes")), `${kind}`)
     }
-    assert.isFalse(queue.push(FrameKind.Yield, Buffer.alloc(30_000)), "it has a bound too")
+    assert.isFalse(queue.push(FrameKind.OwnerOrder, Buffer.alloc(30_000)), "it has a bound too")
   })
 })

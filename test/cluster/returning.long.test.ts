@@ -69,8 +69,7 @@ describe("a node that returns", () => {
     await moved.subscribe("t", 1)
     await moved.disconnect()
     await kill("a")
-    // After its return, a is responsible for the client id, and knows only its own copy.
-    links.send = (peer, kind, body) => kind === FrameKind.Announce || send(peer, kind, body)
+    links.send = send
     await cluster.start("a")
     const again = await c.durable(id)
     expect(again.connack.sessionPresent).toBe(true)

@@ -2,7 +2,6 @@ import { assert, describe, it } from "@effect/vitest"
 import { availableParallelism } from "node:os"
 import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
-import { Claims } from "../../src/cluster/previous/directory/Claims.ts"
 import { Resync } from "../../src/cluster/sessions/reconcile/ClusterReconciler.ts"
 import { slowdownOf, tickMillisAt } from "../../src/config/crowding.ts"
 import { workerSettings } from "../../src/config/workerSettings.ts"
@@ -38,23 +37,6 @@ describe("workers that share their cores", () => {
     assert.strictEqual(overload.maxEventLoopLagMillis, 8_000)
     assert.strictEqual(cluster.heartbeatIntervalMillis, 8_000)
     assert.strictEqual(worker(2).cluster.probeTimeoutMillis, 500)
-  })
-
-  it.each([[1, 500], [8, 4_000]])("with a slowdown of %i, a claim goes to all after %i ms", (slowdown, millis) => {
-    const searches = []
-    const directory = { askMember: () => {}, askAll: (request) => searches.push(request), respondHere: assert.fail }
-    const claims = new Claims({
-      now: () => 0,
-      claimMillis: 40_000,
-      slowdown,
-      view: { memberFor: () => "b" },
-      directory
-    })
-    claims.open("meter", 0, null, assert.fail)
-    claims.tick(millis - 1)
-    assert.isEmpty(searches)
-    claims.tick(millis)
-    assert.lengthOf(searches, 1)
   })
 
   it.each([[1, 1_500], [8, 12_000]])("with a slowdown of %i, %i ms without a tick are a pause", (slowdown, millis) => {

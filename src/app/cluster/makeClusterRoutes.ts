@@ -206,7 +206,7 @@ export const expectMembersOfPeers = ({ cluster, membership, requests, routes: { 
     respond(names.map((name) => [name, routes.table.groupsOf(routes.numberOf(name))]))
   })
   const ask = (peer: string) =>
-    // Release 0.3.0 does not know this request. The response precedes the peer's routes, so a broken link asks again.
+    // The response precedes the peer's routes, so a broken link asks again.
     requests.send(durableMembers, peer, undefined, (result) => {
       for (const [name, groups] of "response" in result ? result.response : []) {
         if (name === membership.self || routes.knows(name) || membership.table.get(name)?.status === "left") continue

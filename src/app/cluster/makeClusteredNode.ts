@@ -1,9 +1,11 @@
 // Makes a node that can join its cluster. It starts the parts that move sessions and copy state between the nodes, and
 // reads their records from the store. The first link comes up only in `connect`.
 import { Effect } from "effect"
+import { FrameKind } from "../../cluster/Bus.ts"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { ackKind, DelayedHandOver, intentKind } from "../../cluster/DelayedHandOver.ts"
 import { discovering } from "../../cluster/discovery.ts"
+import { OlderMembers } from "../../cluster/links/OlderNodes.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
@@ -81,6 +83,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   serveWorkers(node)
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
+  watchOlderMembers(node)
   if (routes.members.expectsPeers) prepared.merge.begin(services.publish.hooks)
   core.live.beforeChange(({ isReload, next, refuse }) =>
     isReload
@@ -112,6 +115,22 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     prepareStop: () => prepareStop(node, sessions)
   }
 })
+
+/** Tells the links about members with too old a release that this node has not met: its store or a peer names them. */
+const watchOlderMembers = ({ cluster, guard, links: { olderNodes }, membership, takeover }: RestoredNode): void => {
+  const stored = guard?.restrictions.membersWithoutCapabilities ?? []
+  for (const name of stored) if (!membership.machines.workers.has(name)) olderNodes.remember(name)
+  membership.listen(olderNodes)
+  cluster.add({
+    kinds: [FrameKind.OlderMembers],
+    linkDown: ({ name }) => olderNodes.reported(name, false),
+    receive: (peer, _, body) => {
+      const { hasChanged, knowsOlder } = OlderMembers.read(body)
+      olderNodes.reported(peer.name, knowsOlder && takeover.remote.name === "gossip")
+      if (hasChanged) takeover.ownership.linkUp?.(peer)
+    }
+  })
+}
 
 const connect = Effect.fnUntraced(function* (
   { cluster, links, membership, transport }: PreparedNode,

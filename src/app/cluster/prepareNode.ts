@@ -13,7 +13,6 @@ import { Links } from "../../cluster/links/Links.ts"
 import { JoinGuard, type OwnData } from "../../cluster/membership/JoinGuard.ts"
 import { Membership } from "../../cluster/membership/Membership.ts"
 import { PeerClocks } from "../../cluster/PeerClocks.ts"
-import { announcements } from "../../cluster/previous/announcements.ts"
 import { ownSecret, readClusterFiles, readSecrets } from "../../cluster/readClusterFiles.ts"
 import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 import { Timestamps } from "../../cluster/replicas/Timestamps.ts"
@@ -189,7 +188,7 @@ const makeParts = Effect.fnUntraced(function* (
   })
   membership.listen(bridges)
   const apiRequests = new ApiRequests(requests)
-  cluster.add(time, membership, announcements(links), requests, introductions, bridges)
+  cluster.add(time, membership, requests, introductions, bridges)
   const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
   const clocks = new PeerClocks({ bus: links, requests, read, counters, log, slowdown: slowdownOf(settings) })
   membership.listen(clocks)

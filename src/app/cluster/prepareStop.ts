@@ -1,6 +1,5 @@
 // Drains a member that stops. It waits for a moment, so that sessions can follow clients that connect to other nodes.
 import { Effect } from "effect"
-import { announceStop, confirmStop } from "../../cluster/previous/directory/announceStop.ts"
 import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../base/otp/until.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
@@ -13,8 +12,6 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
   const awaited = [...sessions.ofClients()].filter((one) => one.connected && one.expiryMillis > 0).map(idOf)
   cluster.post(() => {
     reconciler.awaited.stop()
-    // Slow clients can use up the time for the stop, so a first list goes out now.
-    announceStop(takeover, sessions)
     // Wills that wait for a response of other nodes are only in memory.
     reconciler.resync.end()
   })
@@ -34,7 +31,7 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
   })
   const drained = Effect.all([bridgesGone, clientsGone, reconciler.backup.publishNow], { concurrency: "unbounded" })
   const willsGone = reconciler.backup.handOver(staying)
-  return Effect.all([drained, willsGone, confirmStop(takeover, sessions)], { discard: true })
+  return Effect.all([drained, willsGone], { discard: true })
 }
 
 const idOf = ({ clientId }: { readonly clientId: string }): string => clientId

@@ -3,7 +3,6 @@
 import { Effect } from "effect"
 import { clusterTrouble } from "../../cluster/alerts.ts"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
-import { OlderOwnership } from "../../cluster/previous/OlderOwnership.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
 import { changeOver, DatabaseOwnership, hasChangedOver } from "../../cluster/sessions/database/DatabaseOwnership.ts"
@@ -64,15 +63,6 @@ export const startTakeover = Effect.fnUntraced(function* (
   shareQuotas(clusteredNode, core)
   const needs = { clusteredNode, core, reconciler, context }
   const stages = owners === undefined ? new Map<string, Stage>() : yield* owners.reach(Stage.Registered)
-  const older = new OlderOwnership({
-    ...sharedOptions(needs),
-    post: (task) => cluster.post(task),
-    takeover: () => takeover,
-    isOlder: (peer) => clusteredNode.guard?.keepsPermanent(peer) === false,
-    makeIndex: () => makeGossip(needs, takeover)
-  })
-  cluster.add(older)
-  membership.listen(older)
   const takeover: Takeover = new Takeover(
     {
       ...context,

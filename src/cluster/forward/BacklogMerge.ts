@@ -71,7 +71,7 @@ export class BacklogMerge implements BusPart, PublishGate {
     forwarder.wake()
   }
 
-  /** The frame has to precede the forwarder's position. Release 0.3.0 ignores it, and refuses the first pull. */
+  /** The frame has to precede the forwarder's position. */
   linkUp({ name }: Peer): void {
     if (this.hooks === undefined) return
     this.options.bus.send(name, FrameKind.Pulling, new Uint8Array(0))

@@ -12,5 +12,5 @@ const StoreId = Layout.struct({
 })
 export type StoreId = Layout.Type<typeof StoreId>
 
-/** `store` has one item or none. Release 0.3.0 neither sends nor reads it. */
+/** `store` has one item, or none with database ownership. */
 export const FirstPosition = Layout.struct({ position: positionField, store: Layout.list(StoreId) })

@@ -77,7 +77,7 @@ export class ReplacedStores implements BusPart, MembersListener {
     return this.suspects.has(peer)
   }
 
-  /** The peer has this node's messages up to `position`. Release 0.3.0 names no store. */
+  /** The peer has this node's messages up to `position`. A peer with database ownership names no store. */
   heard({ epoch, name }: Peer, position: Position, named: StoreId | undefined): void {
     const [known, suspect] = [this.known.get(name), this.suspects.get(name)]
     if (this.own === undefined || suspect?.isCopying === true) return

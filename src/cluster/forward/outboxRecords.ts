@@ -94,7 +94,7 @@ const readEntry = (
   entry.end = buffer.length
   entry.count = messages
   entry.storedIn = -1
-  // Release 0.3.0 neither writes nor reads the stamp.
+  // A record of 0.3.0 has no stamp.
   entry.stamp = reader.atEnd ? 1 : reader.float64()
   return entry
 }

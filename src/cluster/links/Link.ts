@@ -35,7 +35,7 @@ import {
   versionsText
 } from "./handshake.ts"
 import type { Exchange } from "./invitation.ts"
-import { adviceFor } from "./OlderNodes.ts"
+import type { OlderNodes } from "./OlderNodes.ts"
 import { longestRecord, RecordOpener, SealedWriter, type Writer } from "./Seal.ts"
 import { mayWait, needsCredit, SendQueue } from "./SendQueue.ts"
 
@@ -79,6 +79,7 @@ export interface LinkOwner {
   greeted(link: Link): void
   /** Serves a new node that presents a token. Its connection has the limits of a handshake, and never comes up. */
   readonly invited: SetOnce<(socket: TcpSocket) => Exchange<void>>
+  readonly olderNodes: Pick<OlderNodes, "whyRefused">
   /** Called when the link has input to handle. */
   woken(link: Link): void
   /** Called when the link has bytes to write. */
@@ -266,7 +267,7 @@ export class Link {
   refuse(code: Refusal, now: number, given = detailOf(code)): void {
     if (this.phase === "closed") return
     const { secret, theirs } = this
-    const detail = code === Refusal.TooOld && theirs !== undefined ? adviceFor(theirs) : given
+    const detail = (code === Refusal.TooOld && theirs && this.owner.olderNodes.whyRefused(theirs)) || given
     const isProved = code === Refusal.Foreign && secret !== undefined
     const proof = isProved ? refusalProofOf(secret, detail, ...this.transcript) : undefined
     this.say(FrameKind.Refused, refusedBody(code, detail, proof))

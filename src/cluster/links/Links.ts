@@ -20,7 +20,7 @@ import { Dialer, keyOf, type Target } from "./Dialer.ts"
 import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
 import { lastBytesMillis, Link, type LinkGuard, type LinkOwner } from "./Link.ts"
 import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
-import { isTooOld, OlderNodes } from "./OlderNodes.ts"
+import { OlderNodes } from "./OlderNodes.ts"
 import { PendingHandshakes } from "./PendingHandshakes.ts"
 import { WritePacer } from "./SendQueue.ts"
 
@@ -77,7 +77,7 @@ export interface LinksOptions {
   readonly random?: () => number
   /** For tests of upgrades. */
   readonly versions?: Versions
-  /** The version of the program, for people. */
+  /** The version of the program. */
   readonly program?: string
 }
 
@@ -326,7 +326,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   authorize(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isLoopback(link.socket.remoteAddress)) return Refusal.Secret
-    if (isTooOld(theirs)) return Refusal.TooOld
+    this.olderNodes.met(theirs)
+    if (this.olderNodes.whyRefused(theirs) !== undefined) return Refusal.TooOld
     if (theirs.database === "" && this.options.requiresLease?.()) return Refusal.Ownership
     const { database } = this.identity
     if (database !== "" && theirs.database !== "" && theirs.database !== database) return Refusal.Database
@@ -365,7 +366,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     }
     invariant(!this.peers.has(peer.name), "the parts learn that a link is down before the next one is up")
     this.pending.remove(link)
-    this.olderNodes.upgraded(peer.name)
     this.byName.set(peer.name, link)
     this.peers.set(peer.name, peer)
     this.options.counters.cluster_links_opened_total++
@@ -394,7 +394,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     const isProved = link.secret !== undefined
     if (target !== undefined && link.theirs !== undefined && isProved) target.name = link.theirs.name
     if (code === Refusal.Adopted && isProved && !byUs) this.options.onAdopted?.()
-    if (code === Refusal.TooOld && isProved && byUs && link.theirs !== undefined) this.olderNodes.refused(link.theirs)
     if (code === Refusal.Twice || code === Refusal.Myself) {
       if (target === undefined) return
       if (code === Refusal.Myself) target.name = this.self.name

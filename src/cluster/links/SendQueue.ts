@@ -18,8 +18,7 @@ const urgentBytes = 16 * 1024 * 1024
 const sessionRequestFactor = 1.25
 const isSessionRequest = (kind: number): boolean =>
   kind === FrameKind.OwnerOrder || kind === FrameKind.OwnerRefused ||
-  (kind >= FrameKind.Claim && kind < FrameKind.RetainedDelta && kind !== FrameKind.SessionPart &&
-    kind !== FrameKind.Announce)
+  (kind > FrameKind.SessionPart && kind < FrameKind.RetainedDelta)
 
 interface Block {
   readonly buffer: Buffer

@@ -48,7 +48,7 @@ export const Identity = Layout.struct({
   /** Number of bytes that the node accepts before it confirms that it has handled them. */
   window: Layout.uint32,
   // The following fields are optional only so that a node before 0.3.0 can be told why it is refused.
-  /** The version of the node's program, for people. "" if unknown. */
+  /** The version of the node's program. "" if unknown. */
   program: Layout.optional(Layout.shortText(64), ""),
   /** True if TLS or a Unix socket protects the connection, from this node's point of view. */
   isProtected: Layout.optional(Layout.flag, false),

@@ -96,11 +96,7 @@ export class JoinGuard implements BusPart, LinkGuard {
     return this.provenance.horizon
   }
 
-  keepsPermanent(peer: string): boolean {
-    return this.restrictions.has(peer, this.horizonRule)
-  }
-
-  /** Call this before tombstones are dropped. Returns false while a member of 0.3.0 needs them. */
+  /** Call this before tombstones are dropped. Returns false while a member is not known to check the horizon. */
   raiseHorizon({ node, time }: Timestamp): boolean {
     if (this.restrictions.obstacleTo(this.horizonRule) !== undefined) return false
     if (time > (this.horizon?.time ?? 0)) this.keep({ ...this.provenance, horizon: { time, node } })

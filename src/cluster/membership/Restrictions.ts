@@ -46,6 +46,11 @@ export class Restrictions {
     return this.options.declared.map(({ name }) => name)
   }
 
+  /** These members ran a release before 0.4.0 on their last link to this node. */
+  get membersWithoutCapabilities(): ReadonlyArray<string> {
+    return [...this.options.members()].filter((member) => this.capabilities.get(member)?.length === 0)
+  }
+
   has(member: string, { name }: Restriction): boolean {
     return this.capabilities.get(member)?.includes(name) === true
   }

@@ -6,11 +6,9 @@
 import type { RecordRow } from "../../store/Engine.ts"
 import type { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { FrameKind } from "../Bus.ts"
-import { millisOf } from "../HybridClock.ts"
 import type { JoinGuard } from "../membership/JoinGuard.ts"
-import { outdatedRecords } from "../previous/outdatedRecords.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
-import { type Timestamp, timestampBytes } from "./Timestamps.ts"
+import { timestampBytes } from "./Timestamps.ts"
 
 /** The kind of the stored timestamps. Each record has one. */
 export const recordTimeKind = "cluster_record"
@@ -22,7 +20,7 @@ export type RecordReplicaOptions =
     /** The records that a returning node needs before it gets messages. */
     readonly urgent?: () => Iterable<readonly [kind: string, key: string]>
     /** Undefined if the cluster consists of the workers of one node. They wait for each other. */
-    readonly guard: Pick<JoinGuard, "horizon" | "keepsPermanent" | "raiseHorizon"> | undefined
+    readonly guard: Pick<JoinGuard, "horizon" | "raiseHorizon"> | undefined
   }
 
 const separator = "\u0000"
@@ -65,7 +63,6 @@ export class RecordReplica extends Replica<Uint8Array> {
     })
     this.values = values
     this.own = options
-    this.timestampListeners.add((peer, _, theirs) => this.renewFor(peer, theirs))
   }
 
   override tick(now: number): void {
@@ -108,13 +105,6 @@ export class RecordReplica extends Replica<Uint8Array> {
 
   private get horizon(): number {
     return this.own.guard?.horizon?.time ?? 0
-  }
-
-  private renewFor(peer: string, theirs: ReadonlyMap<string, Timestamp>): void {
-    if (this.own.guard?.keepsPermanent(peer) !== false) return
-    for (const { key, time } of outdatedRecords(this.timestamps, theirs)) {
-      if (millisOf(time) + this.own.rememberMillis < this.own.clock.millis) this.changed(key, null, time)
-    }
   }
 
   private trim(): void {

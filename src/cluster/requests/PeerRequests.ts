@@ -101,8 +101,6 @@ export class PeerRequests implements BusPart {
     FrameKind.StreamCancel,
     FrameKind.Poll,
     FrameKind.Votes,
-    FrameKind.SessionQuery,
-    FrameKind.SessionQueryResponse,
     FrameKind.ConnectionsQuestion,
     FrameKind.ConnectionsResponse
   ]

@@ -27,8 +27,6 @@ interface Arrival extends Move {
   subscriptions: Array<SessionHead["subscriptions"][number]>
   deliveries: Array<StoredDelivery>
   isComplete: boolean
-  /** When the last part has arrived, in ms. */
-  completeAt: number
   /** True if this node had a session of the client already. Undefined until the registry gets the first part. */
   merges: boolean | undefined
   /** Null: no claim waits for the session. */
@@ -41,8 +39,6 @@ export interface ArrivalsOptions extends MovesOptions {
 }
 
 export class Arrivals {
-  /** The number of sessions that have arrived, also those that were merged into a present one. */
-  arrived = 0
   private readonly options: ArrivalsOptions
   private readonly moves: Moves<Arrival>
 
@@ -69,16 +65,6 @@ export class Arrivals {
     return this.moves.of(clientId).some(({ head, phase }) =>
       (phase === "receiving" || phase === "installing") && head !== null && head.row.outdated !== true
     )
-  }
-
-  /** True if a claim waits for this move. */
-  isAwaited(name: MoveName): boolean {
-    return this.of(name).some(({ onArrival }) => onArrival !== null)
-  }
-
-  /** True if a claim waits for any move of the session from this peer. */
-  awaitsFrom(peer: string, clientId: string): boolean {
-    return this.moves.of(clientId).some((move) => move.peer === peer && move.onArrival !== null)
   }
 
   // --- events ------------------------------------------------------------------------------------------------------
@@ -111,7 +97,6 @@ export class Arrivals {
     for (const delivery of deliveries) move.deliveries.push(delivery)
     if (none) move.head = null
     move.isComplete = last
-    move.completeAt = this.options.now()
     this.passEarlyParts(move)
     this.checkComplete(move)
   }
@@ -207,19 +192,16 @@ export class Arrivals {
       subscriptions: [],
       deliveries: [],
       isComplete: false,
-      completeAt: 0,
       merges: undefined,
       onArrival: null
     })
   }
 
   private checkComplete(move: Arrival): void {
-    const { now, ownership } = this.options
-    const { onArrival, clientId, completeAt, head, isComplete, peer, phase, token } = move
+    const { onArrival, clientId, head, isComplete, peer, phase, token } = move
     if (phase !== "receiving" || !isComplete || this.followsLateMessages(move)) return
-    const session = { clientId, token, peer, head, isAwaited: onArrival !== null, waitedMillis: now() - completeAt }
-    const event = ownership().decideArrival(session)
-    if (event === "wait") return
+    const session = { clientId, token, peer, head, isAwaited: onArrival !== null }
+    const event = this.options.ownership().decideArrival(session)
     this.moves.fire(
       move,
       head === null ? "no session" : this.hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : event
@@ -304,12 +286,11 @@ export class Arrivals {
   }
 
   private actions(): Record<ArrivalAction, (move: Arrival) => void> {
-    const { now, ownership, sessions } = this.options
+    const { now, sessions } = this.options
     return {
       install: (move) => {
         const { onArrival, clientId, deliveries, head, peer, session, subscriptions, token } = move
         invariant(head !== null && move.isComplete, "only a complete session is installed")
-        this.arrived++
         move.onArrival = null
         move.deliveries = []
         move.merges ??= sessions.get(clientId) !== undefined
@@ -337,7 +318,6 @@ export class Arrivals {
       settle: (move) => {
         // The registry has to open the session before the next claim can take it away.
         move.onArrival?.("none", move.token)
-        ownership().arrivalDone?.(move)
       }
     }
   }

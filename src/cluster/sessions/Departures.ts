@@ -81,13 +81,6 @@ export class Departures {
     return this.moves.of(clientId).some(isUnderWay)
   }
 
-  /** True if a session that the client may resume has left the registry, and the other node has not confirmed it. */
-  isSending(clientId: string): boolean {
-    return this.moves.of(clientId).some(({ readout, phase }) =>
-      (phase === "detaching" || phase === "sending") && readout?.head.row.outdated !== true
-    )
-  }
-
   /** True while an order for the session waits. */
   isOrdered(clientId: string): boolean {
     return this.moves.of(clientId).some(isPending)
@@ -100,13 +93,12 @@ export class Departures {
 
   // --- events ------------------------------------------------------------------------------------------------------
 
-  order({ by, clientId, to, token, wanted }: Yield): void {
+  order({ clientId, to, token, wanted }: Yield): void {
     this.consider(this.moves.add({
       clientId,
       token,
       peer: to,
       wanted,
-      by,
       phase: "ordered",
       deadline: 0,
       readout: null,

@@ -10,8 +10,6 @@ import type { Move, MoveName } from "./step.ts"
 /** The order to give a session of this node to `peer`. */
 export interface Order extends Move {
   readonly wanted: Wanted
-  /** The member that has given the order. Undefined: this node. */
-  readonly by: string | undefined
 }
 
 /** A session whose last part has arrived from `peer`. */
@@ -20,14 +18,12 @@ export interface ArrivedSession extends MoveName {
   readonly head: Pick<SessionHead, "row"> | null
   /** True if a claim of this node waits for it. */
   readonly isAwaited: boolean
-  /** The time since its last part has arrived. */
-  readonly waitedMillis: number
 }
 
 export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListener> {
   readonly name: "gossip" | "database"
-  /** How many client ids this node holds, of how many it knows the owner, and how many claims are open. */
-  readonly counts: { readonly held: number; readonly known: number; readonly claims: number }
+  /** How many client ids this node holds, and how many claims are open. */
+  readonly counts: { readonly held: number; readonly claims: number }
   /** A node that leaves the cluster offers a session. This node claims it, although no client waits for it. */
   claimOffered(clientId: string, from: string): void
   /** True while an order has to wait, because the session may be about to begin or to arrive here. */
@@ -36,15 +32,14 @@ export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListe
   decideOrder(order: Order): "blocked" | "overruled" | "ready"
   /** The peer keeps its session, because it has a later connection or another user. */
   refused?(peer: string, order: OwnerOrder): void
-  /** "ended" refuses the session. "wait" asks again later. */
-  decideArrival(session: ArrivedSession): "wait" | "ended" | "complete"
+  /** "ended" refuses the session. */
+  decideArrival(session: ArrivedSession): "ended" | "complete"
   /** This node has carried out the order, or will not do so. */
   orderDone?(order: Order): void
   /** An arriving session is on disk, and this node is about to say so. */
   stored?(clientId: string): void
   /** Calls `run` once this node would find the session that has moved to `node`. If it cannot, it is asked again. */
   whenListed?(clientId: string, node: string, run: () => void): void
-  arrivalDone?(move: MoveName): void
   /** The session is on this node without a claim, because it has stayed or nobody waited for it. */
   keeps(clientId: string): void
   /** True if another node is known to have a session of this client. */

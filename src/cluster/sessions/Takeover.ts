@@ -123,7 +123,7 @@ export class Takeover implements BusPart {
   // --- questions of the parts --------------------------------------------------------------------------------------
 
   /** Checks whether the session here belongs to this user or to none. `reply` is called in a turn of the cluster. */
-  authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
+  private authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
     this.options.sessions.claiming.authorizeUser(clientId, mark, (may) => this.post(() => reply(may)))
   }
 

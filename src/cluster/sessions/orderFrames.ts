@@ -23,17 +23,16 @@ export const isClaimed = (wanted: Wanted): boolean => wanted === Wanted.State ||
 
 const body = new BodyWriter(4096)
 
-export const wantedOf = (value: number): Wanted => {
+const wantedOf = (value: number): Wanted => {
   if (value > 3) throw new RangeError("an unknown kind of claim")
   return value as Wanted
 }
 
-export const wantedField = Layout.transform(Layout.uint8, wantedOf, (wanted) => wanted)
+const wantedField = Layout.transform(Layout.uint8, wantedOf, (wanted) => wanted)
 
-/** An order to send the session to the node `to`. `by` is the member that has given it, if that is another node. */
+/** An order to send the session to the node `to`. */
 export interface Yield extends Omit<OwnerOrder, "mark"> {
   readonly to: string
-  readonly by?: string
 }
 
 /** Offer, OfferRefused and OwnerChanged have client ids. */

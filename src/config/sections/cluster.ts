@@ -82,7 +82,7 @@ export const cluster = section({
     tokenFile: setting("token_file", "Token file", file, "", "live")`
       A file with the token, instead of token. Later starts do not need the file.`,
     allowProtocol1: setting("allow_protocol_1", "Accept protocol 1 (no effect)", trueOrFalse, false, "live")`
-      Has no effect, so remove it. A rolling upgrade needs release 0.3.0 on all nodes.`,
+      Has no effect, so remove it.`,
     tls: setting("tls", "Use TLS", trueOrFalse, false)`
       TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one
       checks it with ca. SIGHUP reads the files again, for new links.`,

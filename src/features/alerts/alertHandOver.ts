@@ -1,5 +1,5 @@
 // Moves the alerts of a node that leaves to another member. Those about lost messages stay active there, and the others
-// join its history. They never keep a node from leaving, because a member of 0.3.0 takes none.
+// join its history. They never keep a node from leaving.
 import { Effect } from "effect"
 import { randomUUID } from "node:crypto"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"

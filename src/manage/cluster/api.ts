@@ -61,7 +61,7 @@ export const ClusterStatus = Schema.Struct({
   configured_ownership: Schema.optionalKey(Schema.Literals(["gossip", "database"])),
   /**
    * Numbers of client ids: `held` have their session on this node, and `moving` are being moved. `known` is the same as
-   * `held`, unless a member runs 0.3.0.
+   * `held`.
    */
   sessions: Schema.Struct({ held: Schema.Int, known: Schema.Int, moving: Schema.Int }),
   /** The digest of the cluster's retained messages. Nodes that agree have the same digest. */

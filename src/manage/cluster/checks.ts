@@ -26,7 +26,7 @@ const ofMembers: AlertCheck = {
     const { clusteredNode } = node
     if (clusteredNode === undefined) return
     const { guard, links, membership, reconciler: { awaited, hasDatabase } } = clusteredNode
-    const refusals = [...guard?.refusals ?? [], ...links.olderNodes.running]
+    const refusals = [...guard?.refusals ?? [], ...links.olderNodes.obstacles]
     for (const { node: subject, reason, since } of refusals) {
       yield { kind: linkRefused, subject, message: `The link is refused: ${reason}.`, since }
     }
@@ -78,7 +78,6 @@ const ofClocks: AlertCheck = {
 /** The protocols of the cluster only count what they drop at these bounds. */
 const bounds = [
   ["cluster_gaps_dropped_total", memberDataLost, "Sessions have moved while too many nodes were offline."],
-  ["cluster_words_dropped_total", clusterTrouble, "A node does not take the internal messages about sessions."],
   ["cluster_facts_dropped_total", clusterTrouble, "cluster.max_facts is reached. Ended sessions can return."],
   ["cluster_receipts_dropped_total", clusterTrouble, "cluster.max_receipt_blocks is reached. Messages can come twice."]
 ] as const

@@ -148,14 +148,14 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
     configured_ownership: settings.ownership,
     sessions: {
       held: takeover.ownership.counts.held,
-      known: takeover.ownership.counts.known,
+      known: takeover.ownership.counts.held,
       moving: takeover.moving
     },
     retained_digest: folded(retained.timestamps.digest),
     different_settings: differentSettings(
       new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
     ),
-    refused: [...clusteredNode.guard?.refusals ?? [], ...clusteredNode.links.olderNodes.running].map((
+    refused: [...clusteredNode.guard?.refusals ?? [], ...clusteredNode.links.olderNodes.obstacles].map((
       { node, reason }
     ) => ({ node, reason })),
     unreachable: [...links.dialer.targets].flatMap(({ address, isMember, lastReason }) =>

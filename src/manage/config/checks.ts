@@ -1,4 +1,5 @@
 // Finds the settings that are not in force on this node, or differ between the members.
+import packageJson from "../../../package.json" with { type: "json" }
 import type { StoredValues } from "../../config/stored/Revision.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
@@ -80,26 +81,19 @@ export const checks: ReadonlyArray<AlertCheck> = [
   { kinds: [settingsWarning], find: ofWarnings }
 ]
 
-/** The settings that this release has added. */
-const newKeys = [
-  /^(?:alerts|backup|channels|devices|home_assistant|jwt_issuers|kafka_sources|sso|tenants|usage|watches)\./,
-  /^(?:acme\.profile|plugins\.connects_at_a_time|shared\.groups)$|^quotas\.exempt_|^tenant_quotas\./,
-  /^auth_\w+\.(?:\w*tenant\w*|id_tokens|require_acl)$|^http(?:_listeners\..+)?\.login_\w+$/,
-  /^(?:bridges|listeners|message_rules|sinks|streams)\..+\.(?:brokers|notify|\w+_response_topic|\w+_tenant)$/
-]
-/** A uniform setting that the previous release lacks. */
-const newUniformKey = "channels.*"
+/** The settings that this release has added. Tests add their own. */
+export const newKeys: Array<RegExp> = []
 
 /**
  * Finds the stored keys that members of an earlier release do not know. Such a member applies no revision that has one.
- * Members tell each other their uniform settings, and these show their release.
  */
 export const unknownKeys = (
   { clusteredNode }: ManagedNode,
   values: StoredValues
 ): ReadonlyArray<{ readonly member: string; readonly keys: ReadonlyArray<string>; readonly message: string }> =>
   [...clusteredNode?.introductions.details ?? []].flatMap(([member, { settings }]) => {
-    if (settings.has(newUniformKey) || settings.get("admin.stored_settings") !== "on") return []
+    const version = clusteredNode?.introductions.known.get(member)?.version ?? packageJson.version
+    if (version === packageJson.version || settings.get("admin.stored_settings") !== "on") return []
     const keys = [...values.keys()].filter((key) => newKeys.some((pattern) => pattern.test(key)))
     const message =
       `Its release does not know ${keys.join(", ")}, so it applies no further stored settings and may let ` +

@@ -6,7 +6,6 @@ import { adoptMembers } from "../../../src/app/cluster/adoption/adoptMembers.ts"
 import { leasedStores } from "../../../src/app/cluster/adoption/leasedStores.ts"
 import { AwaitWorkers } from "../../../src/app/cluster/meetWorkers.ts"
 import { decodeSettings } from "../../../src/app/settings/catalog.ts"
-import { FrameKind } from "../../../src/cluster/Bus.ts"
 import { type LoadedSettings, withoutSources } from "../../../src/config/loadSettings.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { assignmentSource } from "../../../src/config/SettingsSource.ts"
@@ -106,9 +105,6 @@ export class Machine {
   readonly brokers = new Map<Broker, () => void>()
   /** True: the next start is without a cluster. */
   isAlone = false
-  /** True: the node finds sessions as release 0.3.0 does, and its peers take it for that release. */
-  isOlder = false
-  onStop: () => void = () => {}
   onRecovery: () => void = () => {}
   /** True until a starting worker has read its store. */
   private isLoading = false
@@ -158,7 +154,6 @@ export class Machine {
   stop(stopped: () => void): void {
     const { broker: { currentSettings: { node }, shutdown }, scope } = this
     this.exited = () => {
-      this.onStop()
       stopped()
     }
     const closed = Effect.andThen(
@@ -214,8 +209,6 @@ export class Machine {
   host(broker: Broker): Effect.Effect<void, never, Scope.Scope> {
     const { history, network: { world } } = this.site
     this.brokers.set(broker, observe(broker, history, world))
-    const older = broker.clusteredNode?.cluster.parts.byKind[FrameKind.OlderMembers]
-    if (older !== undefined) older.options.isOlder = (peer) => this.isOlder || machines.get(peer)?.isOlder === true
     if (broker.currentSettings.node.name !== this.name) {
       history.count("load", "recovery brokers")
       world.after(0, () => this.onRecovery())

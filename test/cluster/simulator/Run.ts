@@ -72,12 +72,6 @@ export class Run {
       scaleDown("times")
     }
     this.machines = names.map((name) => new Machine(name, site))
-    if (mode.upgrades) {
-      for (const machine of this.machines) {
-        machine.isOlder = true
-        machine.onStop = () => machine.isOlder = world.chance(0.15)
-      }
-    }
     this.faults = new Faults(site, this.machines)
     this.publishers = this.addClients("pub", 6)
     this.subscribers = this.addClients("sub", 6)

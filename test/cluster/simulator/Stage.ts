@@ -91,11 +91,11 @@ export class Stage {
 
 export const openStage = async (
   seed: number,
-  ownership: "gossip" | "directory" | "database",
+  ownership: "gossip" | "database",
   print?: (line: string) => void
 ): Promise<Stage> => {
   const stage = new Stage(new World(seed, print), ownership === "database")
-  for (const machine of stage.machines) Object.assign(machine, { isOlder: ownership === "directory" }).start()
+  for (const machine of stage.machines) machine.start()
   await stage.world.advance(3_000)
   return stage
 }

@@ -210,8 +210,7 @@ export const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =
 /** The operator learns of each session that is replaced, and of no other. */
 const checkAlert = (run: Run, client: Client): ReadonlyArray<Finding> => {
   const { history: { lostDisks, replaced }, mode } = run
-  // The directory of 0.3.0 does not know why it has two copies.
-  if (mode.upgrades || lostDisks.length > 0) return []
+  if (lostDisks.length > 0) return []
   if (replaced.has(client.id)) {
     const hasCause = mode.limits.includes("new session") && client.visits.some((one) => mayHaveTwo(run, client, one))
     return hasCause ? [] : [{ kind: "alert", text: `${client.id} is reported as replaced` }]

@@ -78,25 +78,6 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual([receivedBy(own), alertsOf(c).includes("session_replaced")], [["kept"], false])
   },
 
-  "WAIT: linked nodes agree about the index when the last witness of an older member has gone": async (stage) => {
-    const { a, b, c, world } = stage
-    const stop = (machine: Machine) => {
-      machine.stop(() => {})
-      return world.advance(4_000)
-    }
-    const start = (machine: Machine) => {
-      machine.start()
-      return world.advance(4_000)
-    }
-    await stop(b)
-    await start(Object.assign(b, { isOlder: true }))
-    await stop(a)
-    await stop(b)
-    await start(Object.assign(b, { isOlder: false }))
-    const [one, other] = [b, c].map(({ broker }) => broker.clusteredNode.takeover.ownership.constructor)
-    assert.equal(one, other)
-  },
-
   "WAIT: with wait_after_crash = false, a client gets a new session at once": async (stage) => {
     stage.waitAfterCrash(false)
     const client = await sleeper(stage, stage.a)

@@ -75,14 +75,6 @@ export const modes = {
     limits
   },
   planned: { hasDatabase: false, faults: stops, finalFaults: leaves, extraFaults: [], limits: limitsOfOrder },
-  upgrade: {
-    hasDatabase: false,
-    upgrades: true,
-    faults: stops,
-    finalFaults: leaves,
-    extraFaults: [],
-    limits: limitsOfOrder
-  },
   database: {
     hasDatabase: true,
     faults: [...failures, ...stops, ...failuresOfTheDatabase, "lost machine", "failed adoption"],
@@ -113,8 +105,6 @@ export type Fault = (typeof modes)[keyof typeof modes]["faults" | "finalFaults" 
 export interface Mode {
   /** True if `cluster.ownership` is "database". */
   readonly hasDatabase: boolean
-  /** The nodes begin with the directory of 0.3.0. Most starts are an upgrade, and the others a downgrade. */
-  readonly upgrades?: true
   /** The names of the members. `a-2@a` is the second worker of the machine `a`. Undefined: three or four nodes. */
   readonly shapes?: ReadonlyArray<ReadonlyArray<string>>
   /** A run has three of these. */

@@ -45,7 +45,7 @@ const expectLosses = ({ a: { broker: { clusteredNode, counters, services } } }: 
   assert.equal(raised.sort().join(" "), kinds)
 }
 
-/** The first position on a link is all that release 0.3.0 tells about its store. */
+/** The first position on a link is all that a peer with database ownership tells about its store. */
 const hideStores = ({ a }: Stage): void => {
   const { replaced } = a.broker.clusteredNode.routes.parts
   const heard = replaced.heard.bind(replaced)
@@ -152,7 +152,7 @@ export const replacementScenarios: Record<string, (stage: Stage) => Promise<void
     assert.deepEqual(receivedBy(client), payloads)
   },
 
-  "replaced store: a peer of release 0.3.0 shows it by its routes": async (stage) => {
+  "replaced store: a peer that names no store shows it by its routes": async (stage) => {
     hideStores(stage)
     await subscriber(stage, stage.b, "first")
     await stage.restart(stage.b)

@@ -1,7 +1,6 @@
 // Scripted runs of three simulated nodes. Each one shows a defect that random runs meet only rarely.
 // scenarios.long.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
-import { directoryScenarios } from "./directoryScenarios.ts"
 import { giveBackScenarios } from "./giveBackScenarios.ts"
 import { leaveScenarios } from "./leaveScenarios.ts"
 import { indexScenarios } from "./indexScenarios.ts"
@@ -452,8 +451,7 @@ const { outageScenarios } = await import("./outageScenarios.ts")
 const { groupScenarios } = await import("./groupScenarios.ts")
 const { replacementScenarios } = await import("./replacementScenarios.ts")
 const withDatabase = { ...databaseScenarios, ...groupScenarios, ...outageScenarios }
-const ownershipOf = (name: string) =>
-  name in withDatabase ? "database" : name in directoryScenarios ? "directory" : "gossip"
+const ownershipOf = (name: string) => name in withDatabase ? "database" : "gossip"
 const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
 const seeds = Array.from({ length: Number(SEEDS || 1) }, (_, index) => Number(SEED || 1) + index)
@@ -462,7 +460,6 @@ for (
   const [name, play] of Object.entries({
     ...scenarios,
     ...replacementScenarios,
-    ...directoryScenarios,
     ...withDatabase
   })
 ) {

@@ -5,8 +5,8 @@ import { modes } from "./modes.ts"
 import { simulate, suiteOptions } from "./simulate.ts"
 
 const seedsOf = isReleaseCheck
-  ? { gossip: 130, planned: 40, upgrade: 40, database: 60, workers: 20, machines: 20 }
-  : { gossip: 8, planned: 4, upgrade: 2, database: 4, workers: 2, machines: 2 }
+  ? { gossip: 130, planned: 40, database: 60, workers: 20, machines: 20 }
+  : { gossip: 8, planned: 4, database: 4, workers: 2, machines: 2 }
 
 /** A run stops at its first violation, which may be of another kind. */
 const isFound = async (SABOTAGE: string, MODE: string, FAULTS: string, violation: RegExp, LOADS = "none") => {

@@ -7,6 +7,7 @@ import { BrokerCluster, type ClusteredBroker, until } from "../../cluster/Broker
 import { adminCall } from "../../support/adminCall.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { anonymousGets, concerns, get, patch } from "./calls.ts"
+import { seeAsPreviousRelease } from "./previousRelease.ts"
 
 let minority: "refuse" | "serve"
 let cluster: BrokerCluster
@@ -145,9 +146,7 @@ describe("stored settings in a cluster", () => {
 
   it("refuse a key that the release of a member does not know, and report one that is stored", async () => {
     await patch(a, { set: { "devices.max_devices": 5_000 } })
-    const told = new Map([["admin.stored_settings", "on"]])
-    c.broker.clusteredNode?.cluster.post(() => c.broker.clusteredNode?.introductions.change({ settings: told }))
-    await until("the release", () => a.broker.clusteredNode?.introductions.details.get("c@t")?.settings.size === 1)
+    await seeAsPreviousRelease(a.broker, "c@t", /^(?:devices|channels|watches)\.|\.(?:per_tenant|brokers|require_acl)$/)
     assert.match((await concerns(a)).join(), /^release of c@t: .* devices.max_devices/)
     for (
       const set of [

@@ -203,25 +203,6 @@ describe("a node that returns after cluster.forget_after", () => {
     assert.deepStrictEqual([heldBy(b), heldBy(c)], [others, others])
   })
 
-  it("gets new tombstones if its release ignores old ones", async () => {
-    const timeAt = (node: ClusteredBroker) => replicaOf(node).timestamps.get("user\0sample")?.time ?? 0
-    const before = timeAt(await deleteWhileAway())
-    // The nodes remember each other. They must get no link before b looks like the older release.
-    await stop("a")
-    const b = await start("b")
-    Object.defineProperty(b.broker.clusteredNode?.guard?.restrictions, "names", { value: [] })
-    Object.assign(replicaOf(b), { keepsOld: () => false })
-    const a = await start("a")
-    assert.strictEqual(await link(b, a), "")
-    // A new tombstone is old again after 200 ms here, so a busy machine needs several rounds.
-    const compare = setInterval(() => {
-      for (const [node, peer] of [[a, "b"], [b, "a"]] as const) replicaOf(node).sendDigest([peer])
-    }, 250)
-    await until("b has deleted them", () => permanent.every((kind) => recordsOf(b, kind).size === 0))
-      .finally(() => clearInterval(compare))
-    assert.isAbove(timeAt(b), before)
-  })
-
   it("is refused once the cluster has dropped tombstones that it lacks, until the operator decides", async () => {
     let a = await deleteWhileAway()
     const c = await start("c")

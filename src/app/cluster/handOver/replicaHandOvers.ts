@@ -105,7 +105,7 @@ export const replicaHandOvers = (
     retained: handOverOf(retained, () => true),
     // A member may keep a revision that this node has deleted.
     settings: handOverOf(records, ([key, { deleted }]) => isSetting(key) && !deleted),
-    // Logins, silences and labels are no reason to stay. A member of 0.3.0 takes only the logins.
+    // Logins, silences and labels are no reason to stay.
     access: handOverOf(
       records,
       ([key]) =>

@@ -68,7 +68,7 @@ export class DatabaseOwnership implements Ownership {
   }
 
   get counts(): Ownership["counts"] {
-    return { held: this.checks.held.size, known: this.checks.held.size, claims: this.claims.size }
+    return { held: this.checks.held.size, claims: this.claims.size }
   }
 
   /** When the database has last failed or stalled, in ms. This node then loses track of changes that nobody needs. */

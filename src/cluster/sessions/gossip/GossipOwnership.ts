@@ -81,7 +81,7 @@ export class GossipOwnership implements Ownership {
   }
 
   get counts(): Ownership["counts"] {
-    return { held: this.options.sessions.size, known: this.options.sessions.size, claims: this.claims.size }
+    return { held: this.options.sessions.size, claims: this.claims.size }
   }
 
   // --- the registry's side -----------------------------------------------------------------------------------------
@@ -279,7 +279,7 @@ export class GossipOwnership implements Ownership {
     const [session, latest] = [sessions.get(clientId), index.latestOf(clientId)]
     if (session === undefined || latest === undefined || kindOf(clientId) === "rule") return
     const isOutranked = this.isOutranked(session, latest)
-    // A move in 0.3.0 keeps the token, so an equal entry may be the donor of this session.
+    // A stored session that moved under 0.3.0 has kept its token, so an equal entry may be its donor.
     if (isOutranked && latest.token === tokenOf(session) && session.move.mayRaiseToken) {
       session.move.raiseToken(latest.token + 1)
       index.changed(clientId)

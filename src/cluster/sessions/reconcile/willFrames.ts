@@ -20,7 +20,7 @@ export interface SentWill extends WillCopy {
 
 /**
  * The first byte of a frame. `reset`: all earlier copies are void. `standby`: a new backup node gets the wills too, and
- * publishes them first. Release 0.3.0 takes it for `update`.
+ * publishes them first.
  */
 export const WillsHead = { update: 0, reset: 1, standby: 2 } as const
 

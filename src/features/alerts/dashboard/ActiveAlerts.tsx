@@ -22,7 +22,7 @@ import type { Severity } from "../../../metrics/AlertKind.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import { Silence, useKinds } from "./Silences.tsx"
 import { alertTexts as t } from "./texts.ts"
-import { type ActiveAlert, isQuiet, ofOlderNode, useActiveAlerts } from "./useActiveAlerts.ts"
+import { type ActiveAlert, isQuiet, useActiveAlerts } from "./useActiveAlerts.ts"
 
 type Group = readonly [ActiveAlert, ...Array<ActiveAlert>]
 
@@ -209,7 +209,7 @@ const Actions = ({ of: group }: { readonly of: Group }) => {
           run={() => change("POST", "alerts/acknowledge", { alerts: group.map(({ count, id }) => ({ id, count })) })}
         />
       )}
-      {!silenced && kind !== ofOlderNode && isOpen("alerts/silences", "POST") && (
+      {!silenced && isOpen("alerts/silences", "POST") && (
         <Silence kind={kind} subject={isSingle ? subject : undefined} />
       )}
     </>

@@ -20,10 +20,6 @@ export const alertTexts = {
   silenced: "silenced",
   on: "on",
   advice: "What to do:",
-  olderNode: {
-    title: "A node of an earlier release needs attention",
-    advice: "Upgrade this node. Until then, its problems reach no channel."
-  },
   acknowledge: {
     verb: "Acknowledge",
     title: "Acknowledge this loss?",

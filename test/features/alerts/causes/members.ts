@@ -7,6 +7,7 @@ import { clocksDiffer, linkRefused, memberDown, memberStopped } from "../../../.
 import { settingsDiffer } from "../../../../src/manage/config/alerts.ts"
 import { watchIncomplete } from "../../../../src/features/devices/watches/alerts.ts"
 import { patch } from "../../../manage/config/calls.ts"
+import { seeAsPreviousRelease } from "../../../manage/config/previousRelease.ts"
 import { adminCall } from "../../../support/adminCall.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { fromToml } from "../../../support/fromToml.ts"
@@ -104,11 +105,9 @@ export const causes: ReadonlyArray<Cause> = [{
 }, {
   kind: settingsDiffer,
   cause: async (scene) => {
-    const { a, b } = await startPair(scene)
+    const { a } = await startPair(scene)
     await patch(a, { set: { "devices.max_devices": 5_000 } })
-    // The introduction of a member of the previous release.
-    const settings = new Map([["admin.stored_settings", "on"]])
-    b.broker.clusteredNode?.cluster.post(() => b.broker.clusteredNode?.introductions.change({ settings }))
+    await seeAsPreviousRelease(a.broker, "b@t", /^devices\./)
     const end = () => adminCall(a, "PATCH", "/api/v1/config", { unset: ["devices.max_devices"] })
     return { subject: "release of b@t", message: /^Its release does not know devices\.max_devices/, end }
   }

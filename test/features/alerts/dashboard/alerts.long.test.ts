@@ -184,26 +184,18 @@ describe.skipIf(chromiumMissing !== undefined)("alerts in the page", patient, ()
     await ui.checkAccessibility("the page", { isNarrow: true })
   })
 
-  it("is never ok without a node's response, and shows the concerns of a node of release 0.3.0", async () => {
+  it("is never ok without a node's response", async () => {
     await broker.api("POST", "alerts/acknowledge", { all: true })
     await health("ok")
     const respond = async (changes: object) => {
       await ui.page.evaluate((json) => sessionStorage.setItem("changes", json), JSON.stringify(changes))
       await ui.page.reload()
     }
-    const status = await broker.api("GET", "status")
     const alerts = { missing: [{ node: "old", reason: "it responded with the status 404" }] }
     await respond({ alerts })
     await health("degraded")
     await ui.sees("No response from old", active())
 
-    const nodes = [status, { ...status, node: "old" }]
-    await respond({ alerts, status: { nodes } })
-    await health("ok")
-    const concerns = [{ node: "old", kind: "bridge", subject: "cloud", message: "It is not connected.", since: null }]
-    await respond({ alerts, status: { nodes }, attention: { concerns } })
-    await ui.sees("It is not connected.", active())
-    await health("degraded")
     await respond({ status: { health: { ok: false, reasons: ["the router restarts"] } } })
     await health("failing")
     await respond({})
