@@ -3,7 +3,7 @@
 import { assert, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { docs, filesIn, isRedirect, readParts, root, slugOf } from "../scripts/site/pages.ts"
+import { docs, filesIn, readParts, root, slugOf } from "../scripts/site/pages.ts"
 
 const read = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
 const inManual = filesIn(docs).filter((name) => name.endsWith(".md"))
@@ -24,7 +24,6 @@ const anchorsOf = (file: string): ReadonlyArray<string> =>
 const errorOf = (file: string, anchor: string | undefined): string | undefined => {
   if (!fs.existsSync(path.join(root, file))) return "no such file"
   if (!file.endsWith(".md")) return undefined
-  if (file.startsWith("docs/") && isRedirect(file.slice("docs/".length))) return "the page has moved"
   return anchor === undefined || anchorsOf(file).includes(anchor) ? undefined : "no such heading"
 }
 
@@ -60,20 +59,8 @@ it("the code names only pages and headings that exist", () => {
 it("docs/README.md lists every page", () => {
   const listed = readParts().flatMap(({ groups }) => groups.flatMap(({ pages }) => pages.map(({ file }) => file)))
   assertNone(
-    inManual.filter((page) => page.includes("/") && !page.startsWith("internals/adr/") && !listed.includes(page))
+    inManual.filter((page) => page !== "README.md" && !page.startsWith("internals/adr/") && !listed.includes(page))
   )
-})
-
-it("the other pages at the top of docs/ only say where they have moved", () => {
-  assertNone(
-    inManual.filter((page) => isRedirect(page) && !/^# Moved\n\n.*\]\(.*\n$/.test(read(`docs/${page}`)))
-  )
-})
-
-it("the pages that released executables and packages name still exist", () => {
-  const named = `authentication authorization bridges client cluster cluster-security durability failures history http
-    install kubernetes library limits metrics moving plugins rules security sparkplug store sys topics`.split(/\s+/)
-  assertNone(named.filter((name) => !inManual.includes(`${name}.md`)))
 })
 
 it("the first four parts have at most 45,000 words, and the README at most 900", () => {

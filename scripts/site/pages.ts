@@ -28,9 +28,6 @@ export const filesIn = (folder: string): ReadonlyArray<string> =>
 export const addressOf = (file: string): string =>
   file.replace(/(^|\/)README\.md$/, "$1index.md").replace(/\.md$/, ".html")
 
-/** Released executables print old paths. A page of one line at each of them names the new page. */
-export const isRedirect = (file: string): boolean => !file.includes("/") && file !== "README.md"
-
 /** As GitHub names headings: lower case, without punctuation, "-" for each blank. */
 export const slugOf = (heading: string): string =>
   heading.trim().toLowerCase().replaceAll(/[^\p{L}\p{N} _-]/gu, "").replaceAll(" ", "-")

@@ -1,6 +1,6 @@
 // Cuts a rendered page into the sections that the search finds.
 import type { Section } from "./browser/ManualSearch.ts"
-import { addressOf, isRedirect } from "./pages.ts"
+import { addressOf } from "./pages.ts"
 
 /** A long section is cut into pieces, so that words which stand together rank first. */
 const pieceLength = 1_200
@@ -29,7 +29,7 @@ const piecesOf = (text: string): ReadonlyArray<string> => {
 
 export const sectionsOf = (file: string, part: string, html: string): ReadonlyArray<Section> => {
   // These pages have many words and answer no question.
-  if (isRedirect(file) || file === "README.md" || file === "reference/conformance.md") return []
+  if (file === "README.md" || file === "reference/conformance.md") return []
   const text = html.slice(html.indexOf("<main"), html.indexOf("<footer"))
   const found = [...text.matchAll(/<h(\d) id="([^"]*)"[^>]*>([^]*?)<\/h\1>([^]*?)(?=<h\d id=|$)/g)]
   const title = textOf(found[0]?.[3] ?? "")
