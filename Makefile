@@ -201,7 +201,7 @@ interop: $(READY) #- run the Eclipse Paho suite: make interop SUITE=<clone of ec
 	@$(BUN) scripts/interop/interop.ts "$(SUITE)"
 
 settings: $(READY) ## write etc/emqttd.toml, the generated pages of docs/reference and the types of the library from src/config/sections
-	@$(BUN) scripts/declarations.ts && $(BUN) scripts/defaults.ts
+	@$(BUN) scripts/defaults.ts
 
 fmt: $(READY) ## format the sources
 	@$(DENO) fmt --quiet

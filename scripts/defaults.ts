@@ -10,7 +10,6 @@ import { webSocketFields } from "../src/config/sections/listener.ts"
 import { choice, integer, type ValueShape } from "../src/config/settingCodecs.ts"
 import { paragraphsOf, type Section, type Setting, setting } from "../src/config/table.ts"
 import { openApi } from "../src/manage/web/openApi.ts"
-import { declarationFiles } from "./declarations.ts"
 import { alertsPage } from "./reference/alertsPage.ts"
 import { apiPage } from "./reference/apiPage.ts"
 import { commandsPage } from "./reference/commandsPage.ts"
@@ -121,7 +120,6 @@ const referencePage = (name: string, lines: Lines): readonly [string, string] =>
 
 /** The text of each file, by its path in the repository. */
 export const generatedFiles: ReadonlyMap<string, string> = new Map([
-  ...declarationFiles,
   ["etc/emqttd.toml", `${settingsFile().join("\n")}\n`],
   referencePage("settings.md", settingsPage(sorted)),
   referencePage("commands.md", commandsPage(await Effect.runPromise(helpDocs))),

@@ -5,10 +5,9 @@ import { Effect } from "effect"
 import { CliConfig, CliOutput, Command, type HelpDoc } from "effect/cli"
 import { clientHelpDoc } from "../../src/cli/client/clientHelp.ts"
 import { isClientCommand } from "../../src/cli/client/options.ts"
-import * as ofCtl from "../../src/cli/ctl/subcommands.ts"
-import { cliConfig, emqttdWith } from "../../src/cli/Emqttd.ts"
+import { cliConfig, loadEmqttd } from "../../src/cli/Emqttd.ts"
 
-const emqttd = emqttdWith(Object.values(ofCtl))
+const emqttd = await loadEmqttd()
 
 /** Returns the help of `emqttd <path> --help`. */
 const helpDocOf = Effect.fnUntraced(function* (path: ReadonlyArray<string>) {

@@ -11,19 +11,18 @@ import { logFormats, logLevels } from "../config/Settings.ts"
 import type { Assignment } from "../config/SettingsSource.ts"
 import { ExitCode, type ExitWith, exitWith, jsonError } from "../base/terminal/Exit.ts"
 import { optional, qosFlag, requiredFlag, switchFlag, textFlag } from "../base/terminal/flags.ts"
-import { bridgeCommand } from "../features/bridges/cli/command.ts"
 import { clientSubcommands } from "./client/command.ts"
 import { completions } from "./completions.ts"
-import { copyCommand } from "../features/compat/copy/command.ts"
-import { ctlCommand, type CtlSubcommands } from "./ctl/command.ts"
+import { ctlCommand } from "./ctl/command.ts"
 import { helpText } from "./helpText.ts"
-import { importCommand } from "../features/compat/import/command.ts"
 import { initCommand } from "./init/command.ts"
 import { passwdCommand } from "./passwd/command.ts"
-import { pluginCommand } from "../features/plugins/cli/command.ts"
 import { collectHangUps } from "./reloadSettings.ts"
-import { ruleCommand } from "../features/messageRules/cli/command.ts"
 import { storeCommand } from "./store/command.ts"
+import { inOrder, placed, type PlacedCommand } from "../base/terminal/PlacedCommand.ts"
+import type { CtlCommand } from "../manage/ctl/subcommand.ts"
+import type { CommandHost, Commands } from "../manage/feature/Commands.ts"
+import { features } from "../app/features.ts"
 
 const choice = <const Choices extends ReadonlyArray<string>>(name: string, choices: Choices, description: string) =>
   optional(Flag.withMetavar(Flag.Literals(name, choices), "WORD"), description)
@@ -209,11 +208,12 @@ const locationOfNode = Effect.fnUntraced(function* (flags: Flags) {
     }))
 })
 
-const ctlWith = (subcommands: CtlSubcommands) =>
+const ctlWith = (subcommands: ReadonlyArray<CtlCommand>, ofFeatures: ReadonlyArray<Commands>) =>
   ctlCommand(
     subcommands,
     Effect.flatMap(base, locationOfNode),
-    Effect.map(base, ({ config, data }) => config !== undefined || data !== undefined)
+    Effect.map(base, ({ config, data }) => config !== undefined || data !== undefined),
+    ofFeatures.find(({ findLogin }) => findLogin !== undefined)?.findLogin
   )
 const init = initCommand(
   Effect.flatMap(
@@ -221,10 +221,7 @@ const init = initCommand(
     (flags) => Effect.map(assignmentsOf(flags), (assignments) => ({ config: flags.config, assignments }))
   )
 )
-const store = storeCommand(Effect.flatMap(base, settings))
-const plugin = pluginCommand(Effect.flatMap(base, settings))
-const copy = copyCommand(Effect.flatMap(base, settings))
-const bridge = bridgeCommand(allSettings)
+const host: CommandHost = { settings: Effect.flatMap(base, settings), allSettings, catalog }
 
 const aclTest = Command.make("test", {
   client: textFlag("client", "ID", "Use this client id (default: none)"),
@@ -272,8 +269,7 @@ const acl = Command.make("acl").pipe(
   Command.withSubcommands([aclTest])
 )
 
-/** The command with its subcommands. The manual page is generated from it too. */
-export const emqttdWith = (ofCtl: CtlSubcommands) =>
+const emqttdWith = (ofCtl: ReadonlyArray<CtlCommand>, ofFeatures: ReadonlyArray<Commands>) =>
   base.pipe(
     Command.withHandler((flags) =>
       Effect.gen(function* () {
@@ -308,21 +304,28 @@ export const emqttdWith = (ofCtl: CtlSubcommands) =>
       { command: "emqttd ctl status", description: "Show the state of the node that runs here" }
     ]),
     Command.withSubcommands([
-      init,
-      check,
-      config,
-      acl,
-      bridge,
-      ruleCommand,
-      ctlWith(ofCtl),
-      store,
-      plugin,
-      copy,
-      passwdCommand,
-      importCommand(catalog),
+      ...inOrder<PlacedCommand>([
+        placed(10, init),
+        placed(20, check),
+        placed(30, config),
+        placed(40, acl),
+        placed(70, ctlWith(ofCtl, ofFeatures)),
+        placed(80, storeCommand(host.settings, ofFeatures.flatMap(({ store = [] }) => store))),
+        placed(110, passwdCommand),
+        ...ofFeatures.flatMap(({ emqttd = [] }) => emqttd)
+      ]),
       ...clientSubcommands
     ])
   )
+
+/** The command with all its subcommands. The manual page is generated from it too. */
+export const loadEmqttd = async () => {
+  const [{ ctlCommands }, ...ofFeatures] = await Promise.all([
+    import("./ctl/ctlCommands.ts"),
+    ...features.flatMap(({ management }) => management?.commands?.(host) ?? [])
+  ])
+  return emqttdWith(ctlCommands(ofFeatures), ofFeatures)
+}
 
 /** The library puts suggestions on lines of their own. This joins them to the message. */
 const oneLine = (message: string): string =>
@@ -392,8 +395,8 @@ const run = (emqttd: ReturnType<typeof emqttdWith>) =>
     Effect.provideService(CliConfig.CliConfig, cliConfig)
   )
 
-/** The whole program. A failure carries the exit code. A broker would keep the subcommands of `ctl` in its memory. */
+/** The whole program. A failure carries the exit code. A broker would keep all subcommands in its memory. */
 export const main: Effect.Effect<void, ExitWith> = Effect.flatMap(
-  Effect.promise(async () => isStart(process.argv.slice(2)) ? [] : Object.values(await import("./ctl/subcommands.ts"))),
-  (ofCtl) => run(emqttdWith(ofCtl))
+  Effect.promise(async () => isStart(process.argv.slice(2)) ? emqttdWith([], []) : loadEmqttd()),
+  run
 )

@@ -1,6 +1,6 @@
 // Makes a command fail if its output cannot be written, as on a full disk. Bun's `console.log` ignores such errors.
 import { fstatSync, writeFileSync } from "node:fs"
-import { outputFailed } from "./client/StandardOutput.ts"
+import { outputFailed } from "../base/terminal/StandardOutput.ts"
 
 /** The command goes on, so that no change stays half done. Terminals and pipes are left to the runtime. */
 export const checkOutput = async (): Promise<void> => {

@@ -7,7 +7,7 @@ import { keepMembership, membershipFile } from "../config/KeptMembership.ts"
 import { isJoining, type LoadedSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import { workerSettings } from "../config/workerSettings.ts"
 import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
-import { claimDataDirectory } from "./dataDirectory.ts"
+import { claimDataDirectory } from "../base/terminal/dataDirectory.ts"
 import { logLayer } from "./logLayer.ts"
 
 interface Command<R> {

@@ -8,7 +8,7 @@ import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:tim
 import type { Broker as Node } from "../app/Broker.ts"
 import { ProgramParts } from "../app/ProgramParts.ts"
 import { startNode } from "../app/startNode.ts"
-import { checkDataDirectory } from "../cli/dataDirectory.ts"
+import { checkDataDirectory } from "../base/terminal/dataDirectory.ts"
 import { formatterOf, levels, recordOf } from "../cli/logRecords.ts"
 import { fitStores } from "../cli/workers/fitStoresToWorkers.ts"
 import { sectionsOf } from "../config/Catalog.ts"

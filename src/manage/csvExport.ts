@@ -1,5 +1,5 @@
 // Writes the lines of an export as CSV, for the API and for `emqttd ctl`. No cell is a formula for a spreadsheet.
-import { csvCellBeside } from "../features/messageRules/sinks/file/csv.ts"
+import { csvCellBeside } from "../base/platform/csvCell.ts"
 
 export type Separator = "comma" | "semicolon" | undefined
 

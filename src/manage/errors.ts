@@ -40,3 +40,5 @@ export const refuse = (message: string): Refused => new Refused({ message })
 
 /** Passes the message of another error on, as in `Effect.mapError(change, asRefused)`. */
 export const asRefused = ({ message }: { readonly message: string }): Refused => refuse(message)
+
+export const noTenant = (name: string): string => `there is no tenant ${name}`

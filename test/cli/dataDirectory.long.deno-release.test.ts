@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { claimDataDirectory } from "../../src/cli/dataDirectory.ts"
+import { claimDataDirectory } from "../../src/base/terminal/dataDirectory.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 

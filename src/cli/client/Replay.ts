@@ -12,7 +12,7 @@ import { isNotice } from "../../broker/session/streams/notices.ts"
 import { lossText } from "../../broker/stream/reading/LogSource.ts"
 import { isStreamFilter, maxLast, parseStart, parseTime, startForms } from "../../broker/stream/streamFilter.ts"
 import { UsageError } from "./ClientArguments.ts"
-import type { Warn } from "./StandardOutput.ts"
+import type { Warn } from "../../base/terminal/StandardOutput.ts"
 
 /** After this time without a message, the client checks whether the broker has streams at all. */
 const silenceMillis = 1_000

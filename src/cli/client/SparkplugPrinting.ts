@@ -9,7 +9,7 @@ import { covers } from "../../mqtt/topicRelations.ts"
 import { writeJson } from "../../base/platform/json/writeJson.ts"
 import { unpackSparkplug } from "../../broker/publish/unpackSparkplug.ts"
 import { Births } from "../../broker/publish/Births.ts"
-import type { Warn } from "./StandardOutput.ts"
+import type { Warn } from "../../base/terminal/StandardOutput.ts"
 
 const birthsMemory = 256 * 1024 * 1024
 /** Nobody else waits for this program, so it takes more values than the broker. */

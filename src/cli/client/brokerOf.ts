@@ -6,9 +6,7 @@ import type { SecureVersion } from "node:tls"
 import type { BrokerAccess, BrokerTls } from "../../manage/mqttClient/BrokerAccess.ts"
 import type { ClientSession } from "../../manage/mqttClient/BrokerClient.ts"
 import { nearest } from "../../config/suggest.ts"
-import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
-import { Message } from "../../mqtt/Message.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import {
@@ -16,8 +14,7 @@ import {
   type PropertyEntry,
   type PropertyForm,
   type PropertyList,
-  propertyNames,
-  publishPropertiesOf
+  propertyNames
 } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { isFirstProcess } from "../../base/platform/firstProcess.ts"
@@ -27,7 +24,7 @@ import { binaryToPem, textToPem } from "../../base/platform/toPem.ts"
 import { errorMessage } from "../../base/std/errors.ts"
 import { asBytes, asText, type ClientArguments, UsageError } from "./ClientArguments.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
-import type { Warn } from "./StandardOutput.ts"
+import type { Warn } from "../../base/terminal/StandardOutput.ts"
 
 /** Each container has a process 1, and clients with the same id disconnect each other. */
 const processNumber = isFirstProcess ? Math.floor(Math.random() * 1e9) : process.pid
@@ -326,8 +323,3 @@ export const propertiesOf = (groups: ReadonlyArray<ReadonlyArray<string>>): Pack
   }
   return lists
 }
-
-type Content = Pick<ReceivedPublish, "topic" | "qos" | "retain" | "properties"> & { readonly payload: Uint8Array }
-
-export const messageOf = ({ payload, properties, qos, retain, topic }: Content, now = Date.now()): Message =>
-  Message.make({ topic, payload, qos, retain, publisher: "", properties: publishPropertiesOf(properties), now })

@@ -6,11 +6,12 @@ import { BrokerClient, type ClientSession } from "../../manage/mqttClient/Broker
 import { BrokerFailed, reasonText } from "../../manage/mqttClient/BrokerFailed.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import { brokerOf, contentOf, messageOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
+import { brokerOf, contentOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
+import { messageOf } from "../../manage/mqttClient/messageOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import type { pubOptions } from "./options.ts"
 import { reconnect } from "./reconnecting.ts"
-import { StandardOutput, type Warn } from "./StandardOutput.ts"
+import { StandardOutput, type Warn } from "../../base/terminal/StandardOutput.ts"
 
 type PubArguments = ClientArguments<keyof typeof pubOptions>
 

@@ -5,7 +5,7 @@ import { hints, installationOf } from "../../base/platform/installation.ts"
 import { errorMessage } from "../../base/std/errors.ts"
 import { ClientArguments, UsageError } from "./ClientArguments.ts"
 import { type ClientCommandName, clientCommands } from "./options.ts"
-import { printError } from "./StandardOutput.ts"
+import { printError } from "../../base/terminal/StandardOutput.ts"
 
 const exitCodeOf = (failure: Failure): number => {
   switch (failure._tag) {

@@ -8,14 +8,15 @@ import { Property } from "../../mqtt/Properties.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { onSignals } from "../../base/platform/Signals.ts"
-import { brokerOf, messageOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
+import { brokerOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
+import { messageOf } from "../../manage/mqttClient/messageOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import { formatOption, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
 import { reconnect } from "./reconnecting.ts"
 import { keptAt, KeptBirths, Replay } from "./Replay.ts"
 import { SparkplugPrinting } from "./SparkplugPrinting.ts"
-import { StandardOutput, type Warn } from "./StandardOutput.ts"
+import { StandardOutput, type Warn } from "../../base/terminal/StandardOutput.ts"
 
 type SubArguments = ClientArguments<keyof typeof subOptions>
 

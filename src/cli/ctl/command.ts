@@ -5,21 +5,15 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { helpGroups, Target } from "../../manage/ctl/subcommand.ts"
+import { type CtlCommand, helpGroups, Target } from "../../manage/ctl/subcommand.ts"
 import { type ExitWith, JsonErrors } from "../../base/terminal/Exit.ts"
 import { switchFlag, textFlag } from "../../base/terminal/flags.ts"
-import type * as all from "./subcommands.ts"
 import { features } from "../../app/features.ts"
+import { inOrder } from "../../base/terminal/PlacedCommand.ts"
+import type { FindLogin } from "../../manage/ctl/remoteNode.ts"
 
-export type CtlSubcommands = ReadonlyArray<(typeof all)[keyof typeof all]>
-
-const byTask = (subcommands: CtlSubcommands) => {
-  const inOrder = subcommands.toSorted((one, other) => one.position - other.position)
-  return helpGroups.map((group) => ({
-    group,
-    commands: inOrder.filter((one) => one.group === group).map(({ command }) => command)
-  }))
-}
+const byTask = (subcommands: ReadonlyArray<CtlCommand>) =>
+  helpGroups.map((group) => ({ group, commands: inOrder(subcommands.filter((one) => one.group === group)) }))
 
 const base = Command.make("ctl").pipe(
   Command.withSharedFlags({
@@ -45,15 +39,16 @@ const base = Command.make("ctl").pipe(
  * returns true if a flag says where these settings are. Then EMQTTD_CTL_URL does not count.
  */
 export const ctlCommand = <R>(
-  subcommands: CtlSubcommands,
+  subcommands: ReadonlyArray<CtlCommand>,
   settings: Effect.Effect<LoadedSettings, ExitWith, R>,
-  namesNode: Effect.Effect<boolean, never, R>
+  namesNode: Effect.Effect<boolean, never, R>,
+  findLogin: FindLogin | undefined
 ) => {
   const findNode = Effect.fnUntraced(function* (flags: Effect.Success<typeof base>) {
     const { socket, url } = flags
     if (url !== undefined || (socket === undefined && remoteEnvironment().url !== undefined && !(yield* namesNode))) {
       const { remoteNode } = yield* Effect.promise(() => import("../../manage/ctl/remoteNode.ts"))
-      return yield* remoteNode(flags)
+      return yield* remoteNode(flags, findLogin)
     }
     if (socket !== undefined) return [socket] as const
     const { socketsOf } = yield* Effect.promise(() => import("./locateNode.ts"))

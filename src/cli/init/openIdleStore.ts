@@ -17,7 +17,7 @@ import { openNodeEngine } from "../../store/openEngine.ts"
 import { keepsNothing } from "../../store/workers/workerStores.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
-import { prepareDataDirectory } from "../dataDirectory.ts"
+import { prepareDataDirectory } from "../../base/terminal/dataDirectory.ts"
 
 const refuse = (reason: string, hint?: string) =>
   exitWith(ExitCode.Refused, [

@@ -1,26 +1,16 @@
 // Defines the command `emqttd store` with its help: check, copy and move the data of a node. jobs.ts does the work and
 // is loaded only when a command runs. Exit code 0 on success, 74 if the store cannot be used or is damaged, 2 if the
 // engine does not support the command.
-import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
-import type { LoadedSettings } from "../../config/loadSettings.ts"
-import type { Settings } from "../../config/Settings.ts"
-import type { ExitWith } from "../../base/terminal/Exit.ts"
 import { optionalArgument, switchFlag } from "../../base/terminal/flags.ts"
-import type * as Jobs from "./jobs.ts"
+import { inOrder, placed, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
+import type { ReadSettings } from "../../manage/feature/Commands.ts"
+import { jobRunner } from "../../manage/store/jobRunner.ts"
 
 const file = (description: string) => Argument.String("file").pipe(Argument.withDescription(description))
 
-/** `load` gives the settings, which name the engine and its location. */
-export const storeCommand = <R>(load: Effect.Effect<LoadedSettings, ExitWith, R>) => {
-  const run = Effect.fnUntraced(
-    function* (job: (jobs: typeof Jobs, settings: Settings) => Effect.Effect<void, ExitWith>) {
-      const jobs = yield* Effect.promise(() => import("./jobs.ts"))
-      const { settings } = yield* load
-      yield* jobs.requireStore(settings)
-      yield* job(jobs, settings)
-    }
-  )
+export const storeCommand = (readSettings: ReadSettings, ofFeatures: ReadonlyArray<PlacedCommand>) => {
+  const run = jobRunner(readSettings, () => import("./jobs.ts"))
 
   const check = Command.make("check", {}, () => run((jobs, settings) => jobs.check(settings))).pipe(
     Command.withDescription(
@@ -41,31 +31,6 @@ export const storeCommand = <R>(load: Effect.Effect<LoadedSettings, ExitWith, R>
   }, ({ json }) => run((jobs, settings) => jobs.stats(settings, json))).pipe(
     Command.withDescription("Show how much is stored. The broker may be running."),
     Command.withShortDescription("Show how much is stored")
-  )
-
-  const backup = Command.make(
-    "backup",
-    { file: file("The file to create. It must not exist yet. - is standard output.") },
-    ({ file }) => run((jobs, settings) => jobs.backup(settings, file))
-  ).pipe(
-    Command.withDescription(
-      "Copy the SQLite databases of the node and all its workers, as of one moment. The broker may be running."
-    ),
-    Command.withShortDescription("Copy the SQLite databases to one file"),
-    Command.withExamples([{ command: "emqttd store backup /backup/emqttd.sqlite" }, {
-      command: "emqttd store backup - | gzip > emqttd.sqlite.gz"
-    }])
-  )
-
-  const restore = Command.make(
-    "restore",
-    { file: file("A file that `backup` or `ctl cluster backup` created, or - for standard input") },
-    ({ file }) => run((jobs, settings) => jobs.restore(settings, file))
-  ).pipe(
-    Command.withDescription(
-      "Replace the SQLite databases of the node and its workers with a backup. Stop the broker first. The replaced databases stay next to the new ones."
-    ),
-    Command.withShortDescription("Replace the SQLite databases with a backup")
   )
 
   const exportTo = Command.make(
@@ -104,6 +69,16 @@ export const storeCommand = <R>(load: Effect.Effect<LoadedSettings, ExitWith, R>
 
   return Command.make("store").pipe(
     Command.withDescription("Check, copy and move the stored data of a node and all its workers"),
-    Command.withSubcommands([check, repair, stats, backup, restore, exportTo, importFrom, prepareJoin])
+    Command.withSubcommands(
+      inOrder<PlacedCommand>([
+        placed(10, check),
+        placed(20, repair),
+        placed(30, stats),
+        placed(60, exportTo),
+        placed(70, importFrom),
+        placed(80, prepareJoin),
+        ...ofFeatures
+      ])
+    )
   )
 }

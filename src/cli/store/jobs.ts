@@ -12,10 +12,8 @@ import type { LogSink } from "../../metrics/EventLog.ts"
 import { createDataFolder } from "../../base/platform/dataFiles.ts"
 import { hints, installationOf } from "../../base/platform/installation.ts"
 import { sumOf } from "../../base/std/collections.ts"
-import { backUpNode } from "../../features/backups/copy/backUpNode.ts"
-import { restoreBackup } from "../../features/backups/copy/restoreBackup.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import type { Engine, StoreFailure, StoreStats } from "../../store/Engine.ts"
+import type { Engine, StoreStats } from "../../store/Engine.ts"
 import { nameOf } from "../../store/log/LossRecorder.ts"
 import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "../../store/Loss.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
@@ -23,41 +21,23 @@ import { attempt } from "../../store/sqlite/openReader.ts"
 import { salvage } from "../../store/sqlite/salvage.ts"
 import { requireNoRestore, takeLock } from "../../store/sqlite/takeLock.ts"
 import { checkStore, exportStore } from "../../store/transfer/exportStore.ts"
-import { enterOwners, type ImportRefused, importStores, requireEmpty } from "../../store/transfer/importStores.ts"
+import { enterOwners, importStores, requireEmpty } from "../../store/transfer/importStores.ts"
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import { memberStore, type WorkerStore } from "../../store/workers/WorkerStore.ts"
-import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
-import { ExitCode, exitWith, failIfInterrupted, orExit } from "../../base/terminal/Exit.ts"
+import { findStores, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { aligned } from "../../base/terminal/render.ts"
 import {
   chunksOf,
-  refuseTerminal,
   standardInput,
   standardOutput,
   standardStream,
   writeAll
 } from "../../base/terminal/standardStreams.ts"
-import { printError } from "../client/StandardOutput.ts"
-import { prepareDataDirectory } from "../dataDirectory.ts"
 import { isBrokerRunning } from "../init/openIdleStore.ts"
-import { type JoinFlags, onFile, prepareJoin } from "./prepareJoin.ts"
-import { backupFromInput, backUpToOutput, roomOfOutput } from "../../features/backups/cli/streamBackup.ts"
-
-const runJob = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) => failIfInterrupted(orExit(work))
-
-/** Runs before each job. */
-export const requireStore = (settings: Settings) =>
-  !keepsNothing(settings) ? Effect.void : exitWith(ExitCode.Usage, [
-    "emqttd: there is no store: with these values of store.engine and store.durability the node keeps its data in memory"
-  ])
-
-const log: LogSink = (_, message) => console.error(message)
-
-/** "2026-01-31T12-00-00.000Z", for the name of a file. */
-const suffix = Effect.map(
-  Clock.currentTimeMillis,
-  (millis) => new Date(millis).toISOString().replaceAll(":", "-")
-)
+import { type JoinFlags, prepareJoin } from "./prepareJoin.ts"
+import { log, megabytes, onFile, prepared, runJob, suffix } from "../../manage/store/storeJob.ts"
+import { roomOfOutput } from "../../store/transfer/CopyRoom.ts"
 
 /** A store that cannot be read does not keep the others from being checked. */
 export const check = Effect.fnUntraced(function* (settings: Settings) {
@@ -156,8 +136,6 @@ interface WorkerFigures extends Figures {
   readonly description: string
 }
 
-const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
-
 const totalOf = (stores: ReadonlyArray<Figures>): Figures => {
   const sum = (name: keyof StoreStats) => sumOf(stores, ({ counts }) => counts[name])
   return {
@@ -210,42 +188,6 @@ const statsLines = (stores: ReadonlyArray<WorkerFigures>): ReadonlyArray<string>
   ]
 }
 
-const onlySqlite = (settings: Settings, instead: string) =>
-  settings.store.engine === "postgres"
-    ? exitWith(ExitCode.Usage, [
-      `emqttd: this command needs SQLite. For PostgreSQL use ${instead}, or emqttd store export and import`
-    ])
-    : Effect.void
-
-export const backup = Effect.fnUntraced(function* (settings: Settings, file: string) {
-  yield* onlySqlite(settings, "pg_dump")
-  const isSynced = settings.store.durability === "fsync"
-  const job = { stores: yield* runJob(findStores(settings)), isSynced, verifiesRows: false }
-  const summary = (bytes: number, stores: number) =>
-    `${megabytes(bytes)}${stores > 1 ? `, the stores of ${stores} workers` : ""}`
-  if (file === standardStream) {
-    yield* refuseTerminal(process.stdout, "emqttd store backup - > FILE")
-    const { bytes, stores } = yield* runJob(backUpToOutput(job, settings.node.dataDir))
-    return printError(`stdout: ${summary(bytes, stores)}`)
-  }
-  const stores = yield* runJob(backUpNode({ ...job, to: file }))
-  yield* Console.log(`${file}: ${summary(fs.statSync(file).size, stores)}`)
-})
-
-export const restore = Effect.fnUntraced(function* (settings: Settings, from: string) {
-  yield* onlySqlite(settings, "pg_restore")
-  if (from === standardStream) yield* refuseTerminal(process.stdin, "emqttd store restore - < FILE")
-  yield* prepared(settings)
-  const restored = yield* runJob(Effect.scoped(Effect.gen(function* () {
-    const backup = from === standardStream ? yield* backupFromInput(settings.node.dataDir) : from
-    return yield* restoreBackup(settings, backup, yield* suffix, log)
-  })))
-  for (const { file, isInBackup, kept } of restored) {
-    const replaced = kept === undefined ? "" : `. The replaced database is now ${kept}`
-    yield* Console.log(`${file}: ${isInBackup ? "restored" : "not in the backup"}${replaced}`)
-  }
-})
-
 export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, flags: JoinFlags) {
   if (!flags.dryRun && (yield* isBrokerRunning(settings))) {
     const { dataDir } = settings.node
@@ -259,8 +201,6 @@ export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, f
   const archive = path.join(settings.node.dataDir, `before-join-${yield* suffix}.ndjson`)
   yield* Console.log((yield* runJob(prepareJoin(settings, flags, archive, log))).join("\n"))
 })
-
-const prepared = (settings: Settings) => orExit(prepareDataDirectory(settings.node.dataDir))
 
 export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string = standardStream) {
   const name = file === standardStream ? "stdout" : file

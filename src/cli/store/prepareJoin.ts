@@ -15,14 +15,14 @@ import { recordKinds } from "../../manage/recordKinds.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { replaceDataFile, syncFolder } from "../../base/platform/dataFiles.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import { type Engine, type RecordRow, storeFailure } from "../../store/Engine.ts"
+import type { Engine, RecordRow } from "../../store/Engine.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
 import type { Merge } from "../../store/RecordKind.ts"
 import { headerLine } from "../../store/transfer/exportStore.ts"
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import { openAllReaders } from "../../store/workers/workerStores.ts"
-import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 import { plain } from "../../base/terminal/render.ts"
+import { onFile } from "../../manage/store/storeJob.ts"
 
 export interface JoinFlags {
   readonly merge: boolean
@@ -86,12 +86,6 @@ export const prepareJoin = Effect.fnUntraced(function* (
     "Sessions and messages stay. Now start the node with the address of the cluster."
   ]
 }, Effect.scoped)
-
-export const onFile = <A>(action: "create" | "read" | "write", file: string, work: () => A) =>
-  Effect.try({
-    try: work,
-    catch: (error) => storeFailure("other", `cannot ${action} ${file}: ${fileErrorReason(error)}`)
-  })
 
 const maxNames = 20
 

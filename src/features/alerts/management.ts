@@ -14,4 +14,9 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async () => ({
+    ctl: [(await import("./ctl.ts")).alertsCommand, (await import("./channels/ctl.ts")).channelsCommand]
+  })
+}

@@ -10,7 +10,7 @@ import { errorMessage } from "../../base/std/errors.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { attempt, failureOf } from "../../store/sqlite/openReader.ts"
 import { pieceBytes, removeDatabase } from "./copy/backupFile.ts"
-import { CopyRoom } from "./copy/CopyRoom.ts"
+import { CopyRoom } from "../../store/transfer/CopyRoom.ts"
 
 export interface CopyJob {
   readonly file: string

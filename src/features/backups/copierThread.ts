@@ -9,7 +9,7 @@ import { createFreshDataFile } from "../../base/platform/dataFiles.ts"
 import { newDatabase } from "../../base/platform/sqlite.ts"
 import { StoreError, storeError } from "../../store/sqlite/failures.ts"
 import { beginSnapshot, holdCommits } from "../../store/sqlite/snapshots.ts"
-import { CopyRoom } from "./copy/CopyRoom.ts"
+import { CopyRoom } from "../../store/transfer/CopyRoom.ts"
 import { copySnapshot, tidyCopy } from "./copy/copySnapshot.ts"
 import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
 

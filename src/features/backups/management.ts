@@ -1,6 +1,7 @@
 // Declares what backups add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
+import { placed } from "../../base/terminal/PlacedCommand.ts"
 
 const resources = [
   resource(360, () => import("./api.ts"), () => import("./handlers.ts"))
@@ -12,4 +13,10 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async ({ settings }) => ({
+    store: (await import("./cli/command.ts")).storeCommands(settings),
+    ctlCluster: [placed(10, (await import("./ctl.ts")).backupCommand)]
+  })
+}

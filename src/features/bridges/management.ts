@@ -1,6 +1,7 @@
 // Declares what bridges add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
+import { placed } from "../../base/terminal/PlacedCommand.ts"
 
 const resources = [
   resource(370, () => import("./api.ts"), () => import("./handlers.ts")),
@@ -13,4 +14,10 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async ({ allSettings }) => ({
+    emqttd: [placed(50, (await import("./cli/command.ts")).bridgeCommand(allSettings))],
+    ctl: [(await import("./ctl.ts")).bridgesCommand]
+  })
+}

@@ -1,6 +1,7 @@
 // Declares what certificates add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
+import { Effect } from "effect"
 
 const resources = [
   resource(80, () => import("./api.ts"), () => import("./handlers.ts"))
@@ -12,4 +13,9 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async () => ({ ctl: [(await import("./ctl.ts")).certificatesCommand] }),
+  whyFileStays: (node, file) =>
+    Effect.flatMap(Effect.promise(() => import("./caUse.ts")), ({ whyCaStays }) => whyCaStays(node, file))
+}

@@ -15,4 +15,9 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async () => ({
+    ctl: [(await import("./ctl.ts")).devicesCommand, (await import("./watches/ctl.ts")).watchesCommand]
+  })
+}

@@ -13,4 +13,7 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async () => ({ ctl: [(await import("./ctl.ts")).kafkaSourcesCommand] })
+}

@@ -1,6 +1,7 @@
 // Declares what message rules add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
+import { placed } from "../../base/terminal/PlacedCommand.ts"
 
 const resources = [
   resource(380, () => import("./api.ts"), () => import("./handlers.ts")),
@@ -14,4 +15,10 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async () => ({
+    emqttd: [placed(60, (await import("./cli/command.ts")).ruleCommand)],
+    ctl: [(await import("./ctl.ts")).messageRulesCommand]
+  })
+}

@@ -31,10 +31,3 @@ const listPlugins = ({ plugins }: ManagedNode, withErrors: boolean): ReadonlyArr
     in_process: inProcess,
     results: { ...results }
   }))
-
-const hidden = "hidden, because it may quote a payload"
-
-export const lineWithoutPluginErrors = <A extends { readonly message: string; readonly fields: unknown }>(line: A): A =>
-  line.message === "plugin failed" || line.message === "plugin switched off"
-    ? { ...line, fields: Object.assign({}, line.fields, { reason: hidden }) }
-    : line

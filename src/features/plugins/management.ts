@@ -1,6 +1,7 @@
 // Declares what plugins add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
+import { placed } from "../../base/terminal/PlacedCommand.ts"
 
 const resources = [
   resource(410, () => import("./api.ts"), () => import("./handlers.ts"))
@@ -12,4 +13,11 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async ({ settings }) => ({
+    emqttd: [placed(90, (await import("./cli/command.ts")).pluginCommand(settings))],
+    ctl: [(await import("./ctl.ts")).pluginsCommand]
+  }),
+  linesWithPayloads: ["plugin failed", "plugin switched off"]
+}

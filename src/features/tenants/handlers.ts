@@ -4,7 +4,7 @@ import type { Tenant, TenantQuotas } from "../../access/tenants/Tenant.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { quotaNames } from "../../config/sections/quotas.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
-import { refuse, Refused } from "../../manage/errors.ts"
+import { noTenant, refuse, Refused } from "../../manage/errors.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { atMost, pageResponse } from "../../manage/server/pageResponse.ts"
@@ -27,8 +27,6 @@ export const handlers: Handlers<typeof TenantsApi> = (node) => ({
     Effect.map(findTenant(node, name), (tenant) => ({ ...asListed(tenant), default_quotas: defaultQuotas(node) })),
   change: ({ params: { name }, payload: { quotas = {}, suspended } }) => changeTenant(node, name, quotas, suspended)
 })
-
-export const noTenant = (name: string): string => `there is no tenant ${name}`
 
 const findTenant = ({ builtIn }: ManagedNode, name: string) => orNotFound(builtIn.tenants.find(name), noTenant(name))
 

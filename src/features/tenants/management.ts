@@ -13,4 +13,9 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async () => ({
+    ctl: [(await import("./ctl.ts")).tenantsCommand, (await import("./usage/ctl.ts")).usageCommand]
+  })
+}

@@ -12,4 +12,7 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
-export const management: Management = { resources }
+export const management: Management = {
+  resources,
+  commands: async () => ({ ctl: [(await import("./ctl.ts")).traceCommand] })
+}

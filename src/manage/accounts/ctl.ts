@@ -1,9 +1,9 @@
-// `emqttd ctl accounts`, `login` and `logout`. A password is never printed.
+// `emqttd ctl accounts`. A password is never printed.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { qualifiedUserName } from "../../config/tenantNames.ts"
-import { listFlags, namedArgument, onlyTenant, tenantFlag, textFlag } from "../../base/terminal/flags.ts"
+import { listFlags, namedArgument, onlyTenant, tenantFlag } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
 
@@ -66,26 +66,3 @@ export const accountsCommand = Command.make("accounts").pipe(
   Command.withSubcommands([list, add, password, remove]),
   inHelp("Access", 4)
 )
-
-const logins = Effect.promise(() => import("../../features/sso/cli/logIn.ts"))
-
-export const loginCommand = Command.make("login", {
-  ca: textFlag("provider-cacert", "FILE", "Trust the CA in this PEM file for the provider. The login remembers it")
-}, ({ ca }) =>
-  Effect.gen(function* () {
-    const login = yield* (yield* logins).logIn(ca)
-    yield* print(login, ({ name, role, url }) => [`Logged in to ${url} as ${plain(name)} (${plain(role)}).`])
-  })).pipe(
-    Command.withDescription(
-      "Log in to the node of --url by single sign-on. You confirm the login in a browser, and later commands for that URL need no key."
-    ),
-    Command.withShortDescription("Log in to a remote node by single sign-on"),
-    Command.withExamples([{ command: "emqttd ctl login --url https://broker.example.com:18084" }]),
-    inHelp("Access", 6)
-  )
-
-export const logoutCommand = Command.make("logout", {}, () =>
-  Effect.gen(function* () {
-    const logout = yield* (yield* logins).logOut
-    yield* print(logout, ({ deleted, url }) => [deleted ? `Logged out of ${url}.` : `There is no login for ${url}.`])
-  })).pipe(Command.withDescription("Delete and revoke the login for the node of --url"), inHelp("Access", 7))

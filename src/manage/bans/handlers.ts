@@ -3,12 +3,11 @@ import { Effect } from "effect"
 import { type Ban, banKey, bannedId, banValue, shownBan } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import { qualifiedUserName } from "../../config/tenantNames.ts"
-import { refuse } from "../errors.ts"
+import { noTenant, refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
-import { noTenant } from "../../features/tenants/handlers.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
 
 export const handlers: Handlers<typeof BansApi> = (node) => ({

@@ -8,11 +8,11 @@ import { sumOf } from "../../base/std/collections.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, readLifetime, switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
-import { backupCommand } from "../../features/backups/ctl.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
-import { ask, askAndPrint, inHelp, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, nodeClient, print, printsJson, type Target } from "../ctl/subcommand.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 import type { InviteRequest } from "./inviteMessages.ts"
+import { inOrder, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 
 const pollMillis = 100
 /** The recovery of a large store takes minutes. */
@@ -346,9 +346,10 @@ const remove = Command.make("remove", {
     }])
   )
 
-export const clusterCommand = Command.make("cluster").pipe(
-  Command.withDescription("Show and change the cluster of this node"),
-  Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
-  Command.withSubcommands([status, inviteCommand, join, leave, remove, backupCommand]),
-  inHelp("Cluster and store", 1)
-)
+export const clusterCommand = (ofFeatures: ReadonlyArray<PlacedCommand<Target>>) =>
+  Command.make("cluster").pipe(
+    Command.withDescription("Show and change the cluster of this node"),
+    Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
+    Command.withSubcommands([status, inviteCommand, join, leave, remove, ...inOrder(ofFeatures)]),
+    inHelp("Cluster and store", 1)
+  )

@@ -11,7 +11,6 @@ import type { ApiDefinition, apiOf } from "../Api.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
-import { currentLogin } from "../../features/sso/cli/refreshLogin.ts"
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
 import type { ResourceLists } from "../Resource.ts"
@@ -140,7 +139,7 @@ export class NodeClient {
     const { remote } = this
     if (remote === undefined) return over(this.overSockets(workers))
     // A refresh has its own time limit.
-    const login = remote.key === undefined ? Effect.catch(currentLogin(remote.url), exitFor) : Effect.undefined
+    const login = remote.key === undefined ? Effect.catch(remote.findLogin(remote.url), exitFor) : Effect.undefined
     return Effect.flatMap(login, (found) => inTime(workers[0], Effect.flatMap(overHttp(remote, found), over)))
   }
 

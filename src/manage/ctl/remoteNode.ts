@@ -12,9 +12,7 @@ import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
 import { plain } from "../../base/terminal/render.ts"
 import type { Missing } from "../combining.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
-import { refreshLogin } from "../../features/sso/cli/refreshLogin.ts"
 import { RemoteFailed } from "./RemoteFailed.ts"
-import type { StoredLogin } from "../../features/sso/cli/StoredLogin.ts"
 
 export interface RemoteFlags {
   readonly url: string | undefined
@@ -24,11 +22,21 @@ export interface RemoteFlags {
   readonly cacert: string | undefined
 }
 
+export interface BearerLogin {
+  readonly token: string
+  /** Gets a new token after the node has refused this one. */
+  readonly refresh?: Effect.Effect<string, RemoteFailed> | undefined
+}
+
+/** Returns undefined if there is no login for this URL. */
+export type FindLogin = (url: string) => Effect.Effect<BearerLogin | undefined, RemoteFailed>
+
 export interface RemoteNode {
   readonly url: string
   readonly key: { readonly name: string; readonly secret: string } | undefined
   /** The PEM of the CA that has signed the node's certificate. By default the system's CAs are used. */
   readonly ca: string | undefined
+  readonly findLogin: FindLogin
 }
 
 const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${message}`])
@@ -40,32 +48,38 @@ export const textOf = (file: string, flag: string): Effect.Effect<string, ExitWi
   )
 
 /** The environment variables supply the values for which there is no flag. */
-export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effect.fn.Return<RemoteNode, ExitWith> {
-  const variables = remoteEnvironment()
-  const url = flags.url ?? variables.url ?? ""
-  const parsed = URL.canParse(url) ? new URL(url) : undefined
-  if (parsed === undefined || !/^https?:$/.test(parsed.protocol)) {
-    return yield* badUsage(`--url ${plain(url)}: expected a URL such as https://host:18083`)
+export const remoteNode = Effect.fnUntraced(
+  function* (
+    flags: RemoteFlags,
+    findLogin: FindLogin = () => Effect.undefined
+  ): Effect.fn.Return<RemoteNode, ExitWith> {
+    const variables = remoteEnvironment()
+    const url = flags.url ?? variables.url ?? ""
+    const parsed = URL.canParse(url) ? new URL(url) : undefined
+    if (parsed === undefined || !/^https?:$/.test(parsed.protocol)) {
+      return yield* badUsage(`--url ${plain(url)}: expected a URL such as https://host:18083`)
+    }
+    if (parsed.username !== "") return yield* badUsage("--url: the key does not belong in the URL. Use --key.")
+    const source = flags.key === undefined && flags.keyFile === undefined ? variables : flags
+    const file = source.key === undefined ? source.keyFile : undefined
+    const text = file === undefined ? source.key : (yield* textOf(file, "--key-file")).split("\n")[0]?.trim()
+    // A line of `http.keys_file` may have a role after the secret.
+    const [, name, secret] = /^([^:]+):([^:]+)/.exec(text ?? "") ?? []
+    if (text !== undefined && (name === undefined || secret === undefined)) {
+      return yield* badUsage("the API key has the form NAME:SECRET. emqttd ctl keys add NAME prints one.")
+    }
+    const cacert = flags.cacert ?? variables.cacert
+    return {
+      url: parsed.origin + parsed.pathname.replace(/\/+$/, ""),
+      key: name === undefined || secret === undefined ? undefined : { name, secret },
+      ca: cacert === undefined ? undefined : yield* textOf(cacert, "--cacert"),
+      findLogin
+    }
   }
-  if (parsed.username !== "") return yield* badUsage("--url: the key does not belong in the URL. Use --key.")
-  const source = flags.key === undefined && flags.keyFile === undefined ? variables : flags
-  const file = source.key === undefined ? source.keyFile : undefined
-  const text = file === undefined ? source.key : (yield* textOf(file, "--key-file")).split("\n")[0]?.trim()
-  // A line of `http.keys_file` may have a role after the secret.
-  const [, name, secret] = /^([^:]+):([^:]+)/.exec(text ?? "") ?? []
-  if (text !== undefined && (name === undefined || secret === undefined)) {
-    return yield* badUsage("the API key has the form NAME:SECRET. emqttd ctl keys add NAME prints one.")
-  }
-  const cacert = flags.cacert ?? variables.cacert
-  return {
-    url: parsed.origin + parsed.pathname.replace(/\/+$/, ""),
-    key: name === undefined || secret === undefined ? undefined : { name, secret },
-    ca: cacert === undefined ? undefined : yield* textOf(cacert, "--cacert")
-  }
-})
+)
 
 /** An HTTP client that fails with `RemoteFailed` if the response does not come from the API. It follows no redirect. */
-export const overHttp = Effect.fnUntraced(function* ({ ca, key, url }: RemoteNode, login?: StoredLogin) {
+export const overHttp = Effect.fnUntraced(function* ({ ca, key, url }: RemoteNode, login?: BearerLogin) {
   const client = yield* HttpClient.HttpClient
   // The process ends after the command, which closes the connections.
   const init = fetchTrusting({ dialLimits: undefined, ca }).optionsFor(url)
@@ -78,10 +92,10 @@ export const overHttp = Effect.fnUntraced(function* ({ ca, key, url }: RemoteNod
   const withCredentials = Effect.fnUntraced(function* (request: HttpClientRequest.HttpClientRequest) {
     if (key !== undefined) return yield* send(HttpClientRequest.basicAuth(request, key.name, key.secret))
     if (login === undefined) return yield* send(request)
-    const response = yield* send(HttpClientRequest.bearerToken(request, login.access_token))
-    if (response.status !== 401 || login.refresh_token === undefined) return response
+    const response = yield* send(HttpClientRequest.bearerToken(request, login.token))
+    if (response.status !== 401 || login.refresh === undefined) return response
     // The clock of this machine may have changed, or the provider its keys. A refused request has had no effect.
-    return yield* send(HttpClientRequest.bearerToken(request, (yield* refreshLogin(login)).access_token))
+    return yield* send(HttpClientRequest.bearerToken(request, yield* login.refresh))
   })
   return HttpClient.make((request) =>
     withCredentials(request).pipe(

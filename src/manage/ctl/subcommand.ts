@@ -7,6 +7,8 @@ import { askPassword } from "../../base/terminal/askPassword.ts"
 import { ExitCode, type ExitWith, exitWith, JsonErrors } from "../../base/terminal/Exit.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
+import type { Command } from "effect/cli"
+import { placed, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 
 /** The help of `emqttd ctl` lists the subcommands by task, in this order. */
 export const helpGroups = [
@@ -19,12 +21,17 @@ export const helpGroups = [
   "Diagnosis"
 ] as const
 
+export interface CtlCommand extends PlacedCommand<Target> {
+  readonly group: (typeof helpGroups)[number]
+}
+
 /** The last step of a command directly below `ctl`. `position` orders the commands of a group. */
-export const inHelp = (group: (typeof helpGroups)[number], position: number) => <C>(command: C) => ({
-  group,
-  position,
-  command
-})
+export const inHelp =
+  (group: CtlCommand["group"], position: number) =>
+  <Name extends string, Input, Shared, R>(command: Command.Command<Name, Input, Shared, ExitWith, R>) => ({
+    group,
+    ...placed(position, command)
+  })
 
 /** Finds the node that the flags of `emqttd ctl` name. cli/ctl/command.ts provides it. */
 export class Target extends Context.Service<Target, {

@@ -13,7 +13,6 @@ import { describeCertificate } from "../../base/platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../base/platform/pem.ts"
 import { ascending } from "../../base/std/collections.ts"
 import { InputError } from "../../base/std/InputError.ts"
-import { whyCaStays } from "../../features/certificates/caUse.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { commitChange, type Handlers, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
@@ -69,8 +68,10 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
       yield* requireWritable(node)
       yield* find(name)
-      const reason = yield* whyCaStays(node, name)
-      if (reason !== undefined) return yield* refuse(reason)
+      for (const { management } of node.features) {
+        const reason = yield* management?.whyFileStays?.(node, name) ?? Effect.undefined
+        if (reason !== undefined) return yield* refuse(reason)
+      }
       const users = usersIn(node)(name)
       if (users.length > 0) return yield* refuse(`${name} is in use: ${users.join(", ")}`)
       const removed = uploads.remove(name)

@@ -3,7 +3,6 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { listSettings } from "../../config/listSettings.ts"
 import { refuse } from "../errors.ts"
-import { lineWithoutPluginErrors } from "../../features/plugins/handlers.ts"
 import { type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedSetting, SupportApi } from "./api.ts"
@@ -13,7 +12,7 @@ import { diagnostics } from "./diagnostics.ts"
 export const handlers: Handlers<typeof SupportApi> = (node) => ({
   log: Effect.fnUntraced(function* () {
     const all = node.program.logTail.all.map((line) => ({ node: nodeName(node), ...line }))
-    const lines = (yield* maySeePayloads(node)) ? all : all.map(lineWithoutPluginErrors)
+    const lines = (yield* maySeePayloads(node)) ? all : all.map((line) => withoutPayload(node, line))
     return HttpServerResponse.jsonUnsafe({ lines })
   }),
   audit: () =>
@@ -33,9 +32,20 @@ export const handlers: Handlers<typeof SupportApi> = (node) => ({
   diagnostics: Effect.fnUntraced(function* ({ query }) {
     const report = diagnostics(node, settingsInForce(node), query.names === "true")
     if (yield* maySeePayloads(node)) return report
-    return { ...report, nodes: report.nodes.map((one) => ({ ...one, log: one.log.map(lineWithoutPluginErrors) })) }
+    return {
+      ...report,
+      nodes: report.nodes.map((one) => ({ ...one, log: one.log.map((line) => withoutPayload(node, line)) }))
+    }
   })
 })
+
+const withoutPayload = <A extends { readonly message: string; readonly fields: unknown }>(
+  { features }: ManagedNode,
+  line: A
+): A =>
+  features.some(({ management }) => management?.linesWithPayloads?.includes(line.message))
+    ? { ...line, fields: Object.assign({}, line.fields, { reason: "hidden, because it may quote a payload" }) }
+    : line
 
 const settingsInForce = (
   { currentSettings, nodeSettings, services: { log } }: ManagedNode

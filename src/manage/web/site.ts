@@ -11,11 +11,10 @@ import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { ctlLoginPart } from "../../features/sso/ctlLoginPart.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
-import { emqxPart } from "../../features/compat/emqxApi/emqxPart.ts"
 import { type IdentifyParts, type IdentifyPrincipal, identifyPrincipal } from "./identifyPrincipal.ts"
 import { tokenHeader } from "./loginCookie.ts"
 import { manualPart } from "./manual/manualPart.ts"
-import { metricsPart } from "./metrics/metricsPart.ts"
+import { metricsPart, nodeMetrics } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
 import { publishPart } from "./publish/publishPart.ts"
 import { reportRefusedPage } from "./reportRefusedPage.ts"
@@ -23,6 +22,7 @@ import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
 import { recheckLogins } from "../../features/sso/recheckLogins.ts"
 import { whileAllowed } from "./whileAllowed.ts"
+import { loadedOnRequest, type SiteHost } from "./LazySitePart.ts"
 
 export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api">): HttpHandler => {
   const { clientHooks } = parts.node.services
@@ -32,16 +32,18 @@ export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServic
     return identifyAtOnce(request, ...rest)
   }
   const api = allNodes(parts.node.api.handler("refuse"), parts.node)
-  const siteParts: ReadonlyArray<SitePart> = [
-    metricsPart(parts.node, parts.settings),
+  const host: SiteHost = { ...parts, api, identify, readMetrics: nodeMetrics(parts.node) }
+  const siteParts = [
+    metricsPart(host),
     docsPart(parts.node.api, () => parts.settings().http),
-    dashboardPart({ ...parts, api }),
+    dashboardPart(host),
     ctlLoginPart(parts.settings),
     manualPart(parts),
-    publishPart({ ...parts, api }),
+    publishPart(host),
     apiPart(api),
-    // This part comes last, because it responds to all paths below /api/v5.
-    emqxPart({ ...parts, api, identify })
+    ...parts.node.features.flatMap(({ management }) => management?.site ?? []).map((part) =>
+      loadedOnRequest(part, host)
+    )
   ]
   /** A stream ends when one of these changes. */
   const rightsOf = ({ mountpoint, name, role, subject, tenant }: Principal): string =>
@@ -80,8 +82,8 @@ export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServic
     const asked: SiteRequest = { request, url, remote, principal, principalOfAnyTenant, isStillAllowed }
     for (const part of siteParts) {
       const pending = part(asked)
-      if (pending === undefined) continue
-      const ofPart = await pending
+      const ofPart = pending && await pending
+      if (ofPart === undefined) continue
       if (upgradeOf(ofPart) !== undefined) return ofPart
       const response = withOrigin(request, ofPart, rules)
       return rights === undefined ? response : whileAllowed(response, isStillAllowed)

@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { textCell } from "../../../src/manage/streams/fieldTable.ts"
-import { csvCellBeside } from "../../../src/features/messageRules/sinks/file/csv.ts"
+import { csvCellBeside } from "../../../src/base/platform/csvCell.ts"
 
 const separators = [",", ";", "\t"]
 

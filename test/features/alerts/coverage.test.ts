@@ -25,7 +25,7 @@ const withoutAlerts: Readonly<Record<string, string>> = {
   "app/settings/loadStoredSettings.ts": "It runs before the broker. A check finds settings that are not applied.",
   "app/cluster/invitations/redeemToken.ts": "It runs before the broker, which then starts as it did before.",
   "manage/config/stored/appliedFile.ts": "A check finds a full disk, and the settings are in force.",
-  "cli/dataDirectory.ts": "It runs before the broker. The volumes of containers often have such permissions.",
+  "base/terminal/dataDirectory.ts": "It runs before the broker. The volumes of containers often have such permissions.",
   "cli/reloadSettings.ts": "A check finds a failed reload.",
   "cli/start.ts": "A check finds the warnings about settings. The other lines are about the start and the stop.",
   "cli/systemd.ts": "The service manager notices a broker that is silent.",

@@ -8,7 +8,7 @@ import { BrokerFailed, reasonText } from "../../../manage/mqttClient/BrokerFaile
 import type { ReceivedPublish } from "../../../mqtt/ReceivedPublish.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../../mqtt/Packet.ts"
-import { messageOf } from "../brokerOf.ts"
+import { messageOf } from "../../../manage/mqttClient/messageOf.ts"
 
 export interface LoadRequest {
   readonly broker: BrokerAccess

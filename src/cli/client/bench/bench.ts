@@ -6,7 +6,7 @@ import { onSignals } from "../../../base/platform/Signals.ts"
 import { brokerOf, versionOf } from "../brokerOf.ts"
 import { type ClientArguments, UsageError } from "../ClientArguments.ts"
 import type { benchOptions } from "../options.ts"
-import { printError, type Warn } from "../StandardOutput.ts"
+import { printError, type Warn } from "../../../base/terminal/StandardOutput.ts"
 import { Load, type LoadRequest } from "./Load.ts"
 
 type BenchArguments = ClientArguments<keyof typeof benchOptions>

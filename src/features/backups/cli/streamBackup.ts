@@ -5,13 +5,13 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { type BackupJob, backUpNode } from "../copy/backUpNode.ts"
-import { CopyRoom } from "../copy/CopyRoom.ts"
+import { CopyRoom, roomOfOutput } from "../../../store/transfer/CopyRoom.ts"
 import { storeFailure } from "../../../store/Engine.ts"
 import { storeFile } from "../../../store/openEngine.ts"
 import { attempt } from "../../../store/sqlite/openReader.ts"
 import { isInUse } from "../../../store/sqlite/takeLock.ts"
 import { chunksOf, standardInput, standardOutput, writeAll } from "../../../base/terminal/standardStreams.ts"
-import { onFile } from "../../../cli/store/prepareJoin.ts"
+import { onFile } from "../../../manage/store/storeJob.ts"
 
 const prefix = "emqttd-backup-"
 /** A command that was killed leaves its directory. No command runs for this long. */
@@ -32,14 +32,6 @@ const temporaryPath = (parent: string) =>
     onFile("create", `a temporary file in ${parent}`, () => fs.mkdtempSync(path.join(parent, prefix))),
     (folder) => Effect.sync(() => remove(folder))
   ).pipe(Effect.map((folder) => path.join(folder, "backup.sqlite")))
-
-/** An open file has no path, so its device tells whether it shares the disk of a store. */
-export const roomOfOutput = (stores: BackupJob["stores"], handle: number): CopyRoom => {
-  const output = fs.fstatSync(handle)
-  const files = stores.map(({ file }) => file).filter((file) => fs.existsSync(file))
-  const beside = files.find((file) => output.isFile() && fs.statSync(file).dev === output.dev)
-  return new CopyRoom(files, beside && path.dirname(fs.realpathSync(beside)))
-}
 
 /** Nothing is written before the backup is complete. Returns its size, and the number of its stores. */
 export const backUpToOutput = Effect.fnUntraced(function* (job: Omit<BackupJob, "to">, dataDir: string) {

@@ -11,7 +11,7 @@ import { isInUse } from "../../../store/sqlite/takeLock.ts"
 import { mayHaveData } from "../../../store/transfer/emptyStore.ts"
 import { checkStore } from "../../../store/transfer/exportStore.ts"
 import { beginBackup, beginBundle, type Bundle, pieceBytes, temporaryFile } from "./backupFile.ts"
-import { CopyRoom } from "./CopyRoom.ts"
+import { CopyRoom } from "../../../store/transfer/CopyRoom.ts"
 import { copySnapshot, snapshotBytes, tidyCopy } from "./copySnapshot.ts"
 
 export interface BackupJob {

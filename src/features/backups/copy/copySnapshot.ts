@@ -3,7 +3,7 @@ import type { DatabaseSync } from "node:sqlite"
 import { newDatabase, sqlite } from "../../../base/platform/sqlite.ts"
 import { requireSoundPages } from "../../../store/sqlite/integrity.ts"
 import { numberOf } from "../../../store/sqlite/schema.ts"
-import { copyStepBytes } from "./CopyRoom.ts"
+import { copyStepBytes } from "../../../store/transfer/CopyRoom.ts"
 
 /** The size of a copy before `tidyCopy`. */
 export const snapshotBytes = (snapshot: DatabaseSync): number =>

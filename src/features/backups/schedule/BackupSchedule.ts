@@ -12,7 +12,7 @@ import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { backoffMillis } from "../../../base/std/backoff.ts"
 import { errorCode, errorMessage } from "../../../base/std/errors.ts"
 import { backupFailing } from "../../../store/alerts.ts"
-import { backUpInThread } from "../copy/backUpInThread.ts"
+import { backUpInBackground } from "../copy/backUpInBackground.ts"
 import { type StoreFailure, storeFailure } from "../../../store/Engine.ts"
 import { storeError } from "../../../store/sqlite/failures.ts"
 import { filesOf } from "../../../store/sqlite/SqliteEngine.ts"
@@ -162,7 +162,7 @@ export class BackupSchedule {
       catalog.unfinished = to
       this.save()
       yield* Effect.onError(
-        backUpInThread({ stores, isSynced: ofNode.store.durability === "fsync", to, verifiesRows: true }),
+        backUpInBackground({ stores, isSynced: ofNode.store.durability === "fsync", to, verifiesRows: true }),
         // The catalog keeps a file that cannot be removed, and the next attempt removes it.
         () => Effect.ignore(Effect.timeoutOption(Effect.interruptible(this.removeUnfinished), flushMillis))
       )

@@ -9,7 +9,7 @@ import { BrokerFailed, reasonText } from "../../../manage/mqttClient/BrokerFaile
 import { SubscriptionOption } from "../../../mqtt/encodeClient.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
-import { messageOf } from "../../../cli/client/brokerOf.ts"
+import { messageOf } from "../../../manage/mqttClient/messageOf.ts"
 
 /** The keys are topics. */
 export type RetainedMessages = ReadonlyMap<string, Message>

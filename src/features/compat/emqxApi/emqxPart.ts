@@ -5,7 +5,7 @@ import { Effect, Schema } from "effect"
 import { Author, closedToTenants, type Principal, refusalOf, rolesOfMethod } from "../../../manage/Principal.ts"
 import { auditInBulk } from "../../../manage/server/Handlers.ts"
 import { tryOr } from "../../../base/std/errors.ts"
-import type { SitePart, SiteRequest, SiteServices } from "../../../manage/web/SiteRequest.ts"
+import type { SitePart, SiteRequest } from "../../../manage/web/SiteRequest.ts"
 import { alarmsRoutes } from "./alarms.ts"
 import { askApi } from "./askApi.ts"
 import { bannedRoutes } from "./banned.ts"
@@ -27,13 +27,12 @@ import { rulesRoutes } from "./rules.ts"
 import { subscriptionsRoutes } from "./subscriptions.ts"
 import { usersRoutes } from "./users.ts"
 import packageJson from "../../../../package.json" with { type: "json" }
-import type { IdentifyPrincipal } from "../../../manage/web/identifyPrincipal.ts"
-import type { LoginTokens } from "../../../manage/web/LoginTokens.ts"
+import type { SiteHost } from "../../../manage/web/LazySitePart.ts"
 
 const prefix = "/api/v5"
 
 /** Responds to every path below /api/v5, so parts for some of these paths have to come before this one. */
-export const emqxPart = (parts: EmqxParts): SitePart => {
+export const emqxPart = (parts: SiteHost): SitePart => {
   const { node } = parts
   const ask = askApi(parts.api)
   const routes = Object.entries({
@@ -112,11 +111,6 @@ const emqxRefusal = async (refused: Response): Promise<Response> => {
   return emqxError({ status: refused.status, code: codes[refused.status] ?? "SERVICE_UNAVAILABLE", message }, headers)
 }
 
-interface EmqxParts extends SiteServices {
-  readonly identify: IdentifyPrincipal
-  readonly tokens: LoginTokens
-}
-
 const Login = Schema.Struct({ username: Schema.String, password: Schema.String })
 
 const refused = (status: number, message: string) => new EmqxError({ status, code: "BAD_USERNAME_OR_PWD", message })
@@ -125,7 +119,7 @@ const refused = (status: number, message: string) => new EmqxError({ status, cod
  * Implements EMQX's dashboard login for API keys. The HTTP client sends name and secret, and gets a token that is valid
  * for an hour. Checks the secret like that of any other request, so the limit of wrong passwords applies.
  */
-const login = Effect.fnUntraced(function* ({ identify, keys, tokens }: EmqxParts, { remote, request }: SiteRequest) {
+const login = Effect.fnUntraced(function* ({ identify, keys, tokens }: SiteHost, { remote, request }: SiteRequest) {
   const { password, username } = yield* readBody(request, Login)
   const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`
   const principal = yield* Effect.promise(() =>

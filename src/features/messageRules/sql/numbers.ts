@@ -1,7 +1,8 @@
 // The numbers of message rules. Integers are exact. Other numbers pass through unchanged, and calculations use the
 // nearest double. Pure.
-import { Decimal, exactNumber, type JsonNumber, maxDigits, scientificOf } from "../../../base/platform/json/Json.ts"
+import { Decimal, type JsonNumber, maxDigits, scientificOf } from "../../../base/platform/json/Json.ts"
 import { RuleLimit } from "./Budget.ts"
+import { numberInText } from "../../../base/platform/json/numberInText.ts"
 
 export { Decimal }
 export type Numeric = JsonNumber
@@ -9,16 +10,10 @@ export type Numeric = JsonNumber
 export const isNumeric = (value: unknown): value is Numeric =>
   typeof value === "number" || typeof value === "bigint" || value instanceof Decimal
 
-const numericText = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d+)?$/i
-
 /** Keeps all digits. Undefined: the value is not a number, and not the text of one. */
 export const numericOf = (value: unknown): Numeric | undefined => {
   if (typeof value !== "string") return isNumeric(value) ? value : undefined
-  const parts = numericText.exec(value.trim())
-  if (parts === null) return undefined
-  const [, sign, whole = "", fraction = "", exponent = ""] = parts
-  const digits = whole.replace(/^0+/, "") || "0"
-  return exactNumber(`${sign === "-" ? "-" : ""}${digits}${fraction === "" ? "" : "."}${fraction}${exponent}`)
+  return numberInText(value)
 }
 
 /** Throws RuleLimit if the number is beyond the range of a double. */

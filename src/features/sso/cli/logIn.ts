@@ -36,7 +36,7 @@ const orExit = <A, R>(work: Effect.Effect<A, RemoteFailed, R>) => Effect.catch(w
 const get = <A>(node: RemoteNode, path: string, schema: Schema.Decoder<A>, login?: StoredLogin) => {
   const { url } = node
   const asked = Effect.gen(function* () {
-    const client = yield* overHttp({ ...node, key: undefined }, login && { ...login, refresh_token: undefined })
+    const client = yield* overHttp({ ...node, key: undefined }, login && { token: login.access_token })
     const response = yield* client.get(url + path)
     if (response.status === 404) return undefined
     return yield* Schema.decodeUnknownEffect(schema)(readRoundedJson(yield* response.text))

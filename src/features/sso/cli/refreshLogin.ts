@@ -3,14 +3,24 @@ import { Clock, Effect } from "effect"
 import { ExitCode } from "../../../base/terminal/Exit.ts"
 import { RemoteFailed } from "../../../manage/ctl/RemoteFailed.ts"
 import { hasLogin, readLogin, type StoredLogin, withLock, writeLogin } from "./StoredLogin.ts"
+import type { FindLogin } from "../../../manage/ctl/remoteNode.ts"
 
 /** Returns undefined if there is no login for this URL. */
-export const currentLogin = Effect.fnUntraced(function* (url: string) {
+const currentLogin = Effect.fnUntraced(function* (url: string) {
   const login = hasLogin(url) ? yield* readLogin(url) : undefined
   const now = yield* Clock.currentTimeMillis
   if (login?.refresh_token === undefined || now < (login.refresh_at ?? Infinity)) return login
   return yield* refreshLogin(login)
 })
+
+export const findLogin: FindLogin = (url) =>
+  Effect.map(currentLogin(url), (login) =>
+    login && {
+      token: login.access_token,
+      refresh: login.refresh_token === undefined
+        ? undefined
+        : Effect.map(Effect.suspend(() => refreshLogin(login)), ({ access_token }) => access_token)
+    })
 
 const ended = (url: string, reason: string) =>
   new RemoteFailed({
@@ -20,7 +30,7 @@ const ended = (url: string, reason: string) =>
   })
 
 /** Another command may have refreshed the login meanwhile. Then this one takes its tokens. */
-export const refreshLogin = (stale: StoredLogin): Effect.Effect<StoredLogin, RemoteFailed> =>
+const refreshLogin = (stale: StoredLogin): Effect.Effect<StoredLogin, RemoteFailed> =>
   withLock(
     stale.url,
     Effect.gen(function* () {

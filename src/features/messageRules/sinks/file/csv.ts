@@ -1,27 +1,8 @@
 // Writes lines of CSV (RFC 4180). Pure. A value adds no column and no row, and no spreadsheet runs it as a formula.
-import { startsAsFormula, withoutInnerFormulas } from "../../../../base/platform/spreadsheetText.ts"
-import { numericOf } from "../../sql/numbers.ts"
 import type { ValueMap } from "../../sql/Value.ts"
 import { filled, type Template } from "../../template.ts"
 import { exactText, isOnlyValue } from "../filledRaw.ts"
-
-/** A number such as -5 is no formula. */
-const withoutFormula = (text: string, separator?: string): string =>
-  withoutInnerFormulas(startsAsFormula(text) && numericOf(text) === undefined ? `'${text}` : text, separator)
-
-const quoted = (text: string): string => `"${text.replaceAll(`"`, `""`)}"`
-
-/**
- * Spreadsheets choose the separator by their country, so each usual one needs quotes. So do calls and references: with
- * another separator, the cells `-1` and `5+SUM(A1)` are the formula `-1,5+SUM(A1)`.
- */
-const quotedIfNeeded = (text: string): string => /[",;|(!\t\r\n]/.test(text) ? quoted(text) : text
-
-export const csvCell = (text: string): string => quotedIfNeeded(withoutFormula(text))
-
-/** For a file with another separator than the comma. */
-export const csvCellBeside = (separator: string, text: string): string =>
-  quotedIfNeeded(withoutFormula(text, separator))
+import { quoted, quotedIfNeeded, withoutFormula } from "../../../../base/platform/csvCell.ts"
 
 /** Reads one line that `csvCell` has written. */
 export const cellsOf = (line: string): ReadonlyArray<string> =>

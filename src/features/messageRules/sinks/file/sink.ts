@@ -13,7 +13,8 @@ import { jsonOf } from "../../sql/Value.ts"
 import { isJsonTemplate, parseTemplate, type Template } from "../../template.ts"
 import { exactText, oneLine, plainOrJson } from "../filledRaw.ts"
 import { writeFitting } from "../writeFitting.ts"
-import { cellsOf, csvCell, csvLine, looksLikeCsv, parseCsv } from "./csv.ts"
+import { cellsOf, csvLine, looksLikeCsv, parseCsv } from "./csv.ts"
+import { csvCell } from "../../../../base/platform/csvCell.ts"
 
 const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10)
 

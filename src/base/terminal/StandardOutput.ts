@@ -1,6 +1,6 @@
 // Writes bytes to standard output, and warnings to standard error. All bytes from one turn of the event loop go out in
 // one write. After `flush` the system has received everything.
-import { errorCode, errorMessage } from "../../base/std/errors.ts"
+import { errorCode, errorMessage } from "../std/errors.ts"
 
 /** Prints a line after the name of the command. It does nothing with --quiet. */
 export type Warn = (line: string) => void

@@ -10,7 +10,7 @@ import type { BackupReport, ThreadData } from "./scheduledThread.ts"
 const cancelMillis = 2_000
 
 /** After a crash or a slow cancellation, the caller has to remove the unfinished files. */
-export const backUpInThread = Effect.fnUntraced(function* (job: BackupJob) {
+export const backUpInBackground = Effect.fnUntraced(function* (job: BackupJob) {
   const ended = yield* Deferred.make<void, StoreFailure>()
   const end = (report: BackupReport) => Deferred.doneUnsafe(ended, report === null ? Effect.void : Effect.fail(report))
   const data: ThreadData = { job, isCancelled: new Int32Array(new SharedArrayBuffer(4)) }

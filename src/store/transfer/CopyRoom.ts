@@ -4,12 +4,12 @@
 // snapshot of it is open.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { sumOf } from "../../../base/std/collections.ts"
-import { tryOr } from "../../../base/std/errors.ts"
-import { bytesText } from "../../../base/std/text.ts"
-import { freeBytesAt, headroomOf, reservePartOf, reserveParts } from "../../../store/Space.ts"
-import { StoreError } from "../../../store/sqlite/failures.ts"
-import { walBytes } from "../../../store/sqlite/walSpace.ts"
+import { sumOf } from "../../base/std/collections.ts"
+import { tryOr } from "../../base/std/errors.ts"
+import { bytesText } from "../../base/std/text.ts"
+import { freeBytesAt, headroomOf, reservePartOf, reserveParts } from "../Space.ts"
+import { StoreError } from "../sqlite/failures.ts"
+import { walBytes } from "../sqlite/walSpace.ts"
 
 /** A copy calls `require` again after it has written this much. */
 export const copyStepBytes = 256 * 1024
@@ -87,4 +87,12 @@ export class CopyRoom {
   get storedBytes(): number {
     return sumOf(this.stores, ({ file }) => sizeOf(file) + walBytes(file))
   }
+}
+
+/** An open file has no path, so its device tells whether it shares the disk of a store. */
+export const roomOfOutput = (stores: ReadonlyArray<{ readonly file: string }>, handle: number): CopyRoom => {
+  const output = fs.fstatSync(handle)
+  const files = stores.map(({ file }) => file).filter((file) => fs.existsSync(file))
+  const beside = files.find((file) => output.isFile() && fs.statSync(file).dev === output.dev)
+  return new CopyRoom(files, beside && path.dirname(fs.realpathSync(beside)))
 }

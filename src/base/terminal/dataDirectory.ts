@@ -4,14 +4,14 @@
 import { Data, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { createDataFolder } from "../base/platform/dataFiles.ts"
-import { type DirectoryConcern, directoryConcern, directoryInfo } from "../base/platform/directoryOwner.ts"
-import { installationOf, permissionHint } from "../base/platform/installation.ts"
-import { processInfo } from "../base/platform/processInfo.ts"
-import { keepPrivate } from "../base/platform/windows/accessLists.ts"
-import { errorCode } from "../base/std/errors.ts"
-import { ExitCode, orExit } from "../base/terminal/Exit.ts"
-import { fileErrorReason } from "../base/terminal/fileErrorReason.ts"
+import { createDataFolder } from "../platform/dataFiles.ts"
+import { type DirectoryConcern, directoryConcern, directoryInfo } from "../platform/directoryOwner.ts"
+import { installationOf, permissionHint } from "../platform/installation.ts"
+import { processInfo } from "../platform/processInfo.ts"
+import { keepPrivate } from "../platform/windows/accessLists.ts"
+import { errorCode } from "../std/errors.ts"
+import { ExitCode, orExit } from "./Exit.ts"
+import { fileErrorReason } from "./fileErrorReason.ts"
 
 export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusable")<{
   readonly directory: string
