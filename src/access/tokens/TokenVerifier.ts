@@ -1,13 +1,10 @@
 // Verifies the tokens of one issuer: algorithm, signature, kind, issuer, audience and times (RFC 7519, RFC 8725).
 // A refusal names the values. A key that the token itself brings or names by URL counts for nothing.
-import { Clock, Effect } from "effect"
-import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
-import type { Settings } from "../../config/Settings.ts"
+import { Effect } from "effect"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
-import { readPem } from "../readText.ts"
 import type { Claims } from "./claims.ts"
 import type { KeySet, SigningKey } from "./KeySet.ts"
-import { type KeysHost, RemoteKeys, roughly } from "./RemoteKeys.ts"
+import { RemoteKeys, roughly } from "./RemoteKeys.ts"
 import {
   kindNames,
   kindOf,
@@ -168,21 +165,3 @@ const wrongSignature = ({ header }: Token, { hint }: SigningKey): string =>
   "nonce" in header
     ? "this token is for Microsoft Graph. Ask for a scope of the broker's own application"
     : `the signature is not by a configured key${hint === undefined ? "" : `. ${hint}`}`
-
-/** Makes a verifier for one kind of token of the provider of `[sso]`. Sends no request. Fails with a line for the log. */
-export const makeSsoVerifier = Effect.fnUntraced(function* (settings: Settings, kind: TokenKind, host: KeysHost) {
-  const { audience, ca, clientId, issuer } = settings.sso
-  const address = { issuer, dialLimits: dialLimitsOf(settings) }
-  const clock = yield* Clock.Clock
-  return new TokenVerifier({
-    issuers: [issuer],
-    audience: [kind === "access" ? audience : clientId],
-    kinds: [kind],
-    // A new token must work although the broker's clock is a little behind.
-    leewayMillis: 30_000,
-    requireExp: true,
-    algorithms: [],
-    keys: yield* RemoteKeys.make({ name: "sso.issuer", address, ca: yield* readPem("sso.ca", ca) }, host),
-    systemTime: () => clock.currentTimeMillisUnsafe()
-  })
-})

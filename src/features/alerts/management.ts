@@ -1,6 +1,8 @@
 // Declares what alerts and their channels add to the API and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
+import { Record } from "effect"
+import { channelForms } from "./settings/channels.ts"
 
 const resources = [
   resource(30, () => import("./api.ts"), () => import("./handlers.ts")),
@@ -14,8 +16,16 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
+declare module "../../manage/feature/Management.ts" {
+  interface DashboardForms {
+    /** The keys that each type of channel needs, with examples. */
+    readonly channels: Readonly<Record<string, Readonly<Record<string, string>>>>
+  }
+}
+
 export const management: Management = {
   resources,
+  forms: () => ({ channels: Record.map(channelForms, ({ needed }) => needed) }),
   commands: async () => ({
     ctl: [(await import("./ctl.ts")).alertsCommand, (await import("./channels/ctl.ts")).channelsCommand]
   })

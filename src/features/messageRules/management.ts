@@ -2,6 +2,10 @@
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
 import { placed } from "../../base/terminal/PlacedCommand.ts"
+import { Record } from "effect"
+import { declarationsOf } from "../../config/Catalog.ts"
+import { sinkTypesIn } from "./settings/sinks.ts"
+import type { SinkForm } from "./settings/sinkType.ts"
 
 const resources = [
   resource(380, () => import("./api.ts"), () => import("./handlers.ts")),
@@ -15,8 +19,21 @@ declare module "../../manage/Resource.ts" {
   }
 }
 
+declare module "../../manage/feature/Management.ts" {
+  interface DashboardForms {
+    /** The form of each type of sink. */
+    readonly sinks: Readonly<Record<string, SinkForm & { readonly hasTables: boolean }>>
+  }
+}
+
 export const management: Management = {
   resources,
+  forms: (settings) => ({
+    sinks: Record.map(
+      sinkTypesIn(declarationsOf(settings)),
+      ({ form, tables }) => ({ ...form, hasTables: tables !== undefined })
+    )
+  }),
   commands: async () => ({
     emqttd: [placed(60, (await import("./cli/command.ts")).ruleCommand)],
     ctl: [(await import("./ctl.ts")).messageRulesCommand]

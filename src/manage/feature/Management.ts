@@ -4,11 +4,17 @@ import type { CommandHost, Commands } from "./Commands.ts"
 import type { LazySitePart } from "../web/LazySitePart.ts"
 import type { Effect } from "effect"
 import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Settings } from "../../config/Settings.ts"
+
+/** A feature adds a field for what its pages need at once: the form of each type of its tables. */
+export interface DashboardForms {}
 
 export interface Management {
   readonly resources?: ReadonlyArray<Resource>
   readonly commands?: (host: CommandHost) => Promise<Commands>
   readonly site?: ReadonlyArray<LazySitePart>
+  /** The page gets them with its login. The logins of tenants get each field empty. */
+  readonly forms?: (settings: Settings) => Partial<DashboardForms>
   /** The messages of the log lines whose `reason` may quote a payload. Not all viewers may read that. */
   readonly linesWithPayloads?: ReadonlyArray<string>
   /** Returns why an uploaded file must not be deleted. */

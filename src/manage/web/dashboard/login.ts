@@ -10,10 +10,6 @@ import {
   type NewLogin,
   principalNameOf
 } from "../../../access/accounts/Logins.ts"
-import { declarationsOf } from "../../../config/Catalog.ts"
-import { channelForms } from "../../../features/alerts/settings/channels.ts"
-import { sinkTypesIn } from "../../../features/messageRules/settings/sinks.ts"
-import type { SinkForm } from "../../../features/messageRules/settings/sinkType.ts"
 import { hasDashboardClient } from "../../../features/sso/settings/sso.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { tenantNameOf } from "../../../config/tenantNames.ts"
@@ -30,9 +26,10 @@ import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { logOutAtProvider } from "../../../features/sso/ssoClientOf.ts"
 import { checkPassword } from "./checkPassword.ts"
+import type { DashboardForms } from "../../feature/Management.ts"
 
 /** The information that the page needs before it asks the API. */
-export interface Login {
+export interface Login extends DashboardForms {
   readonly name: string
   readonly role: PrincipalRole
   /** The tenant to which the login is limited. The operator's logins have neither this field nor the next. */
@@ -46,10 +43,6 @@ export interface Login {
   readonly anonymous: Settings["access"]["anonymous"] | null
   /** The path of each listener, for those with WebSocket. */
   readonly paths: Readonly<Record<string, string>>
-  /** The form of each type of sink. */
-  readonly sinks: Readonly<Record<string, SinkForm & { readonly hasTables: boolean }>>
-  /** The keys that each type of channel needs, with examples. */
-  readonly channels: Readonly<Record<string, Readonly<Record<string, string>>>>
 }
 
 /**
@@ -187,6 +180,10 @@ export const describeLogin = async (
 ): Promise<Response> => {
   const { access, authentication: { links }, http, listeners } = settings()
   const token = request.headers.get(tokenHeader) ?? ""
+  const forms: DashboardForms = Object.assign(
+    {},
+    ...node.features.map(({ management }) => management?.forms?.(settings()))
+  )
   const own = {
     name,
     role,
@@ -198,11 +195,7 @@ export const describeLogin = async (
       ...own,
       anonymous: links.includes("anonymous") ? access.anonymous : null,
       paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""])),
-      channels: Record.map(channelForms, ({ needed }) => needed),
-      sinks: Record.map(
-        sinkTypesIn(declarationsOf(settings())),
-        ({ form, tables }) => ({ ...form, hasTables: tables !== undefined })
-      )
+      ...forms
     }
     : {
       ...own,
@@ -211,8 +204,7 @@ export const describeLogin = async (
       anonymous: null,
       // The test client of a tenant reaches only this listener.
       paths: { [http.usersOf]: "" },
-      channels: {},
-      sinks: {}
+      ...Record.map(forms, () => ({}))
     }
   return Response.json(login, { headers: { "cache-control": "no-store" } })
 }
