@@ -5,6 +5,7 @@ import * as path from "node:path"
 import { filesOfPart, importsReleaseCheck, isTest, root, sourceFiles } from "./parts.ts"
 
 const tests = sourceFiles().filter(isTest)
+const read = (file: string) => fs.readFileSync(path.join(root, file), "utf8")
 
 it("each test file has known suffixes, in the usual order", () => {
   const name = /\/(codec\.)?\w+(\.random|\.fuzz)?(\.long|\.release)?(\.deno|\.deno-release)?\.test\.ts$/
@@ -32,10 +33,16 @@ it("each test that asks for its runtime runs on Deno", () => {
     "test/product/packages/npmPackage.release.test.ts"
   ])
   const missing = tests
-    .filter((file) => !known.has(file) && asksForRuntime.test(fs.readFileSync(path.join(root, file), "utf8")))
+    .filter((file) => !known.has(file) && asksForRuntime.test(read(file)))
   assert.deepStrictEqual(missing, [])
 })
 
 it("only test files ask whether this is the release check, so that it runs each of them", () => {
   assert.deepStrictEqual(sourceFiles().filter((file) => !isTest(file) && importsReleaseCheck(file)), [])
+})
+
+// The reporter sees a skip only on a machine that lacks the program, and CI has them all.
+it("no short test asks for another program, a system or a user", () => {
+  const asks = /\b(needs|onlyIf|programAt)\(|\b(openssl|chromium)Missing\b|\bmissing(Postgres|Redis|Smtp)\b/
+  assert.deepStrictEqual(filesOfPart("short").filter((file) => asks.test(read(file))), [])
 })
