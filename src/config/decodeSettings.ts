@@ -2,7 +2,7 @@
 // No error hides another. Invalid values are removed and the rest is decoded again, including the checks across tables.
 import { Record, Result, Schema, SchemaIssue } from "effect"
 import { ascending } from "../base/std/collections.ts"
-import { type Catalog, catalogOf } from "./Catalog.ts"
+import { type Catalog, catalogOf, settingsBy } from "./Catalog.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
 import { acmeErrors, httpErrors, listenerErrors } from "./listenerErrors.ts"
@@ -37,14 +37,18 @@ export interface SettingError {
 export const formatError = ({ message, origin, path }: SettingError): string =>
   [origin, path, message].filter((part) => part !== undefined && part !== "").join(": ")
 
-/** Without a table of listeners, the checks see only `tcp`: the default WebSocket listener gives way to others. */
+/** Builds a schema only for the tables that cannot be read without one, such as those with an error. */
 const decode = (catalog: Catalog, tree: Tree): Result.Result<Settings, Schema.SchemaError> => {
-  const defaults = { ...catalog.defaults, listeners: [defaultListener] }
-  if (Object.keys(tree).length === 0) return Result.succeed(defaults)
+  const read = Record.map(tree, (table, name) => catalog.has(name) ? catalog.sections[name].read?.(table) : undefined)
+  const rest = Object.fromEntries(
+    Object.entries(tree).filter(([name]) => !catalog.has(name) || read[name] === undefined)
+  )
+  const settings = settingsBy(catalog.defaults, ({ defaults }, name) => read[name] ?? defaults)
+  if (Object.keys(rest).length === 0) return Result.succeed(settings)
   // A struct without fields would accept unknown tables.
-  const schema = settingsSchema(catalog, { node: {}, ...tree })
-  const decoded = Schema.decodeUnknownResult(schema, { errors: "all", onExcessProperty: "error" })(tree)
-  return Result.map(decoded, (tables) => ({ ...defaults, ...tables }))
+  const schema = settingsSchema(catalog, { node: {}, ...rest })
+  const decoded = Schema.decodeUnknownResult(schema, { errors: "all", onExcessProperty: "error" })(rest)
+  return Result.map(decoded, (tables) => settingsBy(settings, (_, name) => (name in rest ? tables : settings)[name]))
 }
 
 const UNKNOWN = "unknown key"
@@ -260,7 +264,6 @@ export const namesListeners = (tree: Tree): boolean => {
  * Adds the missing type and port of each listener. The listener `tcp` exists even if the settings do not mention it.
  */
 const withListenerDefaults = (tree: Tree): Tree => {
-  if (tree["listeners"] === undefined) return tree
   const listeners = tree["listeners"] ?? {}
   if (!isTree(listeners)) return tree
   const all: Tree = mergeTrees({ tcp: {} }, listeners)

@@ -42,8 +42,9 @@ export type ValueUse<A> =
   }
 
 export interface SettingCodec<A> {
-  /** Makes the schema. A start needs only those of the tables that the operator has written. */
+  /** Makes the schema. A start with valid settings uses `read` instead, if the codec has it. */
   readonly schema: () => Schema.Codec<A, unknown>
+  readonly read?: (input: unknown) => A | undefined
   readonly shape: ValueShape
   /** True if the value is a secret or can contain one. Errors do not quote it, and encoding hides the secret. */
   readonly isSecret: boolean

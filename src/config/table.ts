@@ -4,6 +4,7 @@
 import { Effect, Record, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { formatDuration, formatSize } from "../base/std/Quantity.ts"
 import { describeValue, grouped, type SettingCodec, type ValueCodec, type ValueShape } from "./settingCodecs.ts"
+import { isTree } from "./SettingsSource.ts"
 
 /**
  * - "live": a reload applies the setting, although it does not apply the rest of the table.
@@ -116,17 +117,23 @@ interface NamedTables extends Table<Fields> {
   readonly keepsFiles?: true
 }
 
-/** A table of the file, or several with names that the operator chooses. `Value` is its part of `Settings`. */
-export interface Section<Value = unknown> extends Table<Fields>, Partial<Omit<NamedTables, "fields">> {
-  readonly defaults: Value
-  /** Makes the schema. A start needs only those of the tables that the operator has written. */
+interface TableCodec<Value> {
+  /** Makes the schema, which finds all errors and encodes. */
   readonly schema: () => Schema.Codec<Value, unknown>
+  /** Returns what the schema would decode, without the cost of building it. Undefined: the schema has to decide. */
+  readonly read?: (input: unknown) => Value | undefined
+}
+
+/** A table of the file, or several with names that the operator chooses. `Value` is its part of `Settings`. */
+export interface Section<Value = unknown>
+  extends Table<Fields>, TableCodec<Value>, Partial<Omit<NamedTables, "fields">> {
+  readonly defaults: Value
 }
 
 /** Declares a table such as `[store]`. */
 export const section = <F extends Fields>(table: Table<F>): Omit<Section<ValuesOf<F>>, "fields"> & Table<F> => {
   const defaults = defaultsOf(table.fields)
-  return { ...table, defaults, schema: () => tableSchema(table.fields, defaults) }
+  return { ...table, defaults, ...tableCodec(table.fields, defaults) }
 }
 
 /** The dashboard groups the tables by task. */
@@ -144,15 +151,25 @@ export const inCategory = <S extends Section>(category: Category, section: S) =>
 
 export type Named<A> = { readonly name: string } & A
 
-/** Declares tables such as `[sinks.NAME]`. In `Settings` they are a list. `one` makes the schema of one table. */
+/** Declares tables such as `[sinks.NAME]`. In `Settings` they are a list. `one` is the codec of one table. */
 export const namedSection = <A>(
   tables: NamedTables & { readonly defaults?: ReadonlyArray<Named<NoInfer<A>>> },
-  one: () => Schema.Codec<A, unknown>
+  one: TableCodec<A>
 ): Section<ReadonlyArray<Named<A>>> => ({
   defaults: [],
   ...tables,
+  read: (input) => {
+    if (!isTree(input)) return undefined
+    const list: Array<Named<A>> = []
+    for (const [name, given] of Object.entries(input)) {
+      const table = one.read?.(given)
+      if (table === undefined) return undefined
+      list.push({ name, ...table })
+    }
+    return list
+  },
   schema: () =>
-    Schema.Record(Schema.String, one()).pipe(Schema.decodeTo(
+    Schema.Record(Schema.String, one.schema()).pipe(Schema.decodeTo(
       Schema.declare((value): value is ReadonlyArray<Named<A>> => Array.isArray(value)),
       SchemaTransformation.transform({
         decode: (tree): ReadonlyArray<Named<A>> => Object.entries(tree).map(([name, table]) => ({ name, ...table })),
@@ -177,7 +194,18 @@ export const withDefault = <A>(schema: Schema.Codec<A, unknown>, value: A) =>
 type Values = { readonly [name: string]: unknown }
 
 /** Converts between the keys of the file and the properties of the code. Missing keys get their value from `absent`. */
-export const tableSchema = <S extends Values>(fields: Fields, absent: S): Schema.Codec<S, unknown> => {
+export const tableCodec = <S extends Values>(fields: Fields, absent: S): TableCodec<S> => ({
+  schema: () => tableSchema(fields, absent),
+  read: (input) => {
+    if (!isTree(input)) return undefined
+    const values = Object.entries(fields).filter(([, { key }]) => Object.hasOwn(input, key))
+      .map(([name, { codec, key }]) => [name, codec.read?.(input[key])] as const)
+    const isValid = values.length === Object.keys(input).length && values.every(([, value]) => value !== undefined)
+    return isValid ? { ...absent, ...Object.fromEntries(values) } : undefined
+  }
+})
+
+const tableSchema = <S extends Values>(fields: Fields, absent: S): Schema.Codec<S, unknown> => {
   const entries = Object.entries(fields)
   const keys = () => Object.fromEntries(entries.map(([, { codec, key }]) => [key, Schema.optionalKey(codec.schema())]))
   return Schema.suspend(() => Schema.Struct(keys())).pipe(Schema.decodeTo(

@@ -1,5 +1,5 @@
 // All authenticators with a folder, in the order of the manual. The code of each is loaded only if the settings use it.
-// `make settings` imports the declaration beside each of these files into the settings.
+// config/sections/authentication.ts lists their tables.
 import type { AuthenticatorFactory } from "../authentication/AuthenticatorFactory.ts"
 
 export const authenticatorModules = {

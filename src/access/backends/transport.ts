@@ -29,14 +29,14 @@ export const withPassword = (
     (password): ReachSettings => ({ ...settings, password: Redacted.value(password) })
   )
 
-/** `name` is the table of a sink, or the name of an authenticator. */
+/** `name` is a named table, such as that of a sink, or the name of an authenticator. */
 export const readDatabase = (
   kind: DatabaseKind,
   name: string,
   settings: UrlSettings
 ): Effect.Effect<Database, BackendFailure> =>
   Effect.mapError(
-    Effect.fromResult(databaseOf(kind, name.startsWith("sinks.") ? name : `auth_${kind}`, settings)),
+    Effect.fromResult(databaseOf(kind, name.includes(".") ? name : `auth_${kind}`, settings)),
     (message) => backendFailure("away", message)
   )
 

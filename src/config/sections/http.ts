@@ -12,7 +12,7 @@ import {
   trueOrFalse,
   wordList
 } from "../settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, section, setting, tableSchema, type ValuesOf } from "../table.ts"
+import { defaultsOf, type Named, namedSection, section, setting, tableCodec, type ValuesOf } from "../table.ts"
 import { anyText, listenAddress, tlsVersions } from "./listener.ts"
 
 const path = text(`a path such as "/emqttd", or ""`, (value) => value === "" || /^(?:\/[\w.~-]+)+$/.test(value))
@@ -168,7 +168,7 @@ export const httpListeners = namedSection({
     A table [http_listeners.NAME] opens the API on another address. It has the keys of [http] from \`enabled\` to
     \`ciphers\`, with the same defaults.`,
   fields: listenerFields
-}, () => tableSchema(listenerFields, httpListenerDefaults))
+}, tableCodec(listenerFields, httpListenerDefaults))
 
 export type HttpSettings = typeof http.defaults
 export type HttpListenerSettings = ValuesOf<typeof listenerFields>

@@ -15,7 +15,7 @@ import {
   type ValueCodec,
   wordList
 } from "../settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, onlyIf, setting, tableSchema, type ValuesOf } from "../table.ts"
+import { defaultsOf, type Named, namedSection, onlyIf, setting, tableCodec, type ValuesOf } from "../table.ts"
 import { authenticatorTypes } from "./authentication.ts"
 
 export const certificateNames = [
@@ -273,4 +273,4 @@ export const listeners = namedSection({
     onlyIf(fields.type, tlsTypes, fields.maxRecordSize)
   ],
   fields
-}, () => tableSchema(fields, defaultsOf(fields)))
+}, tableCodec(fields, defaultsOf(fields)))

@@ -1,7 +1,7 @@
 // `[streams.<name>]`: the history of topics.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { duration, integer, size, textList, trueOrFalse } from "../settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
+import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../table.ts"
 
 export const isPlainFilter = (text: string): boolean =>
   validateTopicFilter(text) && !/^\$(share|queue|local|stream|s)\//.test(text)
@@ -37,6 +37,6 @@ export const streams = namedSection({
     later (docs/guides/history.md). Each table [streams.NAME] is one stream. NAME has 1 to 64 letters, digits, - and _.
     A reload applies changes.`,
   fields
-}, () => tableSchema(fields, streamDefaults))
+}, tableCodec(fields, streamDefaults))
 
 export type StreamSettings = Named<ValuesOf<typeof fields>>

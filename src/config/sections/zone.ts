@@ -38,4 +38,4 @@ export const zones = namedSection({
       [zones.field.connection]
       max_packet_size = "4KiB"`,
   fields: {}
-}, zone)
+}, { schema: zone })

@@ -10,6 +10,7 @@ const prefix = text(
 
 const id = text("1 to 64 letters, digits, _ or -", (value) => /^[\w-]{1,64}$/.test(value))
 
+/** The sample of watched devices has only one more. */
 export const maxSensors = 1_000
 
 export const homeAssistant = section({

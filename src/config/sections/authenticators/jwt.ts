@@ -15,7 +15,7 @@ import {
   trueOrFalse,
   wordList
 } from "../../settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../table.ts"
+import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../table.ts"
 import { isTenantName } from "../../tenantNames.ts"
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 
@@ -126,7 +126,7 @@ export const jwtIssuers = namedSection({
     A further issuer for the authenticator "jwt", with its own keys, audiences and claims. Each table [jwt_issuers.NAME]
     needs issuer. It inherits none of the settings below from [auth_jwt], whose other settings hold for all issuers.`,
   fields: issuerFields
-}, () => tableSchema(issuerFields, issuerDefaults))
+}, tableCodec(issuerFields, issuerDefaults))
 
 export type IssuerSettings = ValuesOf<typeof issuerFields> & Dialling
 

@@ -16,7 +16,7 @@ import {
   trueOrFalse,
   wordList
 } from "../../../config/settingCodecs.ts"
-import { defaultsOf, namedSection, onlyIf, section, setting, tableSchema } from "../../../config/table.ts"
+import { defaultsOf, namedSection, onlyIf, section, setting, tableCodec } from "../../../config/table.ts"
 
 interface ChannelForm {
   /** The keys without which the type cannot work, each with an example or "". A form shows them first. */
@@ -123,7 +123,7 @@ export const channels = namedSection({
     webhook or topic (docs/reference/channels.md).`,
   conditions: Object.values(typeFields).map((one) => onlyIf(type, typesWith(one.key), one)),
   fields
-}, () => tableSchema(fields, channelDefaults))
+}, tableCodec(fields, channelDefaults))
 
 export type ChannelSettings = (typeof channels.defaults)[number] & Dialling
 

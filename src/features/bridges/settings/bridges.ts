@@ -25,8 +25,8 @@ import {
   namedSection,
   onlyIf,
   setting,
+  tableCodec,
   tableList,
-  tableSchema,
   type ValuesOf
 } from "../../../config/table.ts"
 import { whenFull } from "../../../config/sections/queue.ts"
@@ -191,7 +191,7 @@ export const bridges = namedSection({
     onlyIf(fields.peer, presetsWith(({ maxConnections }) => maxConnections > 1), fields.connections)
   ],
   fields
-}, () => tableSchema(fields, bridgeDefaults))
+}, tableCodec(fields, bridgeDefaults))
 
 export type BridgeTopic = ValuesOf<typeof topicFields> & {
   /** A suffix of the topic at the remote broker. Only bridges of `ctl bridges start NODE TOPIC` have it. */

@@ -1,6 +1,6 @@
 // `[watches.<name>]`: alerts for devices and topics that have stopped.
 import { duration, integer, textList } from "../../../config/settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
+import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
 import { isPlainFilter } from "../../../config/sections/streams.ts"
 
 const filters = textList(`topic filters such as "sensors/+", without a prefix such as $share/`, isPlainFilter)
@@ -36,6 +36,6 @@ export const watches = namedSection({
     A watch raises an alert when a device or a topic stops (docs/reference/devices.md). Each table [watches.NAME] needs
     devices, tags or topics, and offline_for or no_message_for.`,
   fields
-}, () => tableSchema(fields, watchDefaults))
+}, tableCodec(fields, watchDefaults))
 
 export type WatchSettings = Named<ValuesOf<typeof fields>>

@@ -2,7 +2,6 @@
 // calls one late. The first node by name also looks for the named devices that no node lists, such as those of a dead
 // node. All times are in ms on the broker's clock, and 0 stands for never.
 import { formatDuration } from "../../../base/std/Quantity.ts"
-import { maxSensors } from "../../homeAssistant/homeAssistant.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 import { sessionIdOf, shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../base/otp/inSlices.ts"
@@ -23,8 +22,8 @@ export interface Suspect {
   listed: "here" | "elsewhere" | "nowhere"
 }
 
-/** One more than can have a sensor in Home Assistant. */
-const sampleSize = maxSensors + 1
+/** A reader follows up to 1,000 devices. The further one shows it that there are more. */
+const sampleSize = 1_001
 
 export class DeviceWatches {
   /** Since when a device is awaited if no node has seen it. Late ones are here too, as a crash can lose their entry. */

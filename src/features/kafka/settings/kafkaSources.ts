@@ -1,7 +1,7 @@
 // `[kafka_sources.<name>]`: a topic of Kafka whose records the broker publishes as MQTT messages.
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 import { duration, integer, mqttText, size, text, trueOrFalse } from "../../../config/settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
+import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
 import { qosOrPlaceholder, retainOrPlaceholder } from "../../messageRules/settings/index.ts"
 import { kafkaFields } from "./kafkaFields.ts"
 import { isPlainFilter } from "../../../config/sections/streams.ts"
@@ -74,7 +74,7 @@ export const kafkaSources = namedSection({
     [kafka_sources.NAME] is one source. NAME has 1 to 64 letters, digits, - and _. In a cluster one node reads, and
     another one takes over. A reload applies changes.`,
   fields
-}, () => tableSchema(fields, kafkaSourceDefaults))
+}, tableCodec(fields, kafkaSourceDefaults))
 
 export type KafkaSourceSettings = Named<ValuesOf<typeof fields>> & Dialling
 

@@ -10,7 +10,7 @@ import {
   trueOrFalse,
   type ValueCodec
 } from "../../../config/settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
+import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
 import { whenFull } from "../../../config/sections/queue.ts"
 
 const anyText = text("a text")
@@ -96,6 +96,6 @@ export const messageRules = namedSection({
     publishes them again (docs/concepts/message-rules.md). Each table [message_rules.NAME] is one rule. NAME has letters,
     digits, - and _. A reload applies changes.`,
   fields
-}, () => tableSchema(fields, messageRuleDefaults))
+}, tableCodec(fields, messageRuleDefaults))
 
 export type MessageRuleSettings = Named<ValuesOf<typeof fields>>

@@ -12,7 +12,7 @@ import {
   onlyIf,
   type Setting,
   setting,
-  tableSchema,
+  tableCodec,
   type ValuesOf
 } from "../../../config/table.ts"
 import { declaration as file } from "../sinks/file/declaration.ts"
@@ -132,5 +132,5 @@ export const sinksSection = (declarations: ReadonlyArray<SettingsDeclaration>) =
       return owners.length === 0 ? [] : [onlyIf(fields.type, owners, one)]
     }),
     fields
-  }, () => tableSchema(fields, defaults))
+  }, tableCodec(fields, defaults))
 }

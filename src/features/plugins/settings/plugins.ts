@@ -105,4 +105,4 @@ export const pluginSettings = namedSection({
     inProcess: setting("in_process", "Run in the broker's process", trueOrFalse, false)`
       Whether the plugin runs in the broker itself. It is faster, but an endless loop stops the broker.`
   }
-}, onePlugin.schema)
+}, onePlugin)
