@@ -2,7 +2,7 @@
 // Invariant: no text of a client is part of a topic or a template.
 import { Result } from "effect"
 import { createHash } from "node:crypto"
-import { maxSensors } from "./homeAssistant.ts"
+import { maxSensors } from "./settings.ts"
 import { sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { isTenantKey } from "../../config/tenantNames.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"

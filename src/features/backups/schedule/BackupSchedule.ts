@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import * as fs from "node:fs/promises"
 import * as path from "node:path"
-import type { BackupSettings } from "../settings/backup.ts"
+import type { BackupSettings } from "../settings.ts"
 import { nodeOfWorker } from "../../../config/workerSettings.ts"
 import type { BackupStatus } from "../../../manage/server/ManagedNode.ts"
 import type { NoAlert } from "../../../metrics/AlertKind.ts"

@@ -1,8 +1,8 @@
 // `[backup]`: scheduled backups of the node's SQLite stores.
-import { duration, filePath, integer } from "../../../config/settingCodecs.ts"
-import type { Settings } from "../../../config/Settings.ts"
-import type { CrossError, SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
-import { section, setting } from "../../../config/table.ts"
+import { duration, filePath, integer } from "../../config/settingCodecs.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { CrossError, SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
+import { section, setting } from "../../config/table.ts"
 
 export const backup = section({
   isLive: true,
@@ -25,7 +25,7 @@ export const backup = section({
 
 export type BackupSettings = typeof backup.defaults
 
-declare module "../../../config/Settings.ts" {
+declare module "../../config/Settings.ts" {
   interface Settings {
     readonly backup: typeof backup.defaults
   }
