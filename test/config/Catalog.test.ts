@@ -1,8 +1,9 @@
 // The catalog with fewer features, and the two ways to read a table.
 import { assert, it } from "@effect/vitest"
 import { Option, Result, Schema } from "effect"
-import { catalog, decodeSettings } from "../../src/app/settings/catalog.ts"
+import { catalog } from "../../src/app/settings/catalog.ts"
 import { Catalog, catalogOf } from "../../src/config/Catalog.ts"
+import { decodeSettings } from "../../src/config/decodeSettings.ts"
 import { settingsTree } from "../../src/config/renderSettings.ts"
 import type { Tree } from "../../src/config/SettingsSource.ts"
 import { settingsWarnings } from "../../src/config/settingsWarnings.ts"
