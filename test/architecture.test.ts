@@ -299,7 +299,7 @@ describe("management", () => {
 
   it("the start of the broker does not load its entities in Home Assistant", () => {
     assert.sameMembers(loaded("app/startNode.ts", /^app\/homeAssistant\//), [
-      "features/homeAssistant/startHomeAssistant.ts",
+      "features/homeAssistant/layer.ts",
       "features/homeAssistant/announced.ts"
     ])
   })

@@ -13,6 +13,7 @@ import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { neverSeen } from "../../src/features/devices/DeviceRecord.ts"
 import { collectAll } from "../../src/base/platform/collectGarbage.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
+import { devicesOn } from "../../src/features/devices/DevicesService.ts"
 
 const count = numberFrom("DEVICES", 1_000_000)
 const program = process.env["EMQTTD"] ?? "dist/emqttd"
@@ -33,7 +34,7 @@ const settledRss = Effect.gen(function* () {
 
 /** Each device of one worker has its own user, address and topic. */
 const bytesPerDevice = Effect.gen(function* () {
-  const { devices, services: { scheduler: { now } } } = yield* Broker.start({
+  const broker = yield* Broker.start({
     ...defaultSettings,
     node: { ...defaultSettings.node, dataDir: join(dataDir, "memory") },
     admin: { ...defaultSettings.admin, socket: "" },
@@ -42,6 +43,7 @@ const bytesPerDevice = Effect.gen(function* () {
     store: { ...defaultSettings.store, durability: "memory" },
     listeners: []
   })
+  const [devices, { now }] = [devicesOn(broker), broker.services.scheduler]
   const before = yield* settledRss
   for (let number = 0; number < count / workers; number++) {
     const clientId = idOf(number)

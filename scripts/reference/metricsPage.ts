@@ -75,7 +75,15 @@ export const metricsPage = (): Lines => {
     })
   )
   return [
-    ...part("Node metrics", declaredIn("manage/metrics/processMetrics.ts", "manage/web/metrics/metricsPart.ts")),
+    ...part(
+      "Node metrics",
+      declaredIn(
+        "manage/metrics/processMetrics.ts",
+        "features/certificates/metrics.ts",
+        "features/backups/metrics.ts",
+        "manage/web/metrics/metricsPart.ts"
+      )
+    ),
     ...part("Latency metrics", timeFamilies(counters).map(({ help, name, type }) => row(short(name), type, help))),
     ...part("Bridge metrics", declaredIn("features/bridges/metrics.ts")),
     ...part("Kafka source metrics", declaredIn("features/kafka/metrics.ts")),

@@ -10,6 +10,7 @@ import type { SessionServices } from "../broker/session/SessionServices.ts"
 import { SetOnce, Signal } from "../base/std/hooks.ts"
 import type { Core } from "./startCore.ts"
 import { reportUnstored } from "./store/reportUnstored.ts"
+import type { Extensions } from "../manage/feature/Extensions.ts"
 
 export class Shutdown {
   /** True as soon as the broker is told to stop. Clients may still connect until `hasBegun`. */
@@ -19,20 +20,16 @@ export class Shutdown {
   readonly listeners = new SetOnce<Listeners>()
   /** Records changes for the last commit. It runs before the clients are disconnected. */
   readonly onBegin = new Signal()
-  /** Sends the notifications that wait. It has a short time limit, and runs while clients can still get them. */
-  readonly lastNotifications = new SetOnce<Effect.Effect<void>>()
-  /** Stops the Kafka sources, which commit their offsets. It runs while subscribers can still get their messages. */
-  readonly stopSources = new SetOnce<Effect.Effect<void>>()
   /** The open event streams of the HTTP API. */
   readonly streams = new Set<{ readonly end: (reason: string) => void }>()
   private readonly services: ConnectionServices
   private readonly sessions: Core["sessions"]
-  private readonly clusteredNode: ClusteredNode | undefined
+  private readonly extensions: Extensions
 
-  constructor({ services, sessions }: Pick<Core, "services" | "sessions">, clusteredNode: ClusteredNode | undefined) {
+  constructor({ services, sessions }: Pick<Core, "services" | "sessions">, extensions: Extensions) {
     this.services = services
     this.sessions = sessions
-    this.clusteredNode = clusteredNode
+    this.extensions = extensions
   }
 
   /**
@@ -40,26 +37,30 @@ export class Shutdown {
    * clients and disconnects the connected ones. MQTT 5 clients get 0x8B. Waits until they have received what was sent
    * to them, for `node.shutdown_timeout` at most.
    */
-  readonly run: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
-    const { clusteredNode, listeners: { value: listeners }, services } = this
-    const { shutdownDelayMillis, shutdownTimeoutMillis } = services.settings.node
-    this.isAnnounced = true
-    if (listeners !== undefined) yield* Effect.sleep(shutdownDelayMillis)
-    yield* this.stopSources.value ?? Effect.void
-    reportUnstored(services, this.sessions.all())
-    yield* this.lastNotifications.value ?? Effect.void
-    this.hasBegun = true
-    this.onBegin.emit()
-    for (const stream of this.streams) stream.end("the broker stops")
-    yield* listeners?.stopAccepting ?? Effect.void
-    const drained = clusteredNode?.prepareStop() ?? Effect.void
-    const open = [...listeners?.open ?? []]
-    for (const listener of open) listener.disconnectAll(ReasonCode.ServerShuttingDown, "the server is shutting down")
-    yield* Effect.timeoutOption(Effect.forEach(open, ({ emptied }) => emptied), shutdownTimeoutMillis)
-    yield* drained
-    yield* commitLastBatches(services)
-    yield* clusteredNode?.goAway ?? Effect.void
-  })
+  readonly run = Effect.fnUntraced(
+    { self: this },
+    function* (this: Shutdown, clusteredNode: ClusteredNode | undefined) {
+      const { extensions, listeners: { value: listeners }, services } = this
+      const { shutdownDelayMillis, shutdownTimeoutMillis } = services.settings.node
+      this.isAnnounced = true
+      if (listeners !== undefined) yield* Effect.sleep(shutdownDelayMillis)
+      yield* extensions.stopPublishing
+      reportUnstored(services, this.sessions.all())
+      yield* extensions.run(({ flush }) => flush)
+      this.hasBegun = true
+      for (const hooks of extensions.hooks) hooks.onStop?.()
+      this.onBegin.emit()
+      for (const stream of this.streams) stream.end("the broker stops")
+      yield* listeners?.stopAccepting ?? Effect.void
+      const drained = clusteredNode?.prepareStop() ?? Effect.void
+      const open = [...listeners?.open ?? []]
+      for (const listener of open) listener.disconnectAll(ReasonCode.ServerShuttingDown, "the server is shutting down")
+      yield* Effect.timeoutOption(Effect.forEach(open, ({ emptied }) => emptied), shutdownTimeoutMillis)
+      yield* drained
+      yield* commitLastBatches(services)
+      yield* clusteredNode?.goAway ?? Effect.void
+    }
+  )
 }
 
 const lastCommitMillis = 5_000

@@ -12,7 +12,7 @@ import { lockReason } from "../store/Losses.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { CatchUp } from "./settings/CatchUp.ts"
 import type { Shutdown } from "./Shutdown.ts"
-import type { Core, CoreParts } from "./startCore.ts"
+import type { Core, CoreNeeds } from "./startCore.ts"
 
 const connectionsOverHttp = (settings: Settings): number =>
   settings.node.worker > 1 ? 0 : httpConnections(settings, openFileLimit()) * enabledHttpListeners(settings).length
@@ -20,10 +20,12 @@ const connectionsOverHttp = (settings: Settings): number =>
 const listenerOf = ({ listeners }: Settings, name: string) => listeners.find((one) => one.name === name)
 
 export const makeListeners = Effect.fn("makeListeners")(function* (
-  { catchUp, clusteredNode, foundation: { onCrash, settings }, store: { losses } }: CoreParts & {
-    readonly catchUp: CatchUp
-    readonly clusteredNode: ClusteredNode | undefined
-  },
+  { catchUp, clusteredNode, foundation: { onCrash, settings }, store: { losses } }:
+    & Pick<CoreNeeds, "foundation" | "store">
+    & {
+      readonly catchUp: CatchUp
+      readonly clusteredNode: ClusteredNode | undefined
+    },
   { live, overload, root, services, sessions }: Core,
   shutdown: Shutdown
 ): Effect.fn.Return<Listeners, never, Scope.Scope> {

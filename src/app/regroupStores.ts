@@ -7,13 +7,10 @@ import { clusterListensOn, isOnNetwork } from "../config/nodeAddresses.ts"
 import type { Settings } from "../config/Settings.ts"
 import { storeOfWorker, workerDirectory, workerSettings } from "../config/workerSettings.ts"
 import { type ClusteredNode, describeHeld, type HeldState } from "../manage/cluster/ClusteredNode.ts"
-import { recordersOf } from "../manage/server/recorders.ts"
-import { deadLetterKind } from "../features/messageRules/DeadLetters.ts"
 import { logSink } from "../metrics/logSink.ts"
 import { untilNone } from "../base/otp/until.ts"
 import { createDataFolder } from "../base/platform/dataFiles.ts"
 import { hostPort, unixPath } from "../base/platform/Tcp.ts"
-import { stateKind } from "../features/plugins/PluginStates.ts"
 import { sumOf } from "../base/std/collections.ts"
 import { errorMessage } from "../base/std/errors.ts"
 import { invariant } from "../base/std/invariant.ts"
@@ -22,7 +19,7 @@ import { type Engine, growingChanges, noChanges } from "../store/Engine.ts"
 import { lossKind } from "../store/Loss.ts"
 import { openEngine } from "../store/openEngine.ts"
 import { memberStoreKind } from "../store/postgres/MemberStores.ts"
-import { alertRecordKind, usageKind } from "../store/StoredState.ts"
+import { alertRecordKind, deadLetterKind, pluginStateKind, usageKind } from "../store/StoredState.ts"
 import { emptyStore } from "../store/transfer/emptyStore.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
 import { readStoredMember, storedMemberRecord } from "../store/workers/storedMember.ts"
@@ -95,7 +92,7 @@ const retire = Effect.fnUntraced(function* (engine: Engine, successor: Engine, l
 const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, successor: Engine) {
   const changes = growingChanges()
   let dropped = 0
-  for (const kind of [deadLetterKind, stateKind, lossKind, alertRecordKind, usageKind]) {
+  for (const kind of [deadLetterKind, pluginStateKind, lossKind, alertRecordKind, usageKind]) {
     const present = new Map<string, Uint8Array>()
     yield* eachRecord(successor, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {
@@ -181,10 +178,10 @@ const exchange = Effect.fnUntraced(function* (
 
 /** The former worker deletes its curves first, so a kill cannot make them count twice. */
 const moveCurves = Effect.fnUntraced(function* (from: Broker, to: Broker) {
-  recordersOf(to).curves.takeOver(recordersOf(from).curves)
+  to.recorders.curves.takeOver(from.recorders.curves)
   for (const broker of [from, to]) {
     const { journal } = broker.services
-    recordersOf(broker).curves.save()
+    broker.recorders.curves.save()
     // `whenStoreFails` reports a failure.
     yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
   }

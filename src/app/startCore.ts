@@ -10,7 +10,7 @@ import { reportTenantQuota } from "../metrics/ledger/limitAlertOf.ts"
 import { ownerOf, shownOwner } from "../metrics/ledger/Owner.ts"
 import type { Overload } from "../broker/listener/Overload.ts"
 import type { PreparedNode } from "../manage/cluster/ClusteredNode.ts"
-import { RuleSessions } from "../features/messageRules/RuleSession.ts"
+import { RuleSessions } from "../broker/session/rules/RuleSession.ts"
 import { defect, operatorChose } from "../metrics/generalAlerts.ts"
 import { Output } from "../mqtt/Output.ts"
 import { nextBeat } from "../base/otp/beats.ts"
@@ -55,7 +55,7 @@ export interface Core {
   readonly live: LiveSettings
 }
 
-export interface CoreParts {
+export interface CoreNeeds {
   readonly foundation: Foundation
   readonly live: LiveSettings
   readonly store: DurableStore
@@ -70,7 +70,7 @@ const critical = { times: 10, withinMillis: 10_000 }
 const sessionCrashes = { times: 100_000, withinMillis: 10_000 }
 
 export const startCore = Effect.fn("startCore")(function* (
-  parts: CoreParts
+  parts: CoreNeeds
 ): Effect.fn.Return<Core, never, Scope.Scope> {
   const { clusteredNode, foundation, live, store } = parts
   const { counters, log, onCrash, overload, scheduler } = foundation
@@ -202,7 +202,7 @@ const makeRouter = (
   })
 
 const makeServices = (
-  { access: { authentication, bans, builtIn, rules }, foundation, store }: CoreParts,
+  { access: { authentication, bans, builtIn, rules }, foundation, store }: CoreNeeds,
   made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "groups" | "streams">,
   allSessions: Sessions["all"]
 ): ConnectionServices => {
@@ -274,7 +274,7 @@ const makeServices = (
  * readers ends with the scope.
  */
 const startStreams = Effect.fnUntraced(function* (
-  { access, foundation: { clock, ledger, log, settings }, store: { budget, engine, journal } }: CoreParts,
+  { access, foundation: { clock, ledger, log, settings }, store: { budget, engine, journal } }: CoreNeeds,
   router: Router
 ) {
   const { removals, tenants } = access.builtIn
@@ -317,7 +317,7 @@ const maintainStreams = ({ scheduler, streams, wheel }: ConnectionServices): Eff
 /** Runs the deadlines and the regular checks. One pause of the whole process is not an overload. */
 const runClock = (
   ticker: Ticker,
-  { clusteredNode, foundation: { overload, slowActors }, store: { clock } }: CoreParts,
+  { clusteredNode, foundation: { overload, slowActors }, store: { clock } }: CoreNeeds,
   { bans, counters, log, memory }: ConnectionServices
 ): Effect.Effect<never> => {
   let wasPause = false

@@ -2,15 +2,14 @@
 // settings and the adoption of dead members. The CLI uses this. Recovery brokers and most tests start only a `Broker`.
 import { Effect } from "effect"
 import type { LoadedSettings } from "../config/loadSettings.ts"
-import { followHealth, type HealthListener } from "../manage/health/nodeHealth.ts"
 import { leaseOf } from "../store/shared/HeldLease.ts"
-import { Broker } from "./Broker.ts"
+import { Broker, type StartOptions } from "./Broker.ts"
 import { startWatchdog } from "./watchdog/startWatchdog.ts"
 
 export const startNode = Effect.fnUntraced(
-  function* (loaded: LoadedSettings, offerShutdown: (shutdown: Effect.Effect<void>) => void) {
+  function* (loaded: LoadedSettings, options: StartOptions) {
     const { settings } = loaded
-    const broker = yield* Broker.start(loaded, undefined, offerShutdown)
+    const broker = yield* Broker.start(loaded, undefined, options)
     yield* startWatchdog(broker.services)
     const { clusteredNode, engine } = broker
     if (clusteredNode === undefined) return broker
@@ -36,8 +35,5 @@ export const startNode = Effect.fnUntraced(
     if (lease !== undefined) yield* Effect.forkScoped(adoptMembers(broker, clusteredNode, leasedStores(lease)))
     yield* Effect.forkScoped(adoptMembers(broker, clusteredNode, gossipedStores(engine)))
     return broker
-  },
-  Effect.map((broker) =>
-    Object.assign(broker, { followHealth: (listener: HealthListener) => followHealth(broker, listener) })
-  )
+  }
 )

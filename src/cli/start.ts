@@ -3,9 +3,8 @@
 // cause a graceful shutdown, also during the start. That takes at most node.shutdown_timeout. A second SIGINT ends the
 // process at once.
 import { Deferred, Effect, type Scope } from "effect"
-import type { Broker } from "../app/Broker.ts"
+import type { Broker, StartOptions } from "../app/Broker.ts"
 import { AwaitWorkers } from "../app/cluster/meetWorkers.ts"
-import { IsWorkerFailing } from "../features/alerts/channels/startHeartbeat.ts"
 import { serviceEnvironment } from "../config/environment.ts"
 import { isWebSocketType } from "../config/listenerTypes.ts"
 import { filesOf, type LoadedSettings, type SettingsInvalid } from "../config/loadSettings.ts"
@@ -15,9 +14,6 @@ import { isClustered } from "../config/sections/cluster.ts"
 import type { AnonymousAccess, Settings } from "../config/Settings.ts"
 import type { HealthListener } from "../manage/health/nodeHealth.ts"
 import type { NodeSettings } from "../manage/config/stored/NodeSettings.ts"
-import type { Refused } from "../manage/errors.ts"
-import type { Reloaded } from "../manage/node/api.ts"
-import type { HostProgram } from "../manage/server/ManagedNode.ts"
 import { onSignals } from "../base/platform/Signals.ts"
 import { hostPort } from "../base/platform/Tcp.ts"
 import { usedMemory } from "../base/platform/usedMemory.ts"
@@ -28,7 +24,7 @@ import { printNotice } from "../base/terminal/printNotice.ts"
 import { claimDataDirectory } from "../base/terminal/dataDirectory.ts"
 import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
 import { previewReload, reloadSettings } from "./reloadSettings.ts"
-import { systemd } from "./systemd.ts"
+import { type Systemd, systemd } from "./systemd.ts"
 import { fitStoresToWorkers } from "./workers/fitStoresToWorkers.ts"
 import { reportMemory } from "./workers/memorySum.ts"
 import {
@@ -40,6 +36,8 @@ import {
   tellParent,
   tellParentOfHealth
 } from "./workers/WorkerProcess.ts"
+import { type HostProgram, noProgram } from "../manage/feature/HostProgram.ts"
+import { SetOnce } from "../base/std/hooks.ts"
 
 /** The running broker as this file needs it. app/startNode.ts returns one. */
 export interface RunningBroker {
@@ -50,10 +48,6 @@ export interface RunningBroker {
   readonly nodeSettings: Pick<NodeSettings, "inForce" | "noteReload" | "previewReload" | "reload">
   /** Makes a link that logs a browser in. Fails if no browser can reach the broker. */
   readonly loginLink: Effect.Effect<{ readonly url: string }, unknown>
-  /** Runs when an administrator asks for a reload. start.ts sets it. */
-  reloadSettings: Effect.Effect<Reloaded, Refused>
-  /** For the administrator. start.ts sets it. */
-  program: HostProgram
   /** Calls the listener now, and after each change. */
   readonly followHealth: (listener: HealthListener) => void
   /** Fails when a part of the broker has crashed too often. */
@@ -73,7 +67,7 @@ export interface BrokerFailure {
  */
 export type StartBroker = (
   loaded: LoadedSettings,
-  offerShutdown: (shutdown: Effect.Effect<void>) => void
+  options: Required<StartOptions>
 ) => Effect.Effect<RunningBroker, BrokerFailure, Scope.Scope>
 
 const anonymousClients: { readonly [Access in AnonymousAccess]: string } = {
@@ -101,39 +95,25 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     yield* leaveOnSecondInterrupt(stopMillis)
     const isWorker = settings.node.worker > 0
     if (isWorker) endWithParent()
-    const hasAllWorkers = isWorker ? hearOfAllWorkers() : () => true
+    const restart = yield* Deferred.make<void>()
+    const reloads = new SetOnce<Reloads>()
+    const program = programOf(isWorker, restart, reloads)
     const isSumHigh = isWorker ? reportMemory(process, usedMemory()) : undefined
     const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
     if (!isWorker) yield* fitStoresToWorkers(loaded)
     // A warning may name the cause of a failed start, such as quotes around the password of the database.
     const logWarnings = () => Effect.forEach(loaded.warnings, (warning) => Effect.logWarning(warning))
-    const broker = yield* orExit(Effect.tapError(startBroker(loaded, (offered) => shutdown = offered), logWarnings))
+    const starting = startBroker(loaded, { program, offerShutdown: (offered) => shutdown = offered })
+    const broker = yield* orExit(Effect.tapError(starting, logWarnings))
       .pipe(
         Effect.provideService(SumCheck, isSumHigh),
-        Effect.provideService(IsWorkerFailing, isWorker ? hearOfFailures() : () => false),
         Effect.provideService(AwaitWorkers, awaitOtherWorkers)
       )
-    const { nodeSettings } = broker
     changeLogLevel(broker.currentSettings.log.level)
     yield* logStart(broker, directory)
     const manager = yield* systemd(isWorker ? withoutManager : serviceEnvironment())
-    const context = yield* Effect.context<R>()
-    const readAgain = Effect.provideContext(again, context)
-    const restart = yield* Deferred.make<void>()
-    broker.program = {
-      restart: isWorker ? askParentToRestart : () => Deferred.doneUnsafe(restart, Effect.void),
-      changeLogLevel,
-      hasAllWorkers,
-      logTail,
-      previewReload: Effect.suspend(() =>
-        previewReload((next) => nodeSettings.previewReload(next), nodeSettings.inForce.base, readAgain)
-      )
-    }
-    const reload = reloadSettings((next) => nodeSettings.reload(next), manager, loaded, readAgain).pipe(
-      Effect.tap(({ faults }) => Effect.sync(() => nodeSettings.noteReload(faults)))
-    )
-    // A request of the API runs without the logger of this fiber.
-    broker.reloadSettings = Effect.provideContext(reload, context)
+    const { previewReload, reload } = yield* reloadsOf(broker, manager, loaded, again)
+    reloads.set({ previewReload, reload })
     broker.followHealth(isWorker ? tellParentOfHealth : manager.showHealth)
     yield* manager.ready(`${nodeNameOf(settings)} listens`)
     yield* Effect.logInfo(`emqttd ${version} is ready`, {
@@ -163,6 +143,39 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     Effect.provide(logLayer(settings.log))
   )
 }
+
+type Reloads = Pick<HostProgram, "previewReload" | "reload">
+
+/** It refuses reloads until the broker has started. */
+const programOf = (isWorker: boolean, restart: Deferred.Deferred<void>, reloads: SetOnce<Reloads>): HostProgram => ({
+  restart: isWorker ? askParentToRestart : () => Deferred.doneUnsafe(restart, Effect.void),
+  hasAllWorkers: isWorker ? hearOfAllWorkers() : () => true,
+  isWorkerFailing: isWorker ? hearOfFailures() : () => false,
+  changeLogLevel,
+  logTail,
+  reload: Effect.suspend(() => (reloads.value ?? noProgram).reload),
+  previewReload: Effect.suspend(() => (reloads.value ?? noProgram).previewReload)
+})
+
+const reloadsOf = Effect.fnUntraced(function* <R>(
+  { nodeSettings }: RunningBroker,
+  manager: Systemd,
+  loaded: LoadedSettings,
+  again: Launch<R>["again"]
+) {
+  // A request of the API runs without the logger of this fiber.
+  const context = yield* Effect.context<R>()
+  const readAgain = Effect.provideContext(again, context)
+  return {
+    previewReload: Effect.suspend(() =>
+      previewReload((next) => nodeSettings.previewReload(next), nodeSettings.inForce.base, readAgain)
+    ),
+    reload: reloadSettings((next) => nodeSettings.reload(next), manager, loaded, readAgain).pipe(
+      Effect.tap(({ faults }) => Effect.sync(() => nodeSettings.noteReload(faults))),
+      Effect.provideContext(context)
+    )
+  }
+})
 
 /** Says where the settings come from, who may connect, and where the broker listens. */
 const logStart = Effect.fnUntraced(function* (broker: RunningBroker, directory: string) {

@@ -31,6 +31,8 @@ import type { Broker, BrokerError, BrokerOptions } from "./LibraryApi.ts"
 import { OwnPublisher } from "./OwnPublisher.ts"
 import { type ReadOptions, readOptions } from "./readOptions.ts"
 import { subscribeOwn } from "./subscribeOwn.ts"
+import { IsEmbedded, noProgram } from "../manage/feature/HostProgram.ts"
+import { ProgramPlugin } from "../features/plugins/ProgramPlugin.ts"
 
 export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
   const options = readOptions(given)
@@ -41,11 +43,10 @@ export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
   const parts = Layer.succeed(ProgramParts, {
     authenticator: authenticate && functionAuthenticator(authenticate, calls),
     accessRules: authorize && new FunctionRules(authorize, calls),
-    plugin: onMessage && functionPlugin(onMessage, calls),
-    transports: new Map([[handleListener, streams]]),
-    exportsTelemetry: false
+    transports: new Map([[handleListener, streams]])
   })
-  const services = Layer.mergeAll(log.layer, parts, realClock)
+  const plugin = Layer.succeed(ProgramPlugin, onMessage && functionPlugin(onMessage, calls))
+  const services = Layer.mergeAll(log.layer, parts, plugin, Layer.succeed(IsEmbedded, true), realClock)
   const scope = Scope.makeUnsafe()
   const run = <A, E>(effect: Effect.Effect<A, E, Scope.Scope>) =>
     Effect.runPromiseExit(effect.pipe(Scope.provide(scope), Effect.provide(services)), { scheduler: realScheduler })
@@ -116,9 +117,10 @@ const start = Effect.fnUntraced(function* ({ isTemporary, loaded: given }: ReadO
     }
     yield* fitStores(loaded)
   }
-  const node = yield* startNode(loaded, () => {})
+  const node = yield* startNode(loaded, {
+    program: { ...noProgram, logTail: log.tail, changeLogLevel: (level) => log.level = level }
+  })
   log.level = node.currentSettings.log.level
-  node.program = { ...node.program, logTail: log.tail, changeLogLevel: (level) => log.level = level }
   return node
 })
 

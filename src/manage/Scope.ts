@@ -10,7 +10,7 @@ import { unmountedFilter } from "../broker/session/mountpoint.ts"
 import type { Session } from "../broker/session/Session.ts"
 import { NotFound } from "./errors.ts"
 import { CurrentPrincipal } from "./Principal.ts"
-import type { ManagedNode } from "./server/ManagedNode.ts"
+import type { Parts } from "./server/ManagedNode.ts"
 import { atMost } from "./server/pageResponse.ts"
 
 /** The field beside a name in an output. Without a tenant there is none. */
@@ -48,7 +48,7 @@ export class Scope {
   }
 
   /** For work in slices. Undefined stands for a session of others. */
-  *sessions({ sessions }: ManagedNode): Iterable<Session | undefined> {
+  *sessions({ sessions }: Parts<"sessions">): Iterable<Session | undefined> {
     for (const session of atMost(sessions.clientCount, sessions.ofClients())) {
       yield this.has(session.clientId) ? session : undefined
     }
@@ -114,7 +114,7 @@ export const wholeBroker = new Scope()
 
 /** `asked` is the query or the body of the request. To a tenant's principal, no other tenant exists. */
 export const scopeOf = Effect.fnUntraced(function* (
-  node: ManagedNode,
+  node: Parts<"builtIn">,
   asked: { readonly tenant?: string | undefined }
 ) {
   const { tenant: own } = yield* CurrentPrincipal

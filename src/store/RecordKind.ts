@@ -1,4 +1,4 @@
-// The declaration of a kind of record that all nodes of a cluster share, such as users or bans. manage/recordKinds.ts
+// The declaration of a kind of record that all nodes of a cluster share, such as users or bans. app/recordKinds.ts
 // lists the kinds. Loading, replication, joins, backups and exports follow from that list.
 import { Option, Schema } from "effect"
 import type { Settings } from "../config/Settings.ts"
@@ -33,6 +33,8 @@ export interface RecordKind<A = unknown> {
   readonly backup: "whole" | { withoutSecrets(entry: A): A | null }
   /** An export has all records. With "warn" it counts them, because releases before `since` would ignore them. */
   readonly export: "warn" | "silent"
+  /** True if a node may leave its cluster before another member has committed these records. */
+  readonly isExpendable?: boolean
   /** Only for a kind that belongs to another state than "access". That state restores the records. */
   readonly state?: "settings" | "bridge_queues"
 }

@@ -139,7 +139,7 @@ export class NodeRecords {
 
   of<A extends { readonly name: string }>(kind: RecordKind<A>): NamedRecords<A> {
     const found = this.all.find((records) => records.kind === kind)
-    invariant(found instanceof NamedRecords, `manage/recordKinds.ts lists the kind ${kind.name}`)
+    invariant(found instanceof NamedRecords, `the core or a feature declares the kind ${kind.name}`)
     return found
   }
 }

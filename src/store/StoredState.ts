@@ -1,4 +1,5 @@
 // The kinds of state in the store, and the contract of each. docs/reference/store.md has what they do in each event.
+// The names are a part of the store format. So they stand here, also those whose records only a feature reads.
 import { Effect } from "effect"
 import { eachRecord } from "./eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "./Engine.ts"
@@ -39,6 +40,12 @@ export const watchedTopicsKind = "watched_topics"
 /** The records of features/tenants/usage/UsageLog.ts. The usage moves with a hand-over, and the id of the store stays. */
 export const usageKind = "usage"
 export const usageStoreKind = "usage_store"
+
+/** The records of features/messageRules/DeadLetters.ts. */
+export const deadLetterKind = "set aside"
+
+/** The records of features/plugins/PluginStates.ts. Each node has its own. */
+export const pluginStateKind = "plugin state"
 
 export type StateKind = (typeof stateKinds)[number]
 

@@ -44,16 +44,6 @@ export const diskNearlyFull: AlertKind = {
   concern: "store"
 }
 
-export const backupFailing: AlertKind = {
-  name: "backup_failing",
-  severity: "warning",
-  title: "The scheduled backup fails",
-  advice: "Check backup.directory and its free space. A reload retries at once: emqttd ctl reload",
-  manual: "docs/operate/backup.md#schedule-backups",
-  ends: "check",
-  concern: "store"
-}
-
 export const storeTrouble: AlertKind = {
   name: "store_trouble",
   severity: "warning",

@@ -24,11 +24,12 @@ export const eachRecordPage = Effect.fnUntraced(function* <E>(
   }
 })
 
+/** A node without a store has no reader, and no records. */
 export const eachRecord = (
-  reader: Pick<Engine, "readRecords">,
+  reader: Pick<Engine, "readRecords"> | undefined,
   kind: string,
   take: (row: RecordRow) => void
-): Effect.Effect<void, StoreFailure> => eachRecordPage(reader, kind, eachRow(take))
+): Effect.Effect<void, StoreFailure> => reader === undefined ? Effect.void : eachRecordPage(reader, kind, eachRow(take))
 
 const eachRow = <Row>(take: (row: Row) => void) => (page: ReadonlyArray<Row>) =>
   Effect.sync(() => page.forEach((row) => take(row)))

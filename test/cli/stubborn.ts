@@ -22,12 +22,11 @@ const broker: RunningBroker = {
   httpAddresses: [],
   currentSettings: settings,
   nodeSettings: { inForce: withoutStored(loaded) },
-  reloadSettings: Effect.succeed({ faults: [], need_restart: [] }),
   followHealth: () => {},
   run: misbehaviour === "crashes" ? Effect.fail("router crashed 11 times in 10 s") : Effect.never
 }
 
-const startBroker = Effect.fnUntraced(function* (_: unknown, offerShutdown: Parameters<StartBroker>[1]) {
+const startBroker = Effect.fnUntraced(function* (_: unknown, { offerShutdown }: Parameters<StartBroker>[1]) {
   if (misbehaviour === "never-ends") yield* Effect.addFinalizer(() => Effect.never)
   if (misbehaviour === "has-no-disk") return yield* Effect.fail({ message: "the disk is full", exitCode: 74 })
   if (misbehaviour === "waits-to-start") {

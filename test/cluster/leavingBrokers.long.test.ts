@@ -1,21 +1,22 @@
 // A leave that cannot move everything. test/product/state/ has the leave that can.
 import { Effect } from "effect"
 import { afterEach, expect, it, vi } from "vitest"
-import { kafkaSourceDefaults } from "../../src/features/kafka/settings/kafkaSources.ts"
+import { kafkaSourceDefaults } from "../../src/features/kafka/settings/extensions.of(KafkaSourcesService).ts"
 import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import { OwnPublisher } from "../../src/library/OwnPublisher.ts"
 import { handlers } from "../../src/manage/cluster/handlers.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
 import { logChange } from "../../src/manage/server/Handlers.ts"
 import { auditKind } from "../../src/manage/support/AuditLog.ts"
-import { deadLetterKind } from "../../src/features/messageRules/DeadLetters.ts"
-import { stateKind } from "../../src/features/plugins/PluginStates.ts"
 import { awaitBatch } from "../../src/store/whenCommitted.ts"
 import { withService } from "../features/messageRules/withService.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { freePort } from "../support/freePort.ts"
 import { sinkDefaults } from "../support/sinkDefaults.ts"
 import { BrokerCluster, until } from "./BrokerCluster.ts"
+import { MessageRulesService } from "../../src/features/messageRules/MessageRulesService.ts"
+import { deadLetterKind, pluginStateKind } from "../../src/store/StoredState.ts"
+import { KafkaSourcesService } from "../../src/features/kafka/source/KafkaSourcesService.ts"
 
 let cluster: BrokerCluster
 afterEach(() => cluster.stop())
@@ -73,7 +74,7 @@ it("the audit log moves to a member, with the name of its node", async () => {
 
 it("the plan names the state of plugins", async () => {
   const [{ broker, broker: { services: { journal } } }] = await start({ a: {} })
-  await Effect.runPromise(awaitBatch(journal, journal.putRecord(stateKind, "p/count", Buffer.from("1"))))
+  await Effect.runPromise(awaitBatch(journal, journal.putRecord(pluginStateKind, "p/count", Buffer.from("1"))))
   const { local } = await Effect.runPromise(handlers(broker).planLeave({ payload: { not_to: [] } }))
   expect(local).toMatchObject([{ kind: "plugin_state", count: 1, lost: true }])
 })
@@ -143,7 +144,8 @@ it("dead letters of a message rule move", () =>
       message_rules: [{ ...messageRuleDefaults, name: "copy", sql: `SELECT payload FROM "plant/#"`, sink: "web" }]
     }
     const [a, b] = await start({ a: tables, b: tables })
-    const lettersOf = ({ broker }) => broker.messageRules.current.deadLettersOf("copy").map(({ result }) => result.id)
+    const lettersOf = ({ broker }) =>
+      broker.extensions.get(MessageRulesService).deadLettersOf("copy").map(({ result }) => result.id)
     await (await a.connect(5)).publish("plant/a", "reading", { qos: 1 })
     await until("the sink has refused it", () => lettersOf(a).length === 1)
     const letters = lettersOf(a)
@@ -154,10 +156,10 @@ it("dead letters of a message rule move", () =>
 it("dead letters of a removed Kafka source move to a member without sources and message rules", async () => {
   const table = { name: "orders", enabled: false, brokers: ["127.0.0.1:9092"], topic: "orders", publishTopic: "orders" }
   const [a, b] = await start({ a: { kafka_sources: [{ ...kafkaSourceDefaults, ...table }] }, b: {} })
-  const { currentSettings, kafkaSources } = a.broker
+  const { currentSettings, extensions } = a.broker
   const letter = { id: "1", at: 1, reason: "too large", clusterId: "c", topic: "orders", partition: 0, offset: 7 }
-  kafkaSources.current.get("orders").letters.add(letter)
-  await Effect.runPromise(kafkaSources.apply({ ...currentSettings, kafka_sources: [] }))
+  extensions.get(KafkaSourcesService).get("orders").letters.add(letter)
+  await Effect.runPromise(extensions.get(KafkaSourcesService).apply({ ...currentSettings, kafka_sources: [] }))
   expect(await leave(a)).toEqual([])
   const stored = await Effect.runPromise(b.broker.engine.readRecords(deadLetterKind, "", 2))
   expect(stored.map(({ key }) => key)).toEqual(["kafka:orders/1"])

@@ -6,6 +6,7 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { BrokerCluster, type ClusteredBroker, until, withoutWait } from "./BrokerCluster.ts"
 import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
+import { BridgesService } from "../../src/features/bridges/BridgesService.ts"
 
 let cluster: BrokerCluster
 afterEach(() => cluster.stop())
@@ -87,7 +88,7 @@ describe("messages for a dead node", () => {
       await start({}, { bridges: [bridge] })
       const runner = () =>
         [...cluster.nodes.values()].find(({ broker }) =>
-          broker.bridges.current?.list()[0]?.connections[0]?.state === "connected"
+          broker.extensions.get(BridgesService)?.list()[0]?.connections[0]?.state === "connected"
         )
       await until("a node runs the bridge", () => runner() !== undefined)
       const reader = await far.connect(5)

@@ -6,6 +6,7 @@ import type { Settings } from "../../src/config/Settings.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { sinkDefaults } from "../support/sinkDefaults.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+import { BridgesService } from "../../src/features/bridges/BridgesService.ts"
 
 /** The bridge and the rule keep the messages of "plant/#", because their targets do not respond. */
 const withQueues = (settings: Settings): Settings => ({
@@ -60,7 +61,9 @@ describe("a bridge that all nodes take out of their settings at the same time", 
       await meter.publish("plant/a", "before", { qos: 1 })
       // Each node still sees the bridge in the settings of the other one.
       await Promise.all(
-        [a, b].map(({ broker }) => Effect.runPromise(broker.bridges.apply({ ...broker.currentSettings, bridges: [] })))
+        [a, b].map(({ broker }) =>
+          Effect.runPromise(broker.extensions.of(BridgesService).apply({ ...broker.currentSettings, bridges: [] }))
+        )
       )
       await until("the queue expires", () => queues().length === 1 && queues()[0]?.expiresAt !== Infinity)
       await cluster.settled()

@@ -4,7 +4,6 @@ import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import { join } from "node:path"
-import { deadLetterKind } from "../../src/features/messageRules/DeadLetters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { derivedSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
@@ -18,6 +17,7 @@ import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { releaseOnly } from "../support/releaseCheck.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { connectDevice, devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
+import { deadLetterKind } from "../../src/store/StoredState.ts"
 
 let database: PostgresDatabase | undefined
 beforeAll(() => void (missingPostgres === undefined && (database = PostgresDatabase.create())))

@@ -1,7 +1,7 @@
 // What an administrator asks a running node to find a problem, over the admin socket.
 import { Effect } from "effect"
 import { join } from "node:path"
-import { afterEach, beforeEach, describe, expect, it } from "vitest"
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest"
 import { requestHttpSocket } from "../../src/broker/http/requestHttpSocket.ts"
 import { settingWithoutNames } from "../../src/manage/support/diagnostics.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
@@ -28,7 +28,8 @@ const ask = async (method: string, path: string, body?: object) => {
 describe("the log level", () => {
   it("changes at once, for the log and for the program that writes it", async () => {
     const changes: Array<string> = []
-    broker.broker.program = { changeLogLevel: (level) => changes.push(level) }
+    const spy = vi.spyOn(broker.broker.program, "changeLogLevel").mockImplementation((level) => changes.push(level))
+    onTestFinished(() => spy.mockRestore())
     const { log } = broker.broker.services
     log.info("an event before", {})
     expect(await ask("PUT", "log/level", { level: "info" })).toEqual({ status: 200, body: { level: "info" } })

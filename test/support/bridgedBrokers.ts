@@ -13,6 +13,7 @@ import { eventually } from "./eventually.ts"
 import { freePort } from "./freePort.ts"
 import { type InnerBroker, startInnerBroker } from "./innerBroker.ts"
 import type { PacketOf, TestClient } from "./TestClient.ts"
+import { BridgesService } from "../../src/features/bridges/BridgesService.ts"
 
 export interface Link {
   /** The bridge is in the settings of broker `from`. Brokers are numbered from 0; the remote may also be an address. */
@@ -77,13 +78,13 @@ export class BridgedBrokers {
         const address = typeof to === "string" ? to : `mqtt://127.0.0.1:${this.ports[to]}`
         return its === from ? [bridgeSettings(`link${index}`, address, topics, more)] : []
       })
-      await Effect.runPromise(broker.bridges.apply({ ...broker.services.settings, bridges }))
+      await Effect.runPromise(broker.extensions.of(BridgesService).apply({ ...broker.services.settings, bridges }))
     }
     await eventually(
       "all bridges are connected",
       () =>
         this.brokers.every(({ broker }) =>
-          (broker.bridges.current?.list() ?? []).every(({ connections }) =>
+          (broker.extensions.get(BridgesService)?.list() ?? []).every(({ connections }) =>
             connections.every(({ state }) => state === "connected")
           )
         )
@@ -95,7 +96,9 @@ export class BridgedBrokers {
   /** A bridge counts as connected before its remote has read the SUBSCRIBE. A remote with an address is not checked. */
   private hasSubscribed({ from, to, topics }: Link, index: number): boolean {
     if (typeof to === "string") return true
-    const bridge = this.at(from).broker.bridges.current?.list().find(({ name }) => name === `link${index}`)
+    const bridge = this.at(from).broker.extensions.get(BridgesService)?.list().find(({ name }) =>
+      name === `link${index}`
+    )
     const subscriptions = this.at(to).broker.sessions.get(bridge?.connections[0]?.clientId ?? "")?.subscriptions
     const { remoteFilters } = new TopicMappings(topics.map(wholeTopic))
     return [...remoteFilters.keys()].every((filter) => subscriptions?.get(filter) !== undefined)

@@ -90,6 +90,7 @@ export const loginKind = {
   // A lost login gives nobody a right.
   damage: "report",
   backup: "whole",
+  isExpendable: true,
   export: "silent"
 } satisfies RecordKind<Login>
 

@@ -23,7 +23,6 @@ import { Uploads } from "../../access/uploads/Uploads.ts"
 import { userKind } from "../../access/users/User.ts"
 import { UserDatabase } from "../../access/users/UserDatabase.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { recordKinds } from "../../manage/recordKinds.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { lockReason } from "../../store/Losses.ts"
@@ -34,6 +33,7 @@ import type { Foundation } from "../makeFoundation.ts"
 import { ProgramParts } from "../ProgramParts.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { startAuthentication } from "./startAuthentication.ts"
+import { recordKinds } from "../recordKinds.ts"
 
 type AccessRules = Effect.Success<ReturnType<typeof readAccessRules>>
 export type AccessControl = Readonly<Effect.Success<ReturnType<typeof startAccess>>>

@@ -6,11 +6,11 @@ import { noProvenance, provenanceRecord } from "../../cluster/membership/Provena
 import { losingTimestampOf, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
 import { retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
 import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
-import { recordKinds } from "../../manage/recordKinds.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Changes, type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
 import type { Merge } from "../../store/RecordKind.ts"
 import { provenanceKind } from "../../store/workers/storedMember.ts"
+import { recordKinds } from "../recordKinds.ts"
 
 export const archivedKinds = [...recordKinds.map(({ name }) => name), recordTimeKind, provenanceKind]
 

@@ -12,8 +12,6 @@ import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { recheckLease } from "../../features/sso/askForLease.ts"
 import type { ClusteredNode, PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
-import type { Devices } from "../../features/devices/Devices.ts"
-import { watcherOf } from "../../features/devices/watches/checks.ts"
 import { nextBeat } from "../../base/otp/beats.ts"
 import type { TreeNode } from "../../base/otp/Supervisor.ts"
 import type { Timed } from "../../base/otp/TimerWheel.ts"
@@ -26,7 +24,6 @@ import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import type { HandOver, Receivers, RecordSource } from "../../store/StoredState.ts"
 import type { Core } from "../startCore.ts"
-import { DeviceSync } from "../../features/devices/DeviceSync.ts"
 import { Leaving, type StartedBroker } from "./handOver/Leaving.ts"
 import { queueHandOvers } from "./handOver/queueHandOvers.ts"
 import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
@@ -36,11 +33,12 @@ import { prepareStop } from "./prepareStop.ts"
 import { shareStreams } from "./shareStreams.ts"
 import { makeReplicas, type ReplicatedParts, startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
+import type { Extensions } from "../../manage/feature/Extensions.ts"
 
 interface NodeNeeds {
   readonly store: RecordSource
   readonly replicated: ReplicatedParts
-  readonly devices: Devices
+  readonly extensions: Extensions
   readonly started: StartedBroker
 }
 
@@ -51,7 +49,7 @@ const tickMillisFor = (peers: number): number => peers < 16 ? 100 : 200
 export const makeClusteredNode = Effect.fnUntraced(function* (
   prepared: PreparedNode,
   core: Core,
-  { devices, replicated, started, store }: NodeNeeds
+  { extensions, replicated, started, store }: NodeNeeds
 ): Effect.fn.Return<ClusteredNode, StoreFailure> {
   const { lifecycle, links, membership, routes } = prepared
   const { services, sessions } = core
@@ -63,17 +61,10 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   yield* startReplication(node, services, store)
   node.requests.serve(recheckLease, (request) => replicated.people.leases.respond(request))
   const delayed = yield* startDelayedHandOver(node, services, store.engine)
-  const { labels, retained, ...records } = replicaHandOvers(node, services, started)
+  const { handOverOfRecords, retained, ...records } = replicaHandOvers(node, services, started)
   // Each kind can add to the later ones: a will goes into queues, is retained, and becomes history.
   const handOvers = { ...records, delayed, ...queueHandOvers(node, core, started), retained, streams }
-  const list = new DeviceSync(node, devices, services)
-  const ofDevices: HandOver = {
-    isOptional: true,
-    held: () => list.held() + labels.held(),
-    move: (receivers) => Effect.andThen(list.move(receivers), labels.move(receivers))
-  }
-  const watches = watchHandOver(node, started)
-  const leaving = new Leaving(node, services, { ...handOvers, devices: ofDevices, watches }, started)
+  const leaving = new Leaving(node, { services, extensions, handOvers, started })
   if (lease !== undefined) expectMembers(prepared, Array.from(lease.watch.members, ({ name }) => name), services.log)
   else {
     // The record that names a worker with durable sessions may not have reached the disk before a crash.
@@ -101,6 +92,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     },
     outboxes,
     leaving,
+    handOverOfRecords,
     connect: connect(node, core),
     join: (address) => {
       if (lifecycle.state === "left") {
@@ -175,24 +167,6 @@ const connect = Effect.fnUntraced(function* (
     advertised: hostPort(advertised.host, advertised.port)
   })
 })
-
-/** The other members usually know the topics. One that is new, or takes over a former worker, does not. */
-const watchHandOver = ({ lifecycle }: PreparedNode, started: StartedBroker): HandOver => {
-  const watcher = () => {
-    const broker = started()
-    return broker && watcherOf(broker).value
-  }
-  let isMoved = false
-  const held = () => {
-    isMoved &&= lifecycle.state !== "member"
-    return isMoved ? 0 : watcher()?.topics.all.size ?? 0
-  }
-  const move = Effect.fnUntraced(function* (receivers: Receivers) {
-    if (held() > 0) yield* watcher()?.handOver(receivers()) ?? Effect.void
-    isMoved = true
-  })
-  return { isOptional: true, held, move }
-}
 
 const linksAsTree = (links: Links, limit: number): Pick<TreeNode, "children" | "omitted"> => {
   const children = [...links.peers.keys()].slice(0, limit).map((name): TreeNode => ({

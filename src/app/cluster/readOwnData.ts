@@ -19,7 +19,6 @@ import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { readRevisions } from "../../manage/config/stored/Revisions.ts"
-import { recordKinds } from "../../manage/recordKinds.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import { loader, recordState } from "../../store/StoredState.ts"
@@ -27,6 +26,7 @@ import { provenanceKind, readStoredMember } from "../../store/workers/storedMemb
 import type { DurableStore } from "../store/openStore.ts"
 import { DeclaredRestrictions } from "./declaredRestrictions.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
+import { recordKinds } from "../recordKinds.ts"
 
 type Reader = Pick<Engine, "readRecords">
 

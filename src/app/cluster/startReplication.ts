@@ -12,13 +12,13 @@ import type { ConnectionServices } from "../../broker/connection/ConnectionServi
 import { recordsBarrier } from "../../manage/cluster/awaitReplicas.ts"
 import type { PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Revisions } from "../../manage/config/stored/Revisions.ts"
-import { recordKinds } from "../../manage/recordKinds.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { BridgeRegister } from "../../broker/session/bridges/BridgeRegister.ts"
 import { dedupKind, StoredWindows } from "../../broker/session/move/DedupWindow.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
+import { recordKinds } from "../recordKinds.ts"
 
 const digestMillis = 10_000
 

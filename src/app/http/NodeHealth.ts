@@ -2,18 +2,15 @@
 // No check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
 import { Effect } from "effect"
-import { encryptedListeners } from "../../config/httpListeners.ts"
-import { usesAcme } from "../../config/sections/acme.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { listenersExamined } from "../../features/certificates/examinedInForce.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { renewMillis } from "../../store/shared/LeaseWatch.ts"
 import type { HealthCheck, HealthChecks } from "../../manage/web/health.ts"
 import type { DurableStore } from "../store/openStore.ts"
+import type { Extensions } from "../../manage/feature/Extensions.ts"
 
 const phases = {
   store: "the store is not open yet",
@@ -75,18 +72,9 @@ export class NodeHealth implements HealthChecks {
     }
   }
 
-  /** The certificate check fails while a listener refuses all clients, because it waits for ACME. */
-  watchCertificates(node: ManagedNode): void {
-    this.certificateError = () => {
-      const { acme } = node.currentSettings
-      if (!encryptedListeners(node.currentSettings).some(([, one]) => usesAcme(one, acme))) return undefined
-      if (listenersExamined(node).some(({ expiries }) => expiries.some(({ isFromAcme }) => isFromAcme))) {
-        return undefined
-      }
-      // A load balancer sends nothing to a node that is not ready, not even the challenge that would make it ready.
-      const mustBeReached = acme.challenge === "http-01" && node.acmeStatus()?.expectsChallenge !== false
-      return mustBeReached ? undefined : "a listener has no certificate from ACME yet"
-    }
+  /** The certificate check fails while a listener refuses all clients, because it waits for its certificate. */
+  watchCertificates(extensions: Extensions): void {
+    this.certificateError = () => extensions.hooks.flatMap((hooks) => hooks.missingCertificate?.() ?? [])[0]
   }
 
   startup(): ReadonlyArray<HealthCheck> {

@@ -3,17 +3,15 @@ import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import { isRestricted, userKind, userOf } from "../../access/users/User.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
 import { alertCodec } from "../../features/alerts/alertRecord.ts"
-import { recordKinds } from "../../manage/recordKinds.ts"
-import { deadLetterKind } from "../../features/messageRules/DeadLetters.ts"
-import { stateKind } from "../../features/plugins/PluginStates.ts"
 import { delayedKind } from "../../broker/publish/delayed/DelayedMessage.ts"
 import { groupOfRow } from "../../broker/session/groups/SubQueue.ts"
 import { increment } from "../../base/std/collections.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import { lossKind } from "../../store/Loss.ts"
-import { alertRecordKind, usageKind } from "../../store/StoredState.ts"
+import { alertRecordKind, deadLetterKind, pluginStateKind, usageKind } from "../../store/StoredState.ts"
 import { type Line, recordOf, sessionOf } from "../../store/transfer/lines.ts"
 import { logKind } from "../../broker/stream/log/records.ts"
+import { recordKinds } from "../recordKinds.ts"
 
 const needs = (since: string, content: string) => `releases before ${since} cannot use ${content}`
 
@@ -25,7 +23,7 @@ const ofRecords = new Map([
   [delayedKind, needs("0.3.0", "delayed messages")],
   [logKind, needs("0.3.0", "logs of streams")],
   [lossKind, needs("0.3.0", "reports of damage")],
-  [stateKind, needs("0.2.0", "values of plugins")],
+  [pluginStateKind, needs("0.2.0", "values of plugins")],
   [deadLetterKind, needs("0.2.0", "refused results of message rules")]
 ])
 

@@ -24,7 +24,6 @@ import type { Loss } from "../../store/Loss.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
 import { damageIn, type NodeState, type StoredQueue, type StoredState } from "../../store/StoredState.ts"
 import { blockKind, logKind, runKind, segmentKind } from "../../broker/stream/log/records.ts"
-import type { Extensions } from "../extensions.ts"
 import type { Core } from "../startCore.ts"
 import type { DurableStore } from "./openStore.ts"
 
@@ -35,7 +34,7 @@ const retainedPageBytes = 4 * 1024 * 1024
 /** The log gets a line about the progress at most this often. */
 const progressMillis = 1_000
 
-/** The sessions of bridges and message rules need their records, and a group needs its members. */
+/** The sessions of bridges need their records, and a group needs its members. */
 const order = ["streams", "bridge_queues", "rule_queues", "sessions", "delayed", "retained", "group_queues"] as const
 
 interface Recovery extends Pick<Core, "services" | "sessions"> {
@@ -52,8 +51,7 @@ interface Recovery extends Pick<Core, "services" | "sessions"> {
 /** `beginSessions` starts their deadlines. It can publish wills, so it has to run after the node has joined its cluster. */
 export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   { live, services, sessions }: Core,
-  store: DurableStore,
-  extensions: Extensions
+  store: DurableStore
 ) {
   const { now } = services.scheduler.clock
   const started = now()
@@ -68,7 +66,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
     yield* Effect.logInfo("reading the store", { sessions: read.sessions, retained: read.retained })
   })
   const recovery: Recovery = { services, sessions, store, found: [], subQueues: new Map(), read, expired, progress }
-  const state = stateOf(recovery, extensions)
+  const state = stateOf(recovery)
   for (const kind of order) yield* state[kind].restore
   store.clock.reportStart(services.log, { ...expired, delayed: services.delayed.countDue(now()) })
   if (read.sessions + read.retained + read.messages > 0) {
@@ -86,7 +84,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   return { state, beginSessions }
 })
 
-const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeState, (typeof order)[number]> => {
+const stateOf = (recovery: Recovery): Pick<NodeState, (typeof order)[number]> => {
   const { subQueues, services, sessions, store: { engine, losses } } = recovery
   const { delayed, groups, retainer, scheduler, settings, streams } = services
   const ifStored = (restore: (engine: Engine) => StoredState["restore"]) =>
@@ -122,7 +120,7 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
     },
     rule_queues: {
       ...queueState(scheduler, () => queuesOfSessions(sessions, "rule")),
-      restore: messageRules.prepare(settings)
+      restore: Effect.void
     },
     streams: {
       restore: Effect.andThen(streams.restore(), streams.apply(settings)),

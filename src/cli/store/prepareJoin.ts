@@ -11,7 +11,6 @@ import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { acmePrefix, renewedNamesIn } from "../../broker/listener/renewedCertificates.ts"
-import { recordKinds } from "../../manage/recordKinds.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { replaceDataFile, syncFolder } from "../../base/platform/dataFiles.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
@@ -23,6 +22,7 @@ import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import { openAllReaders } from "../../store/workers/workerStores.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { onFile } from "../../manage/store/storeJob.ts"
+import { recordKinds } from "../../app/recordKinds.ts"
 
 export interface JoinFlags {
   readonly merge: boolean

@@ -22,7 +22,6 @@ import {
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { checkCursor, makePage } from "../../manage/server/pageResponse.ts"
 import { alertKinds } from "../../manage/health/alertKinds.ts"
-import { monitorOf } from "../../manage/health/AlertMonitor.ts"
 import { alertRow, rowsIn, systemNow } from "../../manage/health/alertRows.ts"
 import type { Acknowledgement, AlertsApi, NewSilence } from "./api.ts"
 import { combinedActive, maxListed } from "./combineAlerts.ts"
@@ -31,7 +30,7 @@ import { isInForce, type Silence, silenceKind, silenceName } from "../../manage/
 export const handlers: Handlers<typeof AlertsApi> = (node) => ({
   active: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
-    yield* monitorOf(node).look
+    yield* node.monitor.look
     const alerts = rowsIn(node, scope, node.services.log.alerts.active)
     return combinedActive([{ health: healthOf(alerts), total: alerts.length, alerts }])
   }),

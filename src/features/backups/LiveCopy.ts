@@ -7,25 +7,34 @@ import * as path from "node:path"
 import type { Worker } from "node:worker_threads"
 import { threads } from "../../base/platform/threads.ts"
 import { errorMessage } from "../../base/std/errors.ts"
-import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { type RecordRow, type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { attempt, failureOf } from "../../store/sqlite/openReader.ts"
 import { pieceBytes, removeDatabase } from "./copy/backupFile.ts"
 import { CopyRoom } from "../../store/transfer/CopyRoom.ts"
+import type { Redaction } from "./Redaction.ts"
 
 export interface CopyJob {
   readonly file: string
   readonly to: string
   /** The stores of all workers of the node. Their copies go to the same disk at the same time. */
   readonly files: ReadonlyArray<string>
-  /** False if the copy has to leave out stored secrets and private keys. */
-  readonly hasSecrets: boolean
+  /** Set if the copy has to leave out stored secrets and private keys. */
+  readonly redactedKinds: ReadonlyArray<string> | undefined
 }
 
 export type CopyOrder = "hold" | "release" | "end"
 
 type Stage = "Prepared" | "Held" | "Released" | "Copied"
 
-export type CopyReport = { readonly _tag: Stage } | { readonly _tag: "Failed"; readonly message: string }
+export type CopyReport = { readonly _tag: Stage } | { readonly _tag: "Failed"; readonly message: string } | {
+  readonly _tag: "Redact"
+  readonly row: RecordRow
+}
+
+/** The response to "Redact". */
+export interface Redacted {
+  readonly value: Uint8Array | null
+}
 
 interface Piece {
   /** The size of the whole copy. */
@@ -37,6 +46,7 @@ export class LiveCopy {
   /** False while the thread may still write the copy. */
   hasThreadEnded = false
   private readonly job: CopyJob
+  private readonly redaction: Redaction | undefined
   private readonly thread: Worker
   private readonly stages: Record<Stage, Deferred.Deferred<void, StoreFailure>> = {
     Prepared: Deferred.makeUnsafe(),
@@ -48,8 +58,9 @@ export class LiveCopy {
   private room: CopyRoom | undefined
   private isEnded = false
 
-  constructor(file: string, options: Pick<CopyJob, "files" | "hasSecrets">) {
-    this.job = { file, to: `${file}.backup`, ...options }
+  constructor(file: string, files: CopyJob["files"], redaction: Redaction | undefined) {
+    this.redaction = redaction
+    this.job = { file, to: `${file}.backup`, files, redactedKinds: redaction?.kinds }
     this.thread = threads.start(import.meta.url, "./copierThread.ts", this.job)
     this.thread.on("message", (report: CopyReport) => this.hear(report))
     this.thread.on("error", (error) => this.finish(errorMessage(error)))
@@ -107,6 +118,11 @@ export class LiveCopy {
 
   private hear(report: CopyReport): void {
     if (report._tag === "Failed") return this.finish(report.message)
+    if (report._tag === "Redact") {
+      return void this.redaction?.redact(report.row)
+        .then((value) => this.thread.postMessage({ value } satisfies Redacted, []))
+        .catch((error: unknown) => this.finish(errorMessage(error)))
+    }
     if (report._tag !== "Copied") return void Deferred.doneUnsafe(this.stages[report._tag], Effect.void)
     try {
       const handle = fs.openSync(this.job.to, "r")

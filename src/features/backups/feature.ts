@@ -1,5 +1,20 @@
+// Backups: copies of the stores of a node or a cluster, on request and by a schedule.
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings.ts"
+import { backupGauges } from "./metrics.ts"
+import * as alerts from "./alerts.ts"
 
-export const backups: Feature = { name: "backups", settings, management }
+export const backups: Feature = {
+  name: "backups",
+  settings,
+  management,
+  alerts,
+  extensions: [{
+    noun: "backup",
+    phase: "listening",
+    isNeeded: ({ backup, node }) => backup.directory !== "" && node.worker <= 1,
+    whileOff: { ends: [alerts.backupFailing], metrics: backupGauges },
+    load: () => import("./schedule/layer.ts")
+  }]
+}

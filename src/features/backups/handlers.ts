@@ -17,6 +17,7 @@ import { type Handlers, logChange } from "../../manage/server/Handlers.ts"
 import { type ManagedNode, nodeName, oncePerNode } from "../../manage/server/ManagedNode.ts"
 import { jsonOf, type OtherNodes, requestOf, whyRefused } from "../../manage/server/OtherNodes.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
+import { redactionOf } from "./Redaction.ts"
 
 const ownPartOf = oncePerNode((node) => new MemberBackup(node))
 
@@ -171,7 +172,11 @@ class MemberBackup {
     this.id = id
     const dataDir = path.resolve(node.dataDir, node.worker > 1 ? ".." : ".")
     const files = possibleStores({ ...settings, node: { ...node, dataDir } }).map(({ file }) => file)
-    this.copy = new LiveCopy(path.resolve(storeFile(node.dataDir)), { files, hasSecrets })
+    this.copy = new LiveCopy(
+      path.resolve(storeFile(node.dataDir)),
+      files,
+      hasSecrets ? undefined : redactionOf(this.node.recordKinds)
+    )
     return Effect.void
   }
 

@@ -3,25 +3,21 @@
 import { Effect } from "effect"
 import { newDatabase } from "../../base/platform/sqlite.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import { type Changes, noChanges } from "../../store/Engine.ts"
+import { type Changes, noChanges, type RecordRow } from "../../store/Engine.ts"
 import { defaultLimits } from "../../store/log/limits.ts"
 import { packBatch } from "../../store/log/packBatch.ts"
 import { openSqliteReader } from "../../store/sqlite/openReader.ts"
 import { StoreFile } from "../../store/sqlite/StoreFile.ts"
-import { recordKinds } from "../../manage/recordKinds.ts"
+import type { Redaction } from "./Redaction.ts"
 
 type Records = Changes["records"]
 
-const replacementsIn = Effect.fnUntraced(function* (file: string) {
+const recordsIn = Effect.fnUntraced(function* (file: string, kinds: ReadonlyArray<string>) {
   const reader = yield* openSqliteReader(file)
-  const records: Array<Records[number]> = []
-  for (const { backup, codec, name } of recordKinds) {
-    if (backup === "whole") continue
-    yield* eachRecord(reader, name, ({ key, kind, value }) => {
-      const entry = codec.decode(key, value)
-      const kept = entry === undefined ? null : backup.withoutSecrets(entry)
-      records.push({ kind, key, value: kept === null ? null : codec.encode(kept) })
-    })
+  const records: Array<RecordRow> = []
+  // A message to another thread would copy the whole buffer of a value.
+  for (const kind of kinds) {
+    yield* eachRecord(reader, kind, ({ key, value }) => records.push({ kind, key, value: new Uint8Array(value) }))
   }
   // A damaged or hidden record would keep its secret.
   const [damage] = [...reader.damaged, ...yield* reader.errors]
@@ -43,8 +39,13 @@ const replace = (file: string, records: Records): void => {
 }
 
 /** Blocks its thread. Throws if the copy may still have a secret. VACUUM needs room for a further copy. */
-export const removeSecrets = (file: string, requireRoom: () => void): void => {
-  const records = Effect.runSync(replacementsIn(file))
+export const removeSecrets = async (
+  file: string,
+  { kinds, redact }: Redaction,
+  requireRoom: () => void
+): Promise<void> => {
+  const records: Array<Records[number]> = []
+  for (const row of Effect.runSync(recordsIn(file, kinds))) records.push({ ...row, value: await redact(row) })
   if (records.length === 0) return
   requireRoom()
   replace(file, records)

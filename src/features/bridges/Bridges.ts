@@ -23,7 +23,6 @@ import {
 } from "../../broker/connection/ConnectionServices.ts"
 import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
 import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
-import type { Extension, ExtensionHost } from "../../manage/feature/Extension.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { Actor } from "../../base/otp/Actor.ts"
@@ -40,17 +39,8 @@ import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
-
-/** Says which node of a cluster runs a bridge. While all nodes see each other, one node runs each bridge. */
-export interface Placement {
-  /** The node that has to run the bridge. Undefined: no node has the bridge in its settings, or nobody knows yet. */
-  nodeOf(bridge: string): string | undefined
-  runsHere(bridge: string): boolean
-  /** `changed` is called when the results may have changed. */
-  follow(changed: () => void): void
-  /** The settings of this node have these bridges. Finishes when the other functions can be called. */
-  offer(bridges: ReadonlyArray<string>): Effect.Effect<void>
-}
+import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Placement } from "../../manage/cluster/Placement.ts"
 
 /** For a node without a cluster. */
 const onThisNode = (node: string): Placement => {
@@ -100,7 +90,7 @@ const comparable = ({ password, ...settings }: BridgeSettings) => ({
   password: Redacted.value(password)
 })
 
-export class Bridges implements Extension {
+export class Bridges {
   private readonly parts: BridgesParts
   private readonly byName = new Map<string, Bridge>()
   /** The bridges that a reload has taken out of the settings. */
@@ -113,7 +103,7 @@ export class Bridges implements Extension {
 
   /** `placement` is undefined if the node is in no cluster. */
   static readonly prepare = Effect.fnUntraced(function* (
-    { services, sessions, supervise }: ExtensionHost,
+    { services, sessions, supervise }: Parts<"services" | "sessions" | "supervise">,
     node: Pick<BridgesParts, "identity" | "onState"> & { readonly placement: Placement | undefined }
   ) {
     const fork = Effect.runForkWith(yield* Effect.context<never>())

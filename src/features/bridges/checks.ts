@@ -1,11 +1,12 @@
 // Finds the bridges that are not connected, or will soon drop messages.
 import { bridgeDown, bridgeQueueNearlyFull } from "./alerts.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import type { Bridges } from "./Bridges.ts"
 
-export const checks: ReadonlyArray<AlertCheck> = [{
+export const checks: ReadonlyArray<AlertCheck<Bridges>> = [{
   kinds: [bridgeDown, bridgeQueueNearlyFull],
-  *find({ bridges }) {
-    for (const { connections, name: subject, nearlyFull } of bridges.current?.list() ?? []) {
+  *find(bridges) {
+    for (const { connections, name: subject, nearlyFull } of bridges.list()) {
       const down = connections.find(({ failedAt, state }) =>
         (state === "waiting" || state === "connecting") && failedAt !== undefined
       )

@@ -1,5 +1,33 @@
+// Bridges: connections to other MQTT brokers.
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
+import { BridgesService } from "./BridgesService.ts"
+import * as alerts from "./alerts.ts"
 
-export const bridges: Feature = { name: "bridges", settings, management }
+export const bridges: Feature = {
+  name: "bridges",
+  settings,
+  management,
+  alerts,
+  extensions: [{
+    noun: "bridge",
+    phase: "joined",
+    inRecovery: true,
+    isNeeded: ({ bridges }, { losses, sessions: { bridges: register } }) =>
+      !losses.isLocked && (bridges.length > 0 || register.made.length > 0 || register.named().length > 0),
+    follow: ({ losses, sessions: { bridges: register } }, renew) => {
+      // Another node of the cluster may make or remove a bridge.
+      let made: string | undefined
+      register.follow(() => {
+        const before = made
+        made = JSON.stringify(register.made)
+        if (made !== before) renew()
+      })
+      if (losses.isLocked) losses.whenUnlocked(renew)
+    },
+    provides: BridgesService,
+    whileOff: { ends: [alerts.bridgeDown, alerts.bridgeQueueNearlyFull] },
+    load: () => import("./layer.ts")
+  }]
+}

@@ -15,6 +15,7 @@ import { NotFound, refuse } from "../../manage/errors.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import type { BridgeConnection, BridgesApi, ListedBridge, NewBridge } from "./api.ts"
+import { BridgesService } from "./BridgesService.ts"
 
 export const handlers: Handlers<typeof BridgesApi> = (node) => ({
   list: () => Effect.map(listBridges(node), (bridges) => ({ node: nodeName(node), bridges })),
@@ -26,7 +27,7 @@ export const handlers: Handlers<typeof BridgesApi> = (node) => ({
     if (!node.sessions.bridges.unmake(name)) {
       return yield* new NotFound({ message: `no bridge ${name} was made while the broker runs` })
     }
-    yield* node.bridges.renew
+    yield* node.extensions.of(BridgesService).renew
     yield* commitChange(node, "bridge removed by the administrator", { bridge: name })
   }),
   start: ({ params }) => order(node, params.name, "started"),
@@ -35,14 +36,18 @@ export const handlers: Handlers<typeof BridgesApi> = (node) => ({
 
 const noBridge = (name: string): string => `there is no bridge ${name}`
 
-const listBridges = Effect.fnUntraced(function* ({ bridges, services }: ManagedNode) {
-  yield* bridges.current?.readWaiting ?? Effect.void
-  return (bridges.current?.list() ?? []).map((bridge) => rowOf(bridge, services.scheduler.clock.toSystemTime))
+const listBridges = Effect.fnUntraced(function* ({ extensions, services }: ManagedNode) {
+  yield* extensions.get(BridgesService)?.readWaiting ?? Effect.void
+  return (extensions.get(BridgesService)?.list() ?? []).map((bridge) =>
+    rowOf(bridge, services.scheduler.clock.toSystemTime)
+  )
 })
 
 const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, ordered: "started" | "stopped") {
   yield* requireWritable(node)
-  if (node.bridges.current?.order(name, ordered) !== true) return yield* new NotFound({ message: noBridge(name) })
+  if (node.extensions.get(BridgesService)?.order(name, ordered) !== true) {
+    return yield* new NotFound({ message: noBridge(name) })
+  }
   yield* commitChange(node, `bridge ${ordered} by the administrator`, { bridge: name })
 })
 
@@ -78,7 +83,7 @@ const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBri
   if (error !== undefined) return yield* refuse(error.message)
   register.make(made)
   register.order(name, undefined)
-  yield* node.bridges.renew
+  yield* node.extensions.of(BridgesService).renew
   yield* commitChange(node, "bridge made by the administrator", {
     bridge: name,
     address: shownAddress(address),

@@ -3,7 +3,8 @@
 import { type BridgeDrop, bridgeDrops, type BridgeStatus, queueLimits } from "./BridgeStatus.ts"
 import { histogramFamily } from "../../metrics/counterFamilies.ts"
 import { counter, type Family, gauge, type Labels } from "../../metrics/Family.ts"
-import { sumOf } from "../../base/std/collections.ts"
+import { sum, sumOf } from "../../base/std/collections.ts"
+import type { Sample } from "../../manage/overview/Curves.ts"
 
 type Samples = ReadonlyArray<readonly [Labels, number]>
 
@@ -72,3 +73,14 @@ const oldestSeconds = ({ connections }: BridgeStatus): number | undefined => {
   const known = connections.flatMap(({ oldestMillis }) => oldestMillis ?? [])
   return known.length === 0 ? undefined : Math.max(...known) / 1000
 }
+
+export const bridgeSample = ({ connections, dropped, messagesIn, messagesOut, name }: BridgeStatus): Sample => ({
+  kind: "bridge",
+  name,
+  figures: {
+    in_per_second: messagesIn,
+    out_per_second: messagesOut,
+    dropped_per_second: sum(Object.values(dropped)),
+    queued_messages: sumOf(connections, ({ queuedMessages }) => queuedMessages)
+  }
+})

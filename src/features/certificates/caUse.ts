@@ -11,10 +11,12 @@ import { issuedOf } from "../../broker/listener/renewedCertificates.ts"
 import { validityOf } from "../../base/platform/certificateChain.ts"
 import { certificateId } from "../../base/platform/revocation.ts"
 import { ascending, increment } from "../../base/std/collections.ts"
-import { type ManagedNode, runInSlices } from "../../manage/server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../../manage/server/ManagedNode.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { atMost } from "../../manage/server/pageResponse.ts"
 import type { Ca, CaList } from "./caApi.ts"
+
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "listeners" | "services">
 
 export const isOld = ({ state }: Pick<Ca, "state">): boolean => state === "retired" || state === "distrusted"
 
@@ -25,11 +27,11 @@ export const issuersAmong = (cas: ReadonlyArray<ListedCa>) => {
 }
 
 /** Its device may be asleep, so a certificate counts even if it has never connected. */
-export const needsSuccessor = ({ builtIn }: ManagedNode, one: ClientCertificate, now: number): boolean =>
+export const needsSuccessor = ({ builtIn }: Parts<"builtIn">, one: ClientCertificate, now: number): boolean =>
   one.revoked_at === null && one.expires_at > now && !builtIn.clientCertificates.isReplaced(one)
 
 /** A listener reports a file that cannot be read, so that listener is left out here. */
-export const usesOf = Effect.fnUntraced(function* (node: ManagedNode) {
+export const usesOf = Effect.fnUntraced(function* (node: Needs) {
   const { builtIn: { uploads }, currentSettings, services } = node
   const [cas, rotations] = [listCas(uploads.all()), rotationsIn(uploads.all())]
   const [listeners] = yield* Effect.partition(
@@ -72,7 +74,7 @@ export const usesOf = Effect.fnUntraced(function* (node: ManagedNode) {
 
 const stateOrder = ["next", "active", "retired", "distrusted"]
 
-export const casOfNode = Effect.fnUntraced(function* (node: ManagedNode): Effect.fn.Return<ReadonlyArray<Ca>> {
+export const casOfNode = Effect.fnUntraced(function* (node: Needs): Effect.fn.Return<ReadonlyArray<Ca>> {
   const { cas, connections, issuerAmongCas, listeners } = yield* usesOf(node)
   const { clientCertificates } = node.builtIn
   const now = yield* Clock.currentTimeMillis
@@ -103,7 +105,7 @@ export const casOfNode = Effect.fnUntraced(function* (node: ManagedNode): Effect
 })
 
 /** The lists of this node, which comes first, and of all other members and workers. */
-export const casOfMembers = Effect.fnUntraced(function* (node: ManagedNode) {
+export const casOfMembers = Effect.fnUntraced(function* (node: Needs) {
   const others = node.clusteredNode?.otherNodes
   const names = [...new Set([...others?.workers ?? [], ...others?.members() ?? []])]
   const { missing, responses } = yield* Effect.promise(() =>
@@ -114,7 +116,7 @@ export const casOfMembers = Effect.fnUntraced(function* (node: ManagedNode) {
 })
 
 /** Returns why an upload of the CAs must not be deleted. */
-export const whyCaStays = Effect.fnUntraced(function* (node: ManagedNode, file: string) {
+export const whyCaStays = Effect.fnUntraced(function* (node: Needs, file: string) {
   const ca = listCas(node.builtIn.uploads.all()).find(({ keyFile }) => keyFile === file)
   if (ca === undefined || ca.state === "distrusted") return undefined
   const { lists, missing } = yield* casOfMembers(node)

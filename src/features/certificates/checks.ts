@@ -16,55 +16,58 @@ import { isAlertKind } from "../../metrics/AlertKind.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
 import { certificatesIn, fingerprintOf } from "../../base/platform/certificateChain.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
-import { type ManagedNode, nodeName, oncePerNode } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/ManagedNode.ts"
 import { ownCaChecks } from "./ownCaChecks.ts"
-import { examinedInForce } from "./examinedInForce.ts"
+import { examinedInForce } from "../../manage/listeners/examinedInForce.ts"
 import type { OutboundInForce } from "../../broker/listener/certificates/examineSettings.ts"
 import { examinationCode } from "../../broker/listener/certificates/tlsFindings.ts"
+import type { AcmeStatus, RenewalStatus } from "./renewal/RenewalStatus.ts"
+import type { Settings } from "../../config/Settings.ts"
+
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "httpAddresses" | "listeners" | "services">
 
 interface LastProbe {
-  settings?: ManagedNode["currentSettings"]
+  settings?: Settings
   files: ReadonlyArray<OutboundFiles>
   outbound?: OutboundInForce
   examined: ReadonlyArray<Examination>
 }
 
-const lastProbeOf = oncePerNode((): LastProbe => ({ files: [], examined: [] }))
-
-const allExamined = (node: ManagedNode): ReadonlyArray<Examination> => [
+const allExamined = (
+  node: Parts<"clusteredNode" | "httpAddresses" | "listeners">,
+  last: LastProbe
+): ReadonlyArray<Examination> => [
   ...examinedInForce(node),
-  ...lastProbeOf(node).outbound?.all.map((one) => one.examined()) ?? []
+  ...last.outbound?.all.map((one) => one.examined()) ?? []
 ]
 
 /** The broker's own CAs have an alert of their own, which comes much earlier. */
-const isOwnCa = ({ builtIn: { uploads } }: ManagedNode, fingerprint: string): boolean =>
+const isOwnCa = ({ builtIn: { uploads } }: Parts<"builtIn">, fingerprint: string): boolean =>
   uploads.all().some(({ name, text }) =>
     isCaName(name) && certificatesIn(text).map(fingerprintOf).includes(fingerprint)
   )
 
-const ofTls: AlertCheck = {
+const ofTls = (last: LastProbe): AlertCheck<Needs> => ({
   kinds: [tlsUnusable, tlsMisconfigured, certificateExpired, certificateExpiring, certificateDue],
   isDue: (node) => {
-    const { examined, settings } = lastProbeOf(node)
-    const now = allExamined(node)
+    const { examined, settings } = last
+    const now = allExamined(node, last)
     return settings !== node.currentSettings || now.length !== examined.length ||
       now.some((one, index) => one !== examined[index])
   },
   probe: Effect.fnUntraced(function* (node) {
-    const last = lastProbeOf(node)
     if (last.settings !== node.currentSettings) last.files = outboundFiles(last.settings = node.currentSettings)
     if (last.files.length > 0) last.outbound ??= new (yield* examinationCode).OutboundInForce()
     if (last.outbound !== undefined) yield* last.outbound.refresh(last.files, node.services.log)
-    last.examined = allExamined(node)
+    last.examined = allExamined(node, last)
     // An alert shows the last message for its subject.
     return last.examined.flatMap(({ findings }) => findings.toReversed())
       .filter(({ expiring }) => expiring === undefined || !isOwnCa(node, expiring))
       .flatMap(({ alerting: kind, message, setting }) => isAlertKind(kind) ? [{ kind, subject: setting, message }] : [])
   })
-}
+})
 
-function* ofAcme(node: ManagedNode): Iterable<Finding> {
-  const status = node.acmeStatus()
+function* ofAcme(node: Parts<"services">, status: AcmeStatus | undefined): Iterable<Finding> {
   if (status === undefined) return
   const kind = renewalFailing
   const { failure, renewsAt } = status
@@ -87,15 +90,19 @@ function* ofAcme(node: ManagedNode): Iterable<Finding> {
   }
 }
 
-const ofRenewals: AlertCheck = {
+const ofRenewals = (renewal: RenewalStatus["Service"]): AlertCheck<Parts<"services">> => ({
   kinds: [renewalFailing],
   *find(node) {
-    yield* ofAcme(node)
-    for (const { file, reason } of node.renewalFailures()) {
+    yield* ofAcme(node, renewal.acmeStatus())
+    for (const { file, reason } of renewal.renewalFailures()) {
       const subject = `${basename(file)} on ${nodeName(node)}`
       yield { kind: renewalFailing, subject, message: `The renewal has failed: ${reason}` }
     }
   }
-}
+})
 
-export const checks: ReadonlyArray<AlertCheck> = [ofTls, ofRenewals, ...ownCaChecks]
+export const makeChecks = (renewal: RenewalStatus["Service"]): ReadonlyArray<AlertCheck<Needs>> => [
+  ofTls({ files: [], examined: [] }),
+  ofRenewals(renewal),
+  ...ownCaChecks
+]

@@ -12,7 +12,7 @@ import { renewedCertificate } from "../../broker/listener/renewedCertificates.ts
 import { decodePem } from "../../base/platform/decodeText.ts"
 import { pemBlocks } from "../../base/platform/pem.ts"
 import { InputError } from "../../base/std/InputError.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
 
 interface InUse {
   readonly listener: ListenerSettings
@@ -25,7 +25,7 @@ interface InUse {
 }
 
 /** A listener reports a file that cannot be read, so that one is left out here. */
-export const certificatesInUse = ({ builtIn, currentSettings }: ManagedNode) =>
+export const certificatesInUse = ({ builtIn, currentSettings }: Parts<"builtIn" | "currentSettings">) =>
   Effect.forEach(
     [...currentSettings.listeners, ...enabledHttpListeners(currentSettings).map(asMqttListener)].filter((
       { enabled, type }
@@ -54,7 +54,10 @@ export const certificatesInUse = ({ builtIn, currentSettings }: ManagedNode) =>
   ).pipe(Effect.map((all) => all.flat()))
 
 /** Stores all of them, or none. Returns the reason for a refusal. */
-export const storeUploads = ({ builtIn: { uploads } }: ManagedNode, all: ReadonlyArray<Upload>): string | undefined => {
+export const storeUploads = (
+  { builtIn: { uploads } }: Parts<"builtIn">,
+  all: ReadonlyArray<Upload>
+): string | undefined => {
   const added = all.filter(({ name }) => uploads.find(name) === undefined)
   for (const [index, upload] of added.entries()) {
     const stored = uploads.put(upload)

@@ -7,7 +7,7 @@ import { type Finding, maxSubjects } from "../../metrics/Alerts.ts"
 import { validityOf } from "../../base/platform/certificateChain.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
 
 const dayMillis = 86_400_000
 /** Each device needs new files, and some are hard to reach. */
@@ -16,7 +16,7 @@ const certificateDays = 30
 /** A certificate that has not connected for this long has no device any more. */
 const goneDays = 90
 
-const nowOf = ({ services: { scheduler: { clock } } }: ManagedNode): number => clock.toSystemTime(clock.now())
+const nowOf = ({ services: { scheduler: { clock } } }: Parts<"services">): number => clock.toSystemTime(clock.now())
 
 const expiryText = (at: number, now: number): string =>
   at > now ? `It expires within ${counted(Math.ceil((at - now) / dayMillis), "day")}.` : "It has expired."
@@ -24,7 +24,7 @@ const expiryText = (at: number, now: number): string =>
 const read = new WeakMap<Upload, ReadonlyArray<Pick<OwnCa, "id" | "side"> & { readonly at: number }>>()
 
 /** A distrusted CA has no upload with its key, so its alert ends. */
-const ofCas: AlertCheck = {
+const ofCas: AlertCheck<Parts<"builtIn" | "services">> = {
   kinds: [ownCaExpiring],
   *find(node) {
     const now = nowOf(node)
@@ -42,7 +42,7 @@ const ofCas: AlertCheck = {
 }
 
 /** An expired certificate cannot connect any more. So its alert lasts until it is replaced or revoked. */
-const ofClientCertificates: AlertCheck = {
+const ofClientCertificates: AlertCheck<Parts<"builtIn" | "listeners" | "services">> = {
   kinds: [clientCertificateExpiring],
   *scan(node) {
     const { clientCertificates: records } = node.builtIn
@@ -79,4 +79,7 @@ const ofClientCertificates: AlertCheck = {
   }
 }
 
-export const ownCaChecks: ReadonlyArray<AlertCheck> = [ofCas, ofClientCertificates]
+export const ownCaChecks: ReadonlyArray<AlertCheck<Parts<"builtIn" | "listeners" | "services">>> = [
+  ofCas,
+  ofClientCertificates
+]

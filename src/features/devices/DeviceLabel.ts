@@ -23,5 +23,6 @@ export const deviceLabelKind: RecordKind<DeviceLabel> = {
   deletion: "expires",
   damage: "report",
   backup: "whole",
+  isExpendable: true,
   export: "warn"
 }

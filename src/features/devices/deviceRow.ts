@@ -1,12 +1,13 @@
 // A device as the API shows it, with times of the system clock.
 import { wholeBroker } from "../../manage/Scope.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
 import type { DeviceRow } from "./api.ts"
 import type { Device } from "./Device.ts"
+import { devicesOn } from "./DevicesService.ts"
 
-export const deviceRow = (node: ManagedNode, device: Device, scope = wholeBroker): DeviceRow => {
+export const deviceRow = (node: Parts<"extensions" | "services">, device: Device, scope = wholeBroker): DeviceRow => {
   const { clock, now } = node.services.scheduler
-  const { devices } = node
+  const devices = devicesOn(node)
   const label = devices.labels.find(device.clientId)
   const record = device.record(now)
   const time = (at: number) => at === 0 ? null : clock.toSystemTime(at)

@@ -1,5 +1,45 @@
+// Devices: the list of all clients that have connected, their onboarding, and the watches that tell when one fails.
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
+import { WatcherService } from "./watches/WatcherService.ts"
+import { isInCluster } from "../../manage/feature/Extension.ts"
+import { deviceLabelKind } from "./DeviceLabel.ts"
+import * as ofDevices from "./alerts.ts"
+import * as ofWatches from "./watches/alerts.ts"
 
-export const devices: Feature = { name: "devices", settings, management }
+export const devices: Feature = {
+  name: "devices",
+  settings,
+  management,
+  uses: ["alerts", "certificates"],
+  records: [deviceLabelKind],
+  alerts: { ...ofDevices, ...ofWatches },
+  extensions: [
+    { noun: "device", phase: "restored", inRecovery: true, load: () => import("./layer.ts") },
+    {
+      noun: "device",
+      phase: "restored",
+      inRecovery: true,
+      isNeeded: isInCluster,
+      load: () => import("./clusterLayer.ts")
+    },
+    {
+      noun: "watch",
+      phase: "listening",
+      // A recovery broker runs no scans, but hands its topics over.
+      inRecovery: true,
+      isNeeded: ({ watches }) => watches.length > 0,
+      provides: WatcherService,
+      whileOff: { ends: [ofWatches.deviceMissing, ofWatches.topicSilent, ofWatches.watchIncomplete] },
+      load: () => import("./watches/layer.ts")
+    },
+    {
+      noun: "watch",
+      phase: "listening",
+      inRecovery: true,
+      isNeeded: isInCluster,
+      load: () => import("./watches/clusterLayer.ts")
+    }
+  ]
+}

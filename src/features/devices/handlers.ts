@@ -18,6 +18,7 @@ import { csvHead, csvLines } from "./deviceCsv.ts"
 import { type DeviceLabel, labelLimits } from "./DeviceLabel.ts"
 import { deviceRow } from "./deviceRow.ts"
 import { labelError } from "./labelError.ts"
+import { devicesOn } from "./DevicesService.ts"
 
 export const handlers: Handlers<typeof DevicesApi> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
@@ -31,7 +32,7 @@ export const handlers: Handlers<typeof DevicesApi> = (node) => ({
   export: ({ query }) => exportCsv(node, query),
   show: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const scope = yield* scopeOf(node, query)
-    const device = yield* orNotFound(node.devices.find(scope.idOf(clientId)), `there is no device ${clientId}`)
+    const device = yield* orNotFound(devicesOn(node).find(scope.idOf(clientId)), `there is no device ${clientId}`)
     return deviceRow(node, device, scope)
   }),
   set: ({ params: { clientId }, payload, query }) =>
@@ -40,7 +41,7 @@ export const handlers: Handlers<typeof DevicesApi> = (node) => ({
 
 const listing = (node: ManagedNode, scope: Scope, query: DevicesQuery): Listing<Device, Device> => {
   const { order, search = "", sort, state, tag } = query
-  const { devices } = node
+  const devices = devicesOn(node)
   const { labels } = devices
   const { behind } = node.services.scheduler.clock
   const wanted = search.toLowerCase()
@@ -123,7 +124,7 @@ const exportCsv = Effect.fnUntraced(function* (node: ManagedNode, { bom, separat
 
 const setLabel = Effect.fnUntraced(function* (node: ManagedNode, clientId: string, change: LabelChange) {
   yield* requireWritable(node)
-  const { devices } = node
+  const devices = devicesOn(node)
   const former = devices.labels.find(clientId)
   const label = {
     name: clientId,

@@ -6,17 +6,20 @@ import { defect } from "../../metrics/generalAlerts.ts"
 import { nextQuietBeat } from "../../base/otp/beats.ts"
 import type { Route } from "../../broker/router/Route.ts"
 import { wellFormedJson } from "../../base/std/text.ts"
-import { monitorOf } from "../../manage/health/AlertMonitor.ts"
 import { absentMembers } from "../../manage/cluster/checks.ts"
 import { isOutOfCluster } from "../../manage/cluster/ClusteredNode.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
-import { sensorsOf, watcherOf } from "../devices/watches/checks.ts"
+import { nodeName, type Parts } from "../../manage/server/ManagedNode.ts"
 import { announcedIn } from "./announced.ts"
 import { brokerConfig, refreshMillis, sensorConfig, sensorStateTopic, stateTopic } from "./discovery.ts"
 import { brokerStateOf, devicesOf, type Report, reportOf } from "./report.ts"
 import { reportRequest } from "./reportRequest.ts"
 import { RetainedConfigs } from "./RetainedConfigs.ts"
 import { StateSender } from "./StateSender.ts"
+import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
+
+type Needs = Parts<
+  "builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "isClosing" | "monitor" | "services"
+>
 
 /** Home Assistant has read all discovery messages this long after it has subscribed to the state. */
 const settleMillis = 2_000
@@ -26,7 +29,9 @@ const graceMillis = 2 * 60_000
 const pauseMillis = 50
 
 export class Entities {
-  private readonly node: ManagedNode
+  /** True if this node announces the sensors, and some watched devices get none. */
+  isFull = false
+  private readonly node: Needs
   private readonly configs: RetainedConfigs
   private readonly sender: StateSender
   private readonly due = Latch.makeUnsafe()
@@ -40,11 +45,11 @@ export class Entities {
   private isFirst = true
   private collectedAt = -Infinity
 
-  constructor(node: ManagedNode) {
+  constructor(node: Needs) {
     this.node = node
     this.configs = new RetainedConfigs(node.services)
     this.sender = new StateSender(node.services)
-    monitorOf(node).afterRound.listen(() => void this.due.openUnsafe())
+    node.monitor.afterRound.listen(() => void this.due.openUnsafe())
   }
 
   /** Ends when discovery is off and all entities are removed. */
@@ -70,7 +75,7 @@ export class Entities {
     return reportOf(this.node, this.configs.withSensor(this.settings), discovered)
   }
 
-  private get settings() {
+  get settings() {
     return this.node.currentSettings.home_assistant
   }
 
@@ -146,7 +151,7 @@ export class Entities {
     const known = devicesOf(reports)
     const knowsAll = this.isComplete && scheduler.now - startedAt >= graceMillis
     const kept = this.configs.withSensor(settings).filter((clientId) => !knowsAll || known.has(clientId))
-    const watches = watcherOf(node).value?.devices
+    const watches = node.extensions.get(WatchedDevices)?.devices
     const watched = [...new Set([...kept.sort(), ...[...known.keys()].sort()])]
       .filter((clientId) => watches !== undefined && watches.covering(clientId).length > 0)
     this.setFull(maxDevices > 0 && watched.length > maxDevices)
@@ -154,9 +159,8 @@ export class Entities {
   }
 
   private setFull(isFull: boolean): void {
-    const sensors = sensorsOf(this.node)
-    if (sensors.isFull !== isFull) monitorOf(this.node).soon()
-    sensors.isFull = isFull
+    if (this.isFull !== isFull) this.node.monitor.soon()
+    this.isFull = isFull
   }
 
   /** A device that no node has seen gets no state until it is late. */
@@ -173,6 +177,6 @@ export class Entities {
   }
 
   private nameOf(clientId: string): string {
-    return this.node.devices.labels.find(clientId)?.display_name || shownClient(clientId)
+    return this.node.extensions.get(KnownDevices)?.labels.find(clientId)?.display_name || shownClient(clientId)
   }
 }

@@ -1,4 +1,29 @@
+// Home Assistant: the broker appears there as a device, by MQTT discovery.
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { settings } from "./settings.ts"
+import { EntitiesService } from "./EntitiesService.ts"
+import { isInCluster } from "../../manage/feature/Extension.ts"
+import { announcedIn } from "./announced.ts"
+import * as alerts from "./alerts.ts"
 
-export const homeAssistant: Feature = { name: "homeAssistant", settings }
+export const homeAssistant: Feature = {
+  name: "homeAssistant",
+  settings,
+  uses: ["alerts"],
+  alerts,
+  extensions: [{
+    noun: "entity of Home Assistant",
+    phase: "ready",
+    // The entities of an earlier run have to be removed.
+    isNeeded: ({ home_assistant }, { services }) =>
+      home_assistant.discovery || announcedIn(services.retainer).length > 0,
+    provides: EntitiesService,
+    whileOff: { ends: [alerts.sensorsLeftOut] },
+    load: () => import("./layer.ts")
+  }, {
+    noun: "entity of Home Assistant",
+    phase: "ready",
+    isNeeded: isInCluster,
+    load: () => import("./clusterLayer.ts")
+  }]
+}

@@ -4,8 +4,10 @@ import { sumOf } from "../../base/std/collections.ts"
 import { freeBytesAt } from "../../store/Space.ts"
 import { alertRow } from "../../manage/health/alertRows.ts"
 import { combinedActive } from "../alerts/combineAlerts.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
-import { watcherOf } from "../devices/watches/checks.ts"
+import { nodeName, type Parts } from "../../manage/server/ManagedNode.ts"
+import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
+
+type Needs = Parts<"builtIn" | "currentSettings" | "extensions" | "services">
 
 /** "expected": a watch or a label names the device, but the node has not seen it. The worst comes first. */
 const deviceStates = ["late", "seen", "expected"] as const
@@ -36,17 +38,17 @@ const longestText = 300
 
 /** `withSensor` are the client ids that have a sensor. */
 export const reportOf = (
-  node: ManagedNode,
+  node: Needs,
   withSensor: Iterable<string>,
   discovered: ReadonlyArray<string>
 ): Report => {
   const { currentSettings: { home_assistant: own }, services: { counters, log, scheduler, settings } } = node
-  const watcher = watcherOf(node).value
+  const watcher = node.extensions.get(WatchedDevices)
   const late = watcher?.lateDevices.foundAt ?? new Map<string, number>()
   const diskFree = freeBytesAt(settings.node.dataDir)
   const stateOf = (clientId: string): ReadonlyArray<Report["devices"][number]> => {
     if (late.has(clientId)) return [[clientId, "late"]]
-    if (node.devices.find(clientId) !== undefined) return [[clientId, "seen"]]
+    if (node.extensions.get(KnownDevices)?.find(clientId) !== undefined) return [[clientId, "seen"]]
     return watcher?.devices.isNamed(clientId) === true ? [[clientId, "expected"]] : []
   }
   const missing: Array<string> = []

@@ -2,11 +2,12 @@
 import { kafkaDeadLetters, kafkaSourceDown } from "./source/alerts.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import type { KafkaSources } from "./source/KafkaSources.ts"
 
-export const checks: ReadonlyArray<AlertCheck> = [{
+export const checks: ReadonlyArray<AlertCheck<KafkaSources>> = [{
   kinds: [kafkaSourceDown, kafkaDeadLetters],
-  *find({ kafkaSources }) {
-    for (const { deadLetters, name: subject, reason, state } of kafkaSources.current?.list() ?? []) {
+  *find(kafkaSources) {
+    for (const { deadLetters, name: subject, reason, state } of kafkaSources.list()) {
       if (state === "waiting" || state === "paused") {
         yield { kind: kafkaSourceDown, subject, message: `It is ${state}: ${reason}` }
       }

@@ -5,12 +5,13 @@ import type { DeadLetter } from "./source/SourceLetters.ts"
 import type { SourceStatus } from "./source/SourceStatus.ts"
 import { commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
 import type { Bytes, KafkaDeadLetters, KafkaSourcesApi, ListedKafkaSource } from "./api.ts"
+import { KafkaSourcesService } from "./source/KafkaSourcesService.ts"
 
 const maxListed = 100
 
 export const handlers: Handlers<typeof KafkaSourcesApi> = (node) => {
-  const listed = () => (node.kafkaSources.current?.list() ?? []).map(rowOf)
-  const sourceOf = (name: string) => orNotFound(node.kafkaSources.current?.get(name), noSource(name))
+  const listed = () => (node.extensions.get(KafkaSourcesService)?.list() ?? []).map(rowOf)
+  const sourceOf = (name: string) => orNotFound(node.extensions.get(KafkaSourcesService)?.get(name), noSource(name))
   const changed = (how: string, source: string, removed: number, left: number) =>
     Effect.as(
       commitChange(node, `dead letters of a Kafka source ${how} by the administrator`, { source, removed, left }),

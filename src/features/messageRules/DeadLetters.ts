@@ -7,8 +7,7 @@ import type { Journal } from "../../store/Journal.ts"
 import { type Envelope, envelopeOf, storedForm, storedJson, storedRecord } from "./Envelope.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { textOf } from "./sql/Value.ts"
-
-export const deadLetterKind = "set aside"
+import { deadLetterKind } from "../../store/StoredState.ts"
 
 export const ruleOfKey = (key: string): string => key.slice(0, key.indexOf("/"))
 

@@ -9,7 +9,7 @@ import { ruleZone } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
-import { type Extension, type ExtensionHost, failIfAny, type LazyExtension } from "../../manage/feature/Extension.ts"
+import { failIfAny } from "../../manage/feature/Extension.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { birthFiltersOf } from "../../mqtt/sparkplug/sparkplugTopic.ts"
@@ -23,7 +23,7 @@ import { countDrop } from "../../broker/session/outgoing/ZoneDrops.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { deadLetters, messageRuleNotice, resultsLost, sinkFailing } from "./alerts.ts"
 import { type MessageRuleInvalid, openWriter, readNotice, readRule, readTemplates } from "./checkRules.ts"
-import { deadLetterKind, DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
+import { DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
 import { type Envelope, sealed, withBase64 } from "./Envelope.ts"
 import { NoticeWriter } from "./NoticeWriter.ts"
 import { republishing } from "./republish.ts"
@@ -32,7 +32,7 @@ import { RuleEvents } from "./RuleEvents.ts"
 import { bytesInJson, RuleNotices } from "./RuleNotices.ts"
 import { RuleReaders } from "./RuleReaders.ts"
 import { RuleRunner } from "./RuleRunner.ts"
-import type { RuleSession, RuleSessions } from "./RuleSession.ts"
+import type { RuleSession, RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import { type RuleHealth, type RuleStatus, RuleStatuses } from "./RuleStatus.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
 import type { Writer } from "./Sink.ts"
@@ -40,10 +40,13 @@ import { type EventName, eventOf, isAlarmSource, isEventSource, topicFiltersOf }
 import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import type { Template } from "./template.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import { deadLetterKind } from "../../store/StoredState.ts"
 
-interface MessageRulesParts extends Pick<ExtensionHost, "followers" | "services" | "sessions"> {
+interface MessageRulesParts extends Parts<"followers" | "services" | "sessions"> {
   readonly ruleSessions: RuleSessions
-  readonly notifier: LazyExtension<Notifier>
+  readonly notifier: () => Notifier | undefined
   readonly supervisor: Supervisor
   readonly run: RunWrite
 }
@@ -117,7 +120,7 @@ const encodingBytes = (writer: Writer, { bytes, sink }: MessageRuleSettings, not
   return { ...writer, write: (results) => writer.write(results.map(encoded)) }
 }
 
-export class MessageRules implements Extension {
+export class MessageRules {
   readonly deadLetters: DeadLetters
   private readonly parts: MessageRulesParts
   private readonly active = new Map<string, Active>()
@@ -129,12 +132,12 @@ export class MessageRules implements Extension {
   private events: RuleEvents | null = null
 
   static readonly prepare = Effect.fnUntraced(function* (
-    { followers, restore, services, sessions, supervise }: ExtensionHost,
-    ruleSessions: RuleSessions,
-    notifier: LazyExtension<Notifier>
+    node: Parts<"engine" | "followers" | "ruleSessions" | "services" | "sessions" | "supervise">,
+    notifier: () => Notifier | undefined
   ) {
+    const { engine, followers, ruleSessions, services, sessions, supervise } = node
     const deadLetters = new DeadLetters(services.journal)
-    yield* restore(deadLetterKind, ({ key, value }) => {
+    yield* eachRecord(engine, deadLetterKind, ({ key, value }) => {
       if (!deadLetters.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
     })
     const fork = Effect.runForkWith(yield* Effect.context<never>())
@@ -281,7 +284,7 @@ export class MessageRules implements Extension {
       const batching = { ...sink ?? sinkOfRepublish, ...isSerial ? { poolSize: 1 } : {} }
       const { batchSize, poolSize } = batching
       const window = Math.min(maxOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut))
-      const notifier = this.parts.notifier.current
+      const notifier = this.parts.notifier()
       if ("write" in target) {
         const writer = encodingBytes(target, one, rule.notices)
         active.writer = new ResultWriter(

@@ -18,7 +18,7 @@ import { reasonName } from "../../mqtt/ReasonCode.ts"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { messageRuleFaulty } from "./alerts.ts"
 import { type Envelope, opened } from "./Envelope.ts"
-import { RuleSession, type RuleSessions } from "./RuleSession.ts"
+import { RuleSession, type RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 
 export interface RuleReadersParts extends Pick<ReaderParts, "damaged" | "services" | "sessions" | "take" | "window"> {

@@ -6,7 +6,7 @@ import type { ZoneDrops } from "../../broker/session/outgoing/ZoneDrops.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 import type { UnreadableExample } from "./RuleNotices.ts"
-import type { RuleSession, RuleSessions } from "./RuleSession.ts"
+import type { RuleSession, RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import type { RuleTally, RunningRule } from "./RunningRule.ts"
 
 /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */

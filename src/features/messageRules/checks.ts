@@ -3,6 +3,7 @@ import { deadLetters, messageRuleFaulty, messageRuleNotice, sinkFailing } from "
 import type { RuleStatus } from "./RuleStatus.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import type { MessageRules } from "./MessageRules.ts"
 
 const dayMillis = 86_400_000
 
@@ -17,10 +18,10 @@ const noticesOf = ({ dropped, lastUnreadable: last, state, unreadable, warnings:
   ].filter((notice) => notice !== false)
 }
 
-export const checks: ReadonlyArray<AlertCheck> = [{
+export const checks: ReadonlyArray<AlertCheck<MessageRules>> = [{
   kinds: [messageRuleFaulty, sinkFailing, deadLetters, messageRuleNotice],
-  *find({ messageRules }) {
-    for (const rule of messageRules.current?.list() ?? []) {
+  *find(messageRules) {
+    for (const rule of messageRules.list()) {
       const { deadLetters: count, name: subject, reason, retryMillis, state } = rule
       if (state === "faulty") yield { kind: messageRuleFaulty, subject, message: reason }
       else if (retryMillis !== undefined) {

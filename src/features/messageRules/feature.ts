@@ -1,5 +1,31 @@
+// Message rules: SQL that selects messages and events, and brings the results to a sink.
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
+import { MessageRulesService } from "./MessageRulesService.ts"
+import { isInCluster } from "../../manage/feature/Extension.ts"
+import * as alerts from "./alerts.ts"
 
-export const messageRules: Feature = { name: "messageRules", settings, management }
+export const messageRules: Feature = {
+  name: "messageRules",
+  settings,
+  management,
+  uses: ["alerts"],
+  alerts,
+  extensions: [{
+    noun: "message rule",
+    phase: "core",
+    inRecovery: true,
+    // The store may have sessions of message rules that are not in the settings any more.
+    isNeeded: ({ message_rules }, { ruleSessions }) => message_rules.length > 0 || ruleSessions.all().length > 0,
+    provides: MessageRulesService,
+    whileOff: { ends: [alerts.messageRuleFaulty, alerts.sinkFailing, alerts.deadLetters, alerts.messageRuleNotice] },
+    load: () => import("./layer.ts")
+  }, {
+    noun: "dead letter",
+    phase: "restored",
+    inRecovery: true,
+    isNeeded: isInCluster,
+    load: () => import("./clusterLayer.ts")
+  }]
+}

@@ -7,6 +7,7 @@ import { forStringify, isOrdinary, writeJson } from "../../base/platform/json/wr
 import { type Handlers, logChange, maySeePayloads, orNotFound } from "../../manage/server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
+import { MessageRulesService } from "./MessageRulesService.ts"
 
 /** The response must not become too long. */
 const maxListed = 1_000
@@ -26,7 +27,7 @@ export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
     show: ({ params: { name } }) =>
       Effect.flatMap(listed, (all) => orNotFound(all.find((one) => one.name === name), noRule(name))),
     setAside: Effect.fnUntraced(function* ({ params: { name }, query }) {
-      const refused = yield* orNotFound(node.messageRules.current?.deadLettersOf(name), noRule(name))
+      const refused = yield* orNotFound(node.extensions.get(MessageRulesService)?.deadLettersOf(name), noRule(name))
       const skip = Math.max(0, query.skip ?? 0, refused.length - (query.last ?? Infinity))
       return {
         total: refused.length,
@@ -41,16 +42,17 @@ export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
         }))
       }
     }),
-    retry: ({ params: { name } }) => changed(name, node.messageRules.current?.retry(name), "tried again"),
-    discard: ({ params: { name } }) => changed(name, node.messageRules.current?.discard(name), "deleted")
+    retry: ({ params: { name } }) =>
+      changed(name, node.extensions.get(MessageRulesService)?.retry(name), "tried again"),
+    discard: ({ params: { name } }) => changed(name, node.extensions.get(MessageRulesService)?.discard(name), "deleted")
   }
 }
 
 const noRule = (name: string): string => `the settings have no message rule ${name}`
 
-const listMessageRules = Effect.fnUntraced(function* ({ messageRules }: ManagedNode) {
-  yield* messageRules.current?.readWaiting ?? Effect.void
-  return (messageRules.current?.list() ?? []).map(rowOf)
+const listMessageRules = Effect.fnUntraced(function* ({ extensions }: ManagedNode) {
+  yield* extensions.get(MessageRulesService)?.readWaiting ?? Effect.void
+  return (extensions.get(MessageRulesService)?.list() ?? []).map(rowOf)
 })
 
 const withoutPayloads = (rule: ListedMessageRule): ListedMessageRule => {

@@ -2,6 +2,8 @@
 // publishers, so the sum over all nodes is right.
 import type { RuleStatus } from "./RuleStatus.ts"
 import { counter, type Family, gauge } from "../../metrics/Family.ts"
+import type { Sample } from "../../manage/overview/Curves.ts"
+import { sum } from "../../base/std/collections.ts"
 
 /** Prometheus sees the first increase of a counter only if it was 0 before. */
 const noDrops = { queue_full: 0, mailbox_full: 0, expired: 0, too_large: 0, discarded: 0 }
@@ -52,3 +54,14 @@ export const messageRuleFamilies = (rules: ReadonlyArray<RuleStatus>): ReadonlyA
     )
   ]
 }
+
+export const messageRuleSample = ({ dropped, matched, name, stored, written }: RuleStatus): Sample => ({
+  kind: "message_rule",
+  name,
+  figures: {
+    in_per_second: matched,
+    out_per_second: written,
+    dropped_per_second: sum(Object.values(dropped)),
+    queued_messages: stored
+  }
+})

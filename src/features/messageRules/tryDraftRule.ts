@@ -17,7 +17,6 @@ import { Invalid } from "../../manage/errors.ts"
 import { Author } from "../../manage/Principal.ts"
 import { type ManagedNode, nodeName, runInSlices } from "../../manage/server/ManagedNode.ts"
 import { openCursor } from "../../manage/streams/openRange.ts"
-import { trafficWatchOf } from "../../manage/topicTree/TrafficWatch.ts"
 import {
   distinctMessages,
   maxTriedMessages,
@@ -192,7 +191,7 @@ const newestFirst = (all: ReadonlyArray<RecentMessage>): ReadonlyArray<RecentMes
 function* latestMessages(node: ManagedNode, filters: ReadonlyArray<string>): Work<ReadonlyArray<RecentMessage>> {
   let found: ReadonlyArray<RecentMessage> = []
   let left = maxTopics
-  for (const { last, topic } of trafficWatchOf(node).look().topics.values()) {
+  for (const { last, topic } of node.trafficWatch.look().topics.values()) {
     if (left-- === 0) break
     yield filters.length
     // The tree keeps only the start of a long payload.

@@ -2,12 +2,12 @@
 // administrator has unloaded. Each node has its own.
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
-import type { ExtensionHost } from "../../manage/feature/Extension.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { pluginStateKind } from "../../store/StoredState.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
 
-export const stateKind = "plugin state"
 const unloadedKind = "plugin unloaded"
 
 const nothing = new Uint8Array()
@@ -28,8 +28,8 @@ export class PluginStates {
 
   /** `json` is null if the plugin has deleted the key. */
   set(plugin: string, key: string, json: string | null): void {
-    if (json === null) this.journal.deleteRecord(stateKind, `${plugin}/${key}`)
-    else this.journal.putRecord(stateKind, `${plugin}/${key}`, Buffer.from(json))
+    if (json === null) this.journal.deleteRecord(pluginStateKind, `${plugin}/${key}`)
+    else this.journal.putRecord(pluginStateKind, `${plugin}/${key}`, Buffer.from(json))
     this.keep(plugin, key, json)
   }
 
@@ -48,12 +48,12 @@ export class PluginStates {
     }
   }
 
-  restore(eachRecord: ExtensionHost["restore"]): Effect.Effect<void, StoreFailure> {
-    const values = eachRecord(stateKind, ({ key, value }) => {
+  restore(engine: Engine | undefined): Effect.Effect<void, StoreFailure> {
+    const values = eachRecord(engine, pluginStateKind, ({ key, value }) => {
       const slash = key.indexOf("/")
       this.keep(key.slice(0, slash), key.slice(slash + 1), Buffer.from(value).toString("utf8"))
     })
-    return Effect.andThen(values, eachRecord(unloadedKind, ({ key }) => this.unloaded.add(key)))
+    return Effect.andThen(values, eachRecord(engine, unloadedKind, ({ key }) => this.unloaded.add(key)))
   }
 
   private keep(plugin: string, key: string, json: string | null): void {

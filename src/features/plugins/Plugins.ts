@@ -7,7 +7,7 @@ import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { tenantNameOf } from "../../config/tenantNames.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../../manage/feature/Extension.ts"
+import { type ExtensionFailed, failIfAny } from "../../manage/feature/Extension.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { operatorForbids, qos0Dropped } from "../../metrics/generalAlerts.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -30,6 +30,7 @@ import { findPlugins } from "./pluginFiles.ts"
 import { PluginStates } from "./PluginStates.ts"
 import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
 import { ThreadHost } from "./ThreadHost.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
 
 interface Entry {
   readonly name: string
@@ -47,7 +48,7 @@ const publishCapacity = 10_000
 /** Plugins are asked in the order of their names, and this one comes before that of any file. */
 const programsName = "(onMessage)"
 
-export class Plugins implements Extension {
+export class Plugins {
   private readonly services: ConnectionServices
   /** Each version of a plugin has a scope within this one. */
   private readonly scope: Scope.Scope
@@ -66,14 +67,16 @@ export class Plugins implements Extension {
     Effect.flatMap(Effect.forkIn(this.turn.withPermit(change), this.scope), Fiber.join)
 
   /** `ofProgram` is a function of the program around the library. */
-  static readonly prepare = Effect.fnUntraced(function* (host: ExtensionHost, ofProgram?: PluginHost) {
-    const plugins = new Plugins(host, yield* Effect.scope)
-    if (ofProgram !== undefined) yield* plugins.addOfProgram(ofProgram)
-    yield* plugins.states.restore(host.restore)
-    return plugins
-  })
+  static readonly prepare = Effect.fnUntraced(
+    function* (host: Parts<"engine" | "overload" | "services">, ofProgram?: PluginHost) {
+      const plugins = new Plugins(host, yield* Effect.scope)
+      if (ofProgram !== undefined) yield* plugins.addOfProgram(ofProgram)
+      yield* plugins.states.restore(host.engine)
+      return plugins
+    }
+  )
 
-  private constructor({ onOverload, services }: ExtensionHost, scope: Scope.Scope) {
+  private constructor({ overload, services }: Parts<"overload" | "services">, scope: Scope.Scope) {
     this.services = services
     this.scope = scope
     const { journal, log, scheduler, settings, topics } = services
@@ -81,7 +84,7 @@ export class Plugins implements Extension {
     this.limits = messageLimitsOf(settings)
     this.connects = new AdmissionQueue(connectLimitsOf(settings), () => {
       services.counters.authentications_busy_total++
-      onOverload("plugins.connects_at_a_time")
+      overload.refuse(scheduler.clock.now(), "plugins.connects_at_a_time", ReasonCode.ServerBusy)
     })
     this.states = new PluginStates(journal)
     this.queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, publishCapacity)

@@ -1,14 +1,15 @@
 // Finds the plugins that do not run.
 import { pluginDown } from "./alerts.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import type { Plugins } from "./Plugins.ts"
 
 /** The error of a plugin often quotes a message. features/plugins/HostedPlugin.ts puts these words before it. */
 export const withoutLastError = (reason: string): string => reason.replace(/, the last one: .*/s, "")
 
-export const checks: ReadonlyArray<AlertCheck> = [{
+export const checks: ReadonlyArray<AlertCheck<Plugins>> = [{
   kinds: [pluginDown],
-  *find({ plugins }) {
-    for (const { name: subject, reason, state } of plugins.current?.list() ?? []) {
+  *find(plugins) {
+    for (const { name: subject, reason, state } of plugins.list()) {
       // The error of a load can quote the file and the settings of the plugin.
       if (state === "faulty") yield { kind: pluginDown, subject, message: "It does not load." }
       else if (state === "off") {

@@ -1,5 +1,30 @@
+// Plugins: the operator's own code, which decides about clients and messages.
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
+import { ProgramPlugin } from "./ProgramPlugin.ts"
+import { isInCluster } from "../../manage/feature/Extension.ts"
+import { Context } from "effect"
+import * as alerts from "./alerts.ts"
 
-export const plugins: Feature = { name: "plugins", settings, management }
+export const plugins: Feature = {
+  name: "plugins",
+  settings,
+  management,
+  alerts,
+  extensions: [{
+    noun: "plugin",
+    phase: "joined",
+    inRecovery: true,
+    isNeeded: ({ plugins }, _, context) =>
+      plugins.directory !== "" || Context.get(context, ProgramPlugin) !== undefined,
+    whileOff: { ends: [alerts.pluginDown] },
+    load: () => import("./layer.ts")
+  }, {
+    noun: "plugin",
+    phase: "restored",
+    inRecovery: true,
+    isNeeded: isInCluster,
+    load: () => import("./clusterLayer.ts")
+  }]
+}

@@ -6,26 +6,27 @@ import { changedOrNotFound, type Handlers, logChange, maySeePayloads } from "../
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import type { ListedPlugin, PluginsApi } from "./api.ts"
 import { withoutLastError } from "./checks.ts"
+import { PluginsService } from "./PluginsService.ts"
 
 export const handlers: Handlers<typeof PluginsApi> = (node) => ({
   list: Effect.fnUntraced(function* () {
     return { node: nodeName(node), plugins: listPlugins(node, yield* maySeePayloads(node)) }
   }),
   load: Effect.fnUntraced(function* ({ params: { name } }) {
-    const loading = node.plugins.current?.load(name) ?? Effect.succeed(false)
+    const loading = node.extensions.get(PluginsService)?.load(name) ?? Effect.succeed(false)
     yield* changedOrNotFound(Effect.mapError(loading, asRefused), noPlugin(name))
     yield* logChange(node, "plugin loaded by the administrator", { plugin: name })
   }),
   unload: Effect.fnUntraced(function* ({ params: { name } }) {
-    yield* changedOrNotFound(node.plugins.current?.unload(name) ?? Effect.succeed(false), noPlugin(name))
+    yield* changedOrNotFound(node.extensions.get(PluginsService)?.unload(name) ?? Effect.succeed(false), noPlugin(name))
     yield* logChange(node, "plugin unloaded by the administrator", { plugin: name })
   })
 })
 
 const noPlugin = (name: string): string => `plugins.directory has no plugin ${name}`
 
-const listPlugins = ({ plugins }: ManagedNode, withErrors: boolean): ReadonlyArray<ListedPlugin> =>
-  (plugins.current?.list() ?? []).map(({ inProcess, results, ...plugin }) => ({
+const listPlugins = ({ extensions }: ManagedNode, withErrors: boolean): ReadonlyArray<ListedPlugin> =>
+  (extensions.get(PluginsService)?.list() ?? []).map(({ inProcess, results, ...plugin }) => ({
     ...plugin,
     reason: withErrors ? plugin.reason : withoutLastError(plugin.reason),
     in_process: inProcess,

@@ -61,6 +61,7 @@ export const personLoginKind = {
   deletion: "permanent",
   damage: "report",
   backup: "whole",
+  isExpendable: true,
   export: "silent"
 } satisfies RecordKind<PersonLogin>
 

@@ -6,9 +6,8 @@ import { FetchHttpClient } from "effect/http"
 import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability"
 import packageJson from "../../../package.json" with { type: "json" }
 import type { OpenTelemetrySettings } from "./openTelemetry.ts"
-import { processMetrics } from "../../manage/metrics/processMetrics.ts"
 import { telemetryFailing } from "../../manage/node/alerts.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Family, Sample } from "../../metrics/Family.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
@@ -19,12 +18,12 @@ import { MessageTracer } from "./MessageTracer.ts"
 
 /** Exports until the scope ends. Then it sends the remaining data. */
 export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
-  broker: ManagedNode,
+  broker: Parts<"recorders" | "services">,
   settings: OpenTelemetrySettings
 ): Effect.fn.Return<void, never, Scope.Scope> {
   const { counters, log, settings: { node } } = broker.services
   const resource = { serviceVersion: packageJson.version, attributes: { "service.instance.id": node.name } }
-  const metrics = processMetrics(broker)
+  const { metrics } = broker.recorders
   const registry = new LiveRegistry(() => {
     // The number of open files arrives later, for the next export.
     void metrics.read()

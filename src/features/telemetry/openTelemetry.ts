@@ -1,7 +1,7 @@
 // Reads the variables of OpenTelemetry (OTEL_*), which name a collector. The names and values are those of its
 // specification. Two defaults differ. Without a sampler, a message is traced only if its publisher asks for that. The
 // service is called "emqttd".
-import type { Environment } from "../../config/environment.ts"
+import { type Environment, processEnvironment } from "../../config/environment.ts"
 
 export const samplers = [
   "always_on",
@@ -48,7 +48,9 @@ const longestTimer = 2 ** 31 - 1
 const endpoints = ["", "_METRICS", "_TRACES"].map((signal) => `OTEL_EXPORTER_OTLP${signal}_ENDPOINT`)
 
 /** Returns undefined if no collector is named, or if OTEL_SDK_DISABLED is true. */
-export const openTelemetrySettings = (environment: Environment = process.env): OpenTelemetrySettings | undefined => {
+export const openTelemetrySettings = (
+  environment: Environment = processEnvironment()
+): OpenTelemetrySettings | undefined => {
   // An empty variable counts as one that is not set.
   const given = Object.fromEntries(
     Object.entries(environment).filter((pair): pair is [string, string] =>

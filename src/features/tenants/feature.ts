@@ -1,5 +1,32 @@
+// Tenants: their management and their usage. The core isolates them from each other.
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./usage/settings.ts"
+import { UsageLogService } from "./usage/UsageLogService.ts"
+import { isInCluster } from "../../manage/feature/Extension.ts"
 
-export const tenants: Feature = { name: "tenants", settings, management }
+export const tenants: Feature = {
+  name: "tenants",
+  settings,
+  management,
+  extensions: [{
+    noun: "usage",
+    phase: "restored",
+    inRecovery: true,
+    isNeeded: () => false,
+    provides: UsageLogService,
+    load: () => import("./usage/logLayer.ts")
+  }, {
+    noun: "usage",
+    phase: "restored",
+    inRecovery: true,
+    isNeeded: isInCluster,
+    load: () => import("./usage/clusterLayer.ts")
+  }, {
+    noun: "usage",
+    phase: "joined",
+    isNeeded: (_, { builtIn }) => builtIn.tenants.wereUsed,
+    follow: ({ builtIn }, renew) => builtIn.tenants.changed.listen(renew),
+    load: () => import("./usage/layer.ts")
+  }]
+}

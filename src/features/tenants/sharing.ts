@@ -2,11 +2,11 @@
 import { listenersAmongTenants } from "../../access/tenants/sharedMounts.ts"
 import { tenantMountpoint, tenantsRoot } from "../../config/tenantNames.ts"
 import { mountpointFor } from "../../broker/session/mountpoint.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
 
 /** Refuses a name whose topics are the mount point of a stored user, a listener or a connected client. */
 export const sharingError = (
-  { builtIn, currentSettings, listeners }: ManagedNode,
+  { builtIn, currentSettings, listeners }: Parts<"builtIn" | "currentSettings" | "listeners">,
   name: string
 ): string | undefined => {
   const own = tenantMountpoint(name)
@@ -25,7 +25,7 @@ export const sharingError = (
 }
 
 export const sharingWarnings = (
-  { builtIn, currentSettings, services }: ManagedNode,
+  { builtIn, currentSettings, services }: Parts<"builtIn" | "currentSettings" | "services">,
   name: string
 ): ReadonlyArray<string> => {
   const own = tenantMountpoint(name)

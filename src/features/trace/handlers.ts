@@ -7,7 +7,6 @@ import { Invalid, refuse } from "../../manage/errors.ts"
 import { CurrentPrincipal, Forbidden } from "../../manage/Principal.ts"
 import { type Handlers, logRequest } from "../../manage/server/Handlers.ts"
 import { oncePerNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
-import { recordersOf } from "../../manage/server/recorders.ts"
 import type { TraceApi, TraceQuery } from "./api.ts"
 
 const defaultSeconds = 600
@@ -15,7 +14,7 @@ const maxSeconds = 3_600
 
 const tracerOf = oncePerNode((node) => {
   const { arena, scheduler, wheel } = node.services
-  return new Tracer({ arena, history: recordersOf(node).traced, ruleTexts: node.builtIn.rules.texts, wheel, scheduler })
+  return new Tracer({ arena, history: node.recorders.traced, ruleTexts: node.builtIn.rules.texts, wheel, scheduler })
 })
 
 export const handlers: Handlers<typeof TraceApi> = (node) => ({

@@ -3,9 +3,9 @@
 import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
-import type { Devices } from "../../features/devices/Devices.ts"
 import { Denials } from "./Denials.ts"
 import { Lockouts } from "./Lockouts.ts"
+import type { KnownDevices } from "./KnownDevices.ts"
 
 export class ClientTroubles {
   readonly lockouts: Lockouts
@@ -15,7 +15,11 @@ export class ClientTroubles {
   /** Connections that have ended without DISCONNECT, and other events with advice. */
   readonly lost = new RecentEvents()
 
-  constructor(history: ClientEvents, sessions: Sessions, devices: Devices) {
+  constructor(
+    history: ClientEvents,
+    sessions: Sessions,
+    devices: Pick<KnownDevices["Service"], "hasComeFrom"> | undefined
+  ) {
     this.lockouts = new Lockouts(history, sessions, devices)
     this.denials = new Denials(sessions)
   }

@@ -7,7 +7,7 @@ import { withoutPort } from "../../base/platform/hostPort.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import type { Devices } from "../../features/devices/Devices.ts"
+import type { KnownDevices } from "./KnownDevices.ts"
 
 export const maxRefused = 5_000
 const maxNetworks = 2_048
@@ -57,12 +57,12 @@ export class Lockouts {
   private readonly found = new BoundedMap<string, number>(maxRefused)
   private readonly history: Pick<ClientEvents, "ofClient">
   private readonly sessions: Pick<Sessions, "ofClient">
-  private readonly devices: Pick<Devices, "hasComeFrom">
+  private readonly devices: Pick<KnownDevices["Service"], "hasComeFrom"> | undefined
 
   constructor(
     history: Pick<ClientEvents, "ofClient">,
     sessions: Pick<Sessions, "ofClient">,
-    devices: Pick<Devices, "hasComeFrom">
+    devices: Pick<KnownDevices["Service"], "hasComeFrom"> | undefined
   ) {
     this.devices = devices
     this.history = history
@@ -129,7 +129,7 @@ export class Lockouts {
     if (userName !== undefined && session?.userName === userName) return true
     // Without a user name, anybody could claim the session.
     if (session !== undefined && (session.userName ?? undefined) === undefined && isPrivate(address)) return true
-    if (this.devices.hasComeFrom(clientId, address)) return true
+    if (this.devices?.hasComeFrom(clientId, address)) return true
     // The device may have had another address since, or its entry may be on another node.
     const network = networkKey(address)
     return this.history.ofClient(clientId).some(({ info: { event, peer = "" } }) =>

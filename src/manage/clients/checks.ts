@@ -8,8 +8,7 @@ import { briefRefusal, describeEvent, describeRefusal } from "../../metrics/desc
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import { counted, someOf, truncated } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
-import { recordersOf } from "../server/recorders.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 import type { RecentEvent } from "./ClientTroubles.ts"
 
 const manyRefusals = 3
@@ -47,8 +46,8 @@ const reasonsOf = (all: ReadonlyArray<{ readonly info: EventInfo }>, describe: (
   ).join("; ")
 }
 
-function* ofRefusals(node: ManagedNode): Iterable<Finding> {
-  const { lockouts, refused } = recordersOf(node).troubles
+function* ofRefusals(node: Parts<"recorders" | "services">): Iterable<Finding> {
+  const { lockouts, refused } = node.recorders.troubles
   const { now } = node.services.scheduler
   const locked = lockouts.lockedOut(now)
   if (locked.length > 0) {
@@ -80,8 +79,8 @@ function* ofRefusals(node: ManagedNode): Iterable<Finding> {
   }
 }
 
-function* ofDenials(node: ManagedNode): Iterable<Finding> {
-  const denied = recordersOf(node).troubles.denials.current(node.services.scheduler.now)
+function* ofDenials(node: Parts<"recorders" | "services">): Iterable<Finding> {
+  const denied = node.recorders.troubles.denials.current(node.services.scheduler.now)
   if (denied.length === 0) return
   const names = someNames(denied.map(({ clientId }) => shownClient(clientId)))
   const describe = (info: EventInfo) => describeEvent({ ...info, topic: someNames([info.topic ?? ""]) })
@@ -113,8 +112,8 @@ const areTwins = (conflicts: ReadonlyArray<RecentEvent>): boolean =>
   (conflicts.length >= manyConflicts && new Set(conflicts.map(({ info }) => withoutPort(info.peer ?? ""))).size > 1)
 
 /** Has one finding for each client. A bad network neither follows a pattern nor ends connections that have just begun. */
-export function* reconnectingClients(node: ManagedNode): Iterable<Finding> {
-  const lost = recordersOf(node).troubles.lost.recent(node.services.scheduler.now)
+export function* reconnectingClients(node: Parts<"recorders" | "services">): Iterable<Finding> {
+  const lost = node.recorders.troubles.lost.recent(node.services.scheduler.now)
   const ended = lost.filter(({ clientId, info }) => info.event === "disconnected" && clientId !== "")
   for (const [subject, all] of groupsOf(ended, ({ clientId }) => shownClient(clientId))) {
     const isLoop = all.at(-1)?.info.advice !== undefined || areTwins(all.filter(({ info }) => info.isConflict))
@@ -126,7 +125,7 @@ export function* reconnectingClients(node: ManagedNode): Iterable<Finding> {
   }
 }
 
-function* ofLostConnections(node: ManagedNode): Iterable<Finding> {
+function* ofLostConnections(node: Parts<"recorders" | "services">): Iterable<Finding> {
   const all = [...reconnectingClients(node)]
   yield* all.filter(({ kind }) => kind === clientLoop)
   const names = all.filter(({ kind }) => kind === clientsReconnecting).map(({ subject }) => subject)
@@ -136,7 +135,7 @@ function* ofLostConnections(node: ManagedNode): Iterable<Finding> {
     }.`
     yield { kind: clientsReconnecting, subject: thisNode, message, count: names.length }
   }
-  const lost = recordersOf(node).troubles.lost.recent(node.services.scheduler.now)
+  const lost = node.recorders.troubles.lost.recent(node.services.scheduler.now)
   const stuck = lost.filter(({ clientId, info }) => info.event === "publish_denied" && clientId !== "")
   for (const [subject, events] of groupsOf(stuck, ({ clientId }) => shownClient(clientId))) {
     yield { kind: clientStuck, subject, ...described(events, "may be stuck") }
@@ -151,8 +150,8 @@ const otherReasons = (all: ReadonlyArray<RecentEvent>): string => {
 }
 
 /** Has one finding for each of the addresses with the most refusals. */
-export const refusedAddresses = (node: ManagedNode): ReadonlyArray<Finding> => {
-  const { lockouts, refused } = recordersOf(node).troubles
+export const refusedAddresses = (node: Parts<"recorders" | "services">): ReadonlyArray<Finding> => {
+  const { lockouts, refused } = node.recorders.troubles
   const recent = refused.recent(node.services.scheduler.now)
   return groupsOf(recent, ({ address }) => address).slice(0, maxAddresses).map(([subject, all]) => ({
     kind: all.some(({ clientId, info }) => info.isLoggedIn === true || lockouts.wasLockedOut(clientId, subject))
@@ -164,7 +163,7 @@ export const refusedAddresses = (node: ManagedNode): ReadonlyArray<Finding> => {
 }
 
 /** Strict subscribers disconnect at such a topic. A retained message comes again at each reconnect. */
-function* ofControlCharacters({ currentSettings, services }: ManagedNode): Iterable<Finding> {
+function* ofControlCharacters({ currentSettings, services }: Parts<"currentSettings" | "services">): Iterable<Finding> {
   const { publish: { hooks: { lastWithControl: last } }, retainer, scheduler: { now } } = services
   const retained = [...retainer.topicsWithControl].flatMap((topic) => retainer.get(topic) ?? [])
   const isRecent = last !== undefined && now - last.receivedAt < recentMillis &&
@@ -183,7 +182,7 @@ function* ofControlCharacters({ currentSettings, services }: ManagedNode): Itera
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck> = [
+export const checks: ReadonlyArray<AlertCheck<Parts<"currentSettings" | "recorders" | "services">>> = [
   { kinds: [clientsLockedOut, strangersRefused], find: ofRefusals },
   { kinds: [accessDenied], find: ofDenials },
   { kinds: [clientLoop, clientsReconnecting, clientStuck], find: ofLostConnections },

@@ -19,7 +19,6 @@ import { type Scope, scopeOf } from "../Scope.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, FirstRows, makePage, pageResponse } from "../server/pageResponse.ts"
-import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import type {
   Client,
   ClientConnected,
@@ -40,7 +39,7 @@ export const handlers: Handlers<typeof ClientsApi> = (node) => ({
     const scope = yield* scopeOf(node, query)
     const matches = yield* clientFilter(query)
     const { find, sort } = query
-    const watch = trafficWatchOf(node)
+    const watch = node.trafficWatch
     const traffic = sort === "rate" || query.rates === "true" ? watch.look() : undefined
     const rateOf = ({ session }: Connected) => watch.rateOf(traffic?.publishers.get(session.clientId))
     return yield* pageResponse(node, "clients", query, () => ({
@@ -90,7 +89,7 @@ export const showClient = Effect.fnUntraced(
     })
     const session = node.sessions.ofClient(id)
     if (session === undefined || session.isFinished) return yield* new NotFound({ message: notFound })
-    const topics = trafficWatchOf(node).current?.publishers.get(session.clientId)?.topics.map(({ topic }) =>
+    const topics = node.trafficWatch.current?.publishers.get(session.clientId)?.topics.map(({ topic }) =>
       scope.shownTopic(topic)
     )
     return {

@@ -26,9 +26,10 @@ import type { Settings } from "../../config/Settings.ts"
 import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
 import type { ClientTls } from "../../base/platform/outbound/connect.ts"
 import type { Tcp } from "../../base/platform/Tcp.ts"
-import type { StateKind, StoredState } from "../../store/StoredState.ts"
+import type { HandOver, StateKind, StoredState } from "../../store/StoredState.ts"
 import type { ApiHandler } from "../Principal.ts"
 import type { OtherNodes } from "../server/OtherNodes.ts"
+import type { RecordKind } from "../../store/RecordKind.ts"
 
 /** Set for a recovery broker. It introduces itself with these details from its first link on. */
 export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/RecoveryDetails", {
@@ -134,6 +135,8 @@ export interface RestoredNode extends PreparedNode {
 export interface ClusteredNode extends RestoredNode {
   readonly state: Lifecycle["state"]
   readonly outboxes: StoredState
+  /** Verifies that another member has committed the records of a kind with `isExpendable`. */
+  readonly handOverOfRecords: (kind: Pick<RecordKind, "name">) => HandOver
   /** Listens for other nodes and connects to them, until the scope ends. */
   readonly connect: Effect.Effect<void, ClusterFailed, Scope.Scope>
   /** app/cluster/handOver/Leaving.ts describes these. */

@@ -10,17 +10,17 @@ import {
 import { thisNode } from "../../metrics/Alerts.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { type ManagedNode, nodeName, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, nodeName, oncePerNode, type Parts } from "../server/ManagedNode.ts"
 
 const dayMillis = 86_400_000
 
 /** The members to which this node has no link. */
-export const absentMembers = ({ clusteredNode: node }: ManagedNode) =>
+export const absentMembers = ({ clusteredNode: node }: Parts<"clusteredNode">) =>
   [...node?.membership.table.members.values() ?? []].filter(({ name, status }) =>
     name !== node?.membership.self && node?.links.links.has(name) === false && status !== "left"
   )
 
-const ofMembers: AlertCheck = {
+const ofMembers: AlertCheck<Parts<"clusteredNode">> = {
   kinds: [memberDown, memberStopped, linkRefused],
   *find(node) {
     const { clusteredNode } = node
@@ -52,7 +52,7 @@ const ofMembers: AlertCheck = {
   }
 }
 
-const ofClocks: AlertCheck = {
+const ofClocks: AlertCheck<Parts<"clusteredNode" | "services">> = {
   kinds: [clocksDiffer],
   *find(node) {
     const clocks = node.clusteredNode?.clocks
@@ -85,7 +85,7 @@ const bounds = [
 const reportedOf = oncePerNode(() => new Map<string, number>())
 
 /** Turns the growth of these counters into events, so it finds no lasting condition. */
-const ofBounds: AlertCheck = {
+const ofBounds: AlertCheck<ManagedNode> = {
   kinds: [],
   find(node) {
     const { counters, log } = node.services
@@ -99,4 +99,4 @@ const ofBounds: AlertCheck = {
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck> = [ofMembers, ofClocks, ofBounds]
+export const checks: ReadonlyArray<AlertCheck<ManagedNode>> = [ofMembers, ofClocks, ofBounds]

@@ -24,7 +24,7 @@ import { isLoopback } from "../../base/platform/addresses.ts"
 import { hostPort, unixPath } from "../../base/platform/Tcp.ts"
 import { refuse } from "../errors.ts"
 import { auditChange } from "../server/Handlers.ts"
-import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
 
@@ -120,7 +120,9 @@ const addInvitation = Effect.fnUntraced(
 )
 
 /** The members that are no workers of this node. */
-const strangersOf = ({ clusteredNode, currentSettings }: ManagedNode): ReadonlyArray<string> => {
+const strangersOf = (
+  { clusteredNode, currentSettings }: Parts<"clusteredNode" | "currentSettings">
+): ReadonlyArray<string> => {
   const own = [currentSettings.node.name, ...otherWorkers(currentSettings)]
   const members = [...clusteredNode?.membership.table.members.values() ?? []]
   return members.filter(({ name, status }) => status !== "left" && !own.includes(name)).map(({ name }) => name)

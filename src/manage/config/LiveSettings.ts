@@ -7,7 +7,7 @@ import { reloadFailed } from "./alerts.ts"
 import type { Reloaded } from "../node/api.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 
-interface SettingsChange {
+export interface SettingsChange {
   readonly former: Settings
   /** The new settings as they were given, also those that need a restart. */
   readonly next: Settings

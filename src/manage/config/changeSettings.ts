@@ -15,7 +15,7 @@ import { unknownAddress } from "../../base/platform/Tcp.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { awaitDisk, changedNothing, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { type ManagedNode, nodeName, type Parts } from "../server/ManagedNode.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { unknownKeys } from "./checks.ts"
@@ -24,7 +24,7 @@ import { fileWarnings } from "./stored/fileErrors.ts"
 /** A change that names no revision waits for changes that run at the same time, and begins again. */
 const retries = { times: 40, pauseMillis: 100 }
 
-export const revisionNamed = (node: ManagedNode, name: number | string): Effect.Effect<Revision, NotFound> =>
+export const revisionNamed = (node: Parts<"nodeSettings">, name: number | string): Effect.Effect<Revision, NotFound> =>
   orNotFound(
     node.nodeSettings.revisions.find(name),
     `there is no revision ${String(name).slice(0, 40)}. emqttd ctl config history lists them.`
@@ -51,22 +51,24 @@ export const changeSettings = Effect.fnUntraced(function* (
   return yield* new Refused({ message, code: "outdated" })
 })
 
-const hasLeft = ({ clusteredNode }: ManagedNode): boolean => clusteredNode?.state === "left"
+const hasLeft = ({ clusteredNode }: Parts<"clusteredNode">): boolean => clusteredNode?.state === "left"
 
 /** Returns the values that replace all stored ones, if the change goes back. */
-const restoredValues = Effect.fnUntraced(function* (node: ManagedNode, { restore, undo }: ConfigChange) {
-  if (restore !== undefined) return (yield* revisionNamed(node, restore)).values
-  if (undo === undefined) return undefined
-  const undone = yield* revisionNamed(node, undo)
-  const parent = yield* revisionNamed(node, undone.parent || undone.id)
-  const values = undoneValues(
-    catalogOf(node.currentSettings),
-    parent.values,
-    undone.values,
-    node.nodeSettings.revisions.latest.values
-  )
-  return yield* Effect.mapError(Effect.fromResult(values), (errors) => refused("outdated", errors))
-})
+const restoredValues = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "nodeSettings">, { restore, undo }: ConfigChange) {
+    if (restore !== undefined) return (yield* revisionNamed(node, restore)).values
+    if (undo === undefined) return undefined
+    const undone = yield* revisionNamed(node, undo)
+    const parent = yield* revisionNamed(node, undone.parent || undone.id)
+    const values = undoneValues(
+      catalogOf(node.currentSettings),
+      parent.values,
+      undone.values,
+      node.nodeSettings.revisions.latest.values
+    )
+    return yield* Effect.mapError(Effect.fromResult(values), (errors) => refused("outdated", errors))
+  }
+)
 
 /** Returns undefined if another change has come first. */
 const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigChange, wasMember: boolean) {
@@ -149,16 +151,18 @@ const outdated = (seen: number | string, { author, number }: Revision): Refused 
   })
 
 /** Leaves out the warnings that the former settings had too. */
-const warningsOf = Effect.fnUntraced(function* (node: ManagedNode, { after, before, values }: Draft) {
-  const former = new Set([...before.warnings, ...yield* fileWarnings(before.settings)])
-  return [
-    ...[...after.warnings, ...yield* fileWarnings(after.settings)].filter((line) => !former.has(line)),
-    ...unknownKeys(node, values).map(({ member, message }) => `${member}: ${message}`),
-    ...(node.engine === undefined
-      ? ["This node writes nothing to disk, so it forgets the settings when it stops."]
-      : [])
-  ]
-})
+const warningsOf = Effect.fnUntraced(
+  function* (node: Parts<"clusteredNode" | "engine">, { after, before, values }: Draft) {
+    const former = new Set([...before.warnings, ...yield* fileWarnings(before.settings)])
+    return [
+      ...[...after.warnings, ...yield* fileWarnings(after.settings)].filter((line) => !former.has(line)),
+      ...unknownKeys(node, values).map(({ member, message }) => `${member}: ${message}`),
+      ...(node.engine === undefined
+        ? ["This node writes nothing to disk, so it forgets the settings when it stops."]
+        : [])
+    ]
+  }
+)
 
 const advice = "Run emqttd ctl config on the machine of a node for this change"
 

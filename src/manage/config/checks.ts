@@ -6,11 +6,13 @@ import { type Finding, thisNode } from "../../metrics/Alerts.ts"
 import { someOf } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { unknownKinds } from "../../features/alerts/channels/unknownKinds.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 import { reloadFailed, settingsDiffer, settingsNotApplied, settingsNotInForce, settingsWarning } from "./alerts.ts"
 import { insteadOfLatest } from "./stored/usableSettings.ts"
 
-function* ofStored(node: ManagedNode): Iterable<Finding> {
+type Needs = Parts<"clusteredNode" | "currentSettings" | "nodeSettings" | "services">
+
+function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): Iterable<Finding> {
   const { errors, inForce, mode, revisions } = node.nodeSettings
   const { latest } = revisions
   if (errors.length > 0) {
@@ -31,7 +33,7 @@ function* ofStored(node: ManagedNode): Iterable<Finding> {
   }
 }
 
-function* ofNotInForce(node: ManagedNode): Iterable<Finding> {
+function* ofNotInForce(node: Parts<"nodeSettings" | "services">): Iterable<Finding> {
   const { inForce, mode, needRestart, revisions: { latest } } = node.nodeSettings
   const kind = settingsNotInForce
   if (needRestart.length > 0) {
@@ -54,27 +56,27 @@ function* ofNotInForce(node: ManagedNode): Iterable<Finding> {
 }
 
 /** A start does not end for such an error in the file, and the channel would never hear of the kind that was meant. */
-function* ofChannels({ currentSettings }: ManagedNode): Iterable<Finding> {
+function* ofChannels({ currentSettings }: Parts<"currentSettings">): Iterable<Finding> {
   for (const { key, message } of currentSettings.channels.flatMap(unknownKinds)) {
     yield { kind: settingsNotInForce, subject: key, message: `${key}: ${message}` }
   }
 }
 
-function* ofReload(node: ManagedNode): Iterable<Finding> {
+function* ofReload(node: Parts<"nodeSettings" | "services">): Iterable<Finding> {
   const { reloadErrors: errors } = node.nodeSettings
   if (errors.length === 0) return
   const message = `The last reload has failed: ${errors.slice(0, 3).join("; ")}`
   yield { kind: reloadFailed, subject: `reload of ${nodeName(node)}`, message, count: errors.length }
 }
 
-function* ofWarnings(node: ManagedNode): Iterable<Finding> {
+function* ofWarnings(node: Parts<"nodeSettings" | "services">): Iterable<Finding> {
   const { warnings } = node.nodeSettings.inForce.loaded
   if (warnings.length === 0) return
   const subject = `warnings of ${nodeName(node)}`
   yield { kind: settingsWarning, subject, message: warnings.slice(0, 3).join("; "), count: warnings.length }
 }
 
-export const checks: ReadonlyArray<AlertCheck> = [
+export const checks: ReadonlyArray<AlertCheck<Needs>> = [
   { kinds: [settingsNotApplied, settingsDiffer], find: ofStored },
   { kinds: [settingsNotInForce], find: (node) => [...ofNotInForce(node), ...ofChannels(node)] },
   { kinds: [reloadFailed], find: ofReload },
@@ -88,7 +90,7 @@ export const newKeys: Array<RegExp> = []
  * Finds the stored keys that members of an earlier release do not know. Such a member applies no revision that has one.
  */
 export const unknownKeys = (
-  { clusteredNode }: ManagedNode,
+  { clusteredNode }: Parts<"clusteredNode">,
   values: StoredValues
 ): ReadonlyArray<{ readonly member: string; readonly keys: ReadonlyArray<string>; readonly message: string }> =>
   [...clusteredNode?.introductions.details ?? []].flatMap(([member, { settings }]) => {

@@ -14,7 +14,7 @@ import { errorLine, fixedAt, withStored } from "../../config/stored/withStored.t
 import { clientLimit } from "../../metrics/generalAlerts.ts"
 import { Invalid, type KeyError, refuse, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
-import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
 import { usableSettings } from "./stored/usableSettings.ts"
 
 export interface Draft extends ChangedValues {
@@ -36,7 +36,7 @@ export const refused = (code: NonNullable<Refused["code"]>, errors: ReadonlyArra
   new Refused({ ...withLines(errors), code })
 
 /** Returns the reason if this node takes no changes. */
-export const readOnlyBecause = ({ nodeSettings: { inForce, mode } }: ManagedNode): string | undefined => {
+export const readOnlyBecause = ({ nodeSettings: { inForce, mode } }: Parts<"nodeSettings">): string | undefined => {
   if (mode !== "off") return undefined
   const origin = fixedAt(inForce.base, "admin.stored_settings")
   return `Stored settings are switched off (${origin ?? "admin.stored_settings"}). Change the settings file.`

@@ -7,15 +7,15 @@ import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
-import { recordersOf } from "../server/recorders.ts"
 import type { ClientEvent, EventsApi } from "./api.ts"
+import { KnownDevices } from "../clients/KnownDevices.ts"
 
 export const handlers: Handlers<typeof EventsApi> = (node) => ({
   ofClient: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const scope = yield* scopeOf(node, query)
     const id = scope.idOf(clientId)
     const events = clientEvents(node, scope, id)
-    const at = events.length > 0 ? 0 : node.devices.find(id)?.lastSeenAt ?? 0
+    const at = events.length > 0 ? 0 : node.extensions.get(KnownDevices)?.find(id)?.lastSeenAt ?? 0
     const seen = at === 0 ? {} : { last_seen_at: node.services.scheduler.clock.toSystemTime(at) }
     return { node: nodeName(node), events, ...seen }
   }),
@@ -36,7 +36,7 @@ const keyOf = ({ by, cause, event, reason, userName }: EventInfo, clientId = "")
 /** Returns the events of connections that had no client id yet, and all refusals that the overview counts. */
 export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray<ClientEvent> => {
   const refusals = new Map<string, Listed>()
-  for (const { address: known, at, clientId, info } of recordersOf(node).troubles.refused.all) {
+  for (const { address: known, at, clientId, info } of node.recorders.troubles.refused.all) {
     if (known !== address) continue
     const merged = getOrInsert(refusals, keyOf(info, clientId), () => ({ info, clientId, at, until: at, times: 0 }))
     merged.until = at

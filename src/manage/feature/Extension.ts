@@ -1,14 +1,63 @@
-// Plugins, message rules and bridges are extensions: most brokers have none, so their code is loaded when the settings
-// first ask for it. app/extensions.ts lists them, and the broker treats them all alike.
-// An extension is prepared once, and takes one set of settings after the other.
-import { Data, Effect, Scope, Semaphore } from "effect"
+// An extension is a part of a feature that runs in the broker: a scoped layer, and the condition under which its code
+// is loaded. The layer is built once. It asks for parts with `parts`, and joins in later events with `addHooks`.
+import type { CoreParts, ManagedNode, PartName, RestoredParts } from "../server/ManagedNode.ts"
+import { Context, Data, Effect, Layer } from "effect"
+import { type Part, parts } from "./parts.ts"
+import type { HandOvers, NodeState, Receivers } from "../../store/StoredState.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import type { Sweeping } from "../removal/Sweeping.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import type { EventFollowers } from "../../metrics/EventFollower.ts"
+import type { SettingsChange } from "../config/LiveSettings.ts"
 import type { Family } from "../../metrics/Family.ts"
-import type { Supervisor } from "../../base/otp/Supervisor.ts"
-import type { Sessions } from "../../broker/session/Sessions.ts"
-import type { RecordRow, StoreFailure } from "../../store/Engine.ts"
+import type { Sample } from "../overview/Curves.ts"
+
+/** The phases of a start in their order, each with the parts that exist by then. */
+export interface PartsOfPhase {
+  /** The store is open, and the sessions are not restored yet. */
+  readonly core: CoreParts
+  /** The sessions are restored, and no other node is linked yet. */
+  readonly restored: RestoredParts
+  /** Messages can flow, and no client can connect yet. Extensions of earlier phases get their settings now too. */
+  readonly joined: RestoredParts
+  /** Clients can connect, and the checks for alerts have not run yet. */
+  readonly listening: ManagedNode
+  /** The alerts are up to date, and the API is about to open. */
+  readonly ready: ManagedNode
+}
+
+export type Phase = keyof PartsOfPhase
+
+export interface ExtensionIn<P extends Phase> {
+  /** The log calls it so, as in "plugin not changed". */
+  readonly noun: string
+  readonly phase: P
+  /** True if a recovery broker runs it too. Such a broker has no clients, and only hands a dead member's state over. */
+  readonly inRecovery?: boolean
+  /** Asked in its phase and after each change of settings, until it is true. By default it is always needed. */
+  isNeeded?(settings: Settings, node: PartsOfPhase[P], context: Context.Context<never>): boolean
+  /** Calls `renew` when something other than the settings may have changed what it has to do. */
+  follow?(node: PartsOfPhase[P], renew: () => void): void
+  /** The service by which others can load it on demand. */
+  readonly provides?: { readonly key: string }
+  /** While it is not loaded, the alerts of these kinds end, and the node has these metrics. */
+  readonly whileOff?: { readonly ends: ReadonlyArray<AlertKind>; readonly metrics?: () => ReadonlyArray<Family> }
+  readonly load: () => Promise<{
+    readonly layer: Layer.Layer<never, StoreFailure, Part<keyof PartsOfPhase[P] & PartName> | OwnHooks>
+  }>
+}
+
+export type Extension = { readonly [P in Phase]: ExtensionIn<P> }[Phase]
+
+/** The `isNeeded` of an extension that serves other nodes, and takes their state even if its feature is off here. */
+export const isInCluster = (_: Settings, { clusteredNode }: RestoredParts): boolean => clusteredNode !== undefined
+
+/** The cluster, for the layer of such an extension. */
+export const ownCluster = Effect.map(parts("clusteredNode"), ({ clusteredNode }) => {
+  invariant(clusteredNode !== undefined, "the extension is loaded only in a cluster")
+  return clusteredNode
+})
 
 /** Each error is one line for the operator. The parts without an error have taken the settings. */
 export class ExtensionFailed extends Data.TaggedError("ExtensionFailed")<{ readonly errors: ReadonlyArray<string> }> {}
@@ -16,88 +65,49 @@ export class ExtensionFailed extends Data.TaggedError("ExtensionFailed")<{ reado
 export const failIfAny = (errors: ReadonlyArray<string>): Effect.Effect<void, ExtensionFailed> =>
   errors.length === 0 ? Effect.void : Effect.fail(new ExtensionFailed({ errors }))
 
-export interface Extension {
-  /** Takes the settings of the start or of a reload. */
-  apply(settings: Settings): Effect.Effect<void, ExtensionFailed>
-  /** Reads the ages of the messages that wait in the store, for the status and the metrics. */
-  readonly readWaiting?: Effect.Effect<void>
+export type Change = Pick<SettingsChange, "former" | "isReload">
+
+/** The events of a node in which an extension takes part. */
+export interface Hooks {
+  /** Takes settings. `change` is undefined at the start and for `renew`. An error ends the start. */
+  apply?(settings: Settings, change: Change | undefined): Effect.Effect<void, ExtensionFailed>
+  /** Runs in the phase "ready", or at a later load. `since` is when that phase began. A recovery broker skips it. */
+  onReady?(since: number): Effect.Effect<void>
+  /** Why the node is not ready although its listeners are open. */
+  missingCertificate?(): string | undefined
+
+  /** True if this subject of an alert is a part of the extension that reads the announcements of alerts. */
+  readsAlerts?(subject: string): boolean
+  metrics?(): ReadonlyArray<Family>
+  /** The figures for the curves of the overview. */
+  samples?(): ReadonlyArray<Sample>
+  /** Reads what `metrics` cannot wait for, such as the ages of stored messages. */
+  readonly beforeMetrics?: Effect.Effect<void>
+
+  /** Its state in the store, for sizes and reports of damage. */
+  readonly state?: Partial<NodeState>
+  /** For a leave. One with a kind of the core runs after the core's own. */
+  readonly handOvers?: Partial<HandOvers>
+  /** Moves records that the hand-overs can add to, and that never keep a node from leaving. The last feature goes first. */
+  afterHandOvers?(receivers: Receivers): Effect.Effect<void>
+  /** Its records that no hand-over moves, so that a leave can name them. */
+  leftBehind?(): { readonly record: string; readonly kind: string; readonly reason: string } | undefined
+
+  /** For the removal of a tenant or user: tells `sweep.target` of client ids, before retained messages are searched. */
+  beforeSweep?(sweep: Sweeping): Effect.Effect<void, StoreFailure>
+  /** Counts or deletes what it has of that tenant or user. */
+  sweep?(sweep: Sweeping): Effect.Effect<void, StoreFailure>
+
+  /** The first step of a stop: it brings in no more messages. */
+  readonly stopPublishing?: Effect.Effect<void>
+  /** The second step: sends what waits, within a short time. Clients are still connected. */
+  readonly flush?: Effect.Effect<void>
+  /** The third step: records changes for the last commit. */
+  onStop?(): void
 }
 
-/** The parts of the broker that an extension is prepared with. */
-export interface ExtensionHost {
-  readonly services: ConnectionServices
-  readonly sessions: Sessions
-  readonly followers: EventFollowers
-  /** Tells the operator that a client was refused because of this setting. */
-  readonly onOverload: (limit: string) => void
-  /** Adds a supervisor with this name to the broker's tree. */
-  readonly supervise: (name: string) => Effect.Effect<Supervisor, never, Scope.Scope>
-  /** Reads the stored records of one kind. */
-  readonly restore: (kind: string, take: (row: RecordRow) => void) => Effect.Effect<void, StoreFailure>
-}
+export class OwnHooks extends Context.Service<OwnHooks, Array<Hooks>>()("emqttd/OwnHooks") {}
 
-export interface ExtensionDefinition<A extends Extension> {
-  /** The log calls one of its parts so, as in "plugin not changed". */
-  readonly noun: string
-  readonly isNeeded: (settings: Settings) => boolean
-  /** True if the broker starts in spite of an error. By default an error ends the start. */
-  readonly isOptional?: (settings: Settings) => boolean
-  /** Loads the code. The extension ends with the scope. */
-  readonly prepare: Effect.Effect<A, StoreFailure, Scope.Scope>
-  metrics(extension: A): ReadonlyArray<Family>
-}
-
-export class LazyExtension<A extends Extension = Extension> {
-  /** Undefined as long as no settings have needed the extension. */
-  current: A | undefined
-  readonly definition: ExtensionDefinition<A>
-  private readonly scope: Scope.Scope
-  private readonly turn = Semaphore.makeUnsafe(1)
-  private settings: Settings | undefined
-
-  private constructor(definition: ExtensionDefinition<A>, scope: Scope.Scope) {
-    this.definition = definition
-    this.scope = scope
-  }
-
-  /** The extension ends at this position among the parts of the scope, however late it is loaded. */
-  static make<A extends Extension>(
-    definition: ExtensionDefinition<A>
-  ): Effect.Effect<LazyExtension<A>, never, Scope.Scope> {
-    return Effect.map(Effect.flatMap(Effect.scope, Scope.fork), (scope) => new LazyExtension(definition, scope))
-  }
-
-  apply(settings: Settings): Effect.Effect<void, ExtensionFailed | StoreFailure> {
-    return this.turn.withPermit(Effect.suspend(() => this.take(this.settings = settings)))
-  }
-
-  /** Applies the last settings again, as after an operator has made a bridge. An error is a defect here. */
-  get renew(): Effect.Effect<void> {
-    const again = Effect.suspend(() => this.settings === undefined ? Effect.void : this.take(this.settings))
-    return Effect.orDie(this.turn.withPermit(again))
-  }
-
-  metrics(): ReadonlyArray<Family> {
-    return this.current === undefined ? [] : this.definition.metrics(this.current)
-  }
-
-  /** Loads the extension if the settings need it. `apply` does this too. */
-  prepare(settings: Settings): Effect.Effect<void, StoreFailure> {
-    return Effect.suspend(() => this.definition.isNeeded(settings) ? Effect.asVoid(this.loadOnce()) : Effect.void)
-  }
-
-  /** Loads the extension even if the settings do not need it, as for state that another node hands over. */
-  get load(): Effect.Effect<A, StoreFailure> {
-    return this.turn.withPermit(this.loadOnce())
-  }
-
-  private loadOnce(): Effect.Effect<A, StoreFailure> {
-    return Effect.gen({ self: this }, function* () {
-      return this.current ??= yield* Scope.provide(this.definition.prepare, this.scope)
-    })
-  }
-
-  private take(settings: Settings): Effect.Effect<void, ExtensionFailed | StoreFailure> {
-    return Effect.flatMap(this.prepare(settings), () => this.current?.apply(settings) ?? Effect.void)
-  }
-}
+/** The hooks are in force when the layer is built. */
+export const addHooks = (hooks: Hooks): Effect.Effect<void, never, OwnHooks> =>
+  OwnHooks.useSync((own) => void own.push(hooks))

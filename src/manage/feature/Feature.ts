@@ -1,16 +1,29 @@
-// The contract between the broker and a feature.
+// The contract between the broker and a feature. Each folder of features/ exports one from its feature.ts, and
+// app/features.ts lists them. Every start and every command loads that file, so it has declarations and no code.
 import type { SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
 import type { Management } from "./Management.ts"
+import type { RecordKind } from "../../store/RecordKind.ts"
+import type { Extension } from "./Extension.ts"
+import type { Alerting } from "../../metrics/AlertKind.ts"
 
 export interface Feature {
   /** The name of its folder. */
   readonly name: string
+  /** The features that it imports, each through an index.ts. They stand before it in the list. */
+  readonly uses?: ReadonlyArray<string>
   readonly settings?: SettingsDeclaration
+  /** Its endpoints, commands and parts of the site. Its pages are in dashboard/pages.tsx. */
   readonly management?: Management
+  /** The records that all nodes share. Loading, replication, joins, backups and exports follow from their kinds. */
+  readonly records?: ReadonlyArray<RecordKind>
+  /** The exports of its files alerts.ts. */
+  readonly alerts?: Readonly<Record<string, Alerting>>
+  /** The parts of it that run in the broker. */
+  readonly extensions?: ReadonlyArray<Extension>
 }
 
 declare module "../server/ManagedNode.ts" {
-  interface ManagedNode {
+  interface CoreParts {
     readonly features: ReadonlyArray<Feature>
   }
 }

@@ -4,12 +4,14 @@
 import { Cause, Effect, Fiber, FiberSet, type Scope } from "effect"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { nextBeat, quietMillis } from "../../base/otp/beats.ts"
-import { countingSteps } from "../../base/otp/inSlices.ts"
+import { countingSteps, inSlices } from "../../base/otp/inSlices.ts"
 import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
 import { Signal } from "../../base/std/hooks.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
-import { type ManagedNode, oncePerNode, runInSlices } from "../server/ManagedNode.ts"
-import type { AlertCheck, PlainCheck, Probe, Scan } from "./AlertCheck.ts"
+import { type AlertCheck, boundTo, type PlainCheck, type Probe, type Scan } from "./AlertCheck.ts"
+import type { Engine } from "../../store/Engine.ts"
+import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import type { AlertKind } from "../../metrics/AlertKind.ts"
 
 const idleMillis = 60_000
 /** While the node has traffic, or an alert that can end by itself. */
@@ -28,22 +30,29 @@ const hangMillis = 5 * 60_000
 
 /** The state of a check that runs in a fiber. */
 interface SlowCheck {
-  readonly check: Scan | Probe
+  readonly check: Scan<void> | Probe<void>
   fiber: Fiber.Fiber<void> | undefined
   beganAt: number
   /** The steps of the last scan, or of the running one if it has more. */
   steps: number
 }
 
-const isPlain = (check: AlertCheck): check is PlainCheck => "find" in check
+interface Monitored {
+  readonly services: ConnectionServices
+  readonly engine: Engine | undefined
+  readonly isClosing: boolean
+  readonly extensions: { readonly uncheckedKinds: ReadonlyArray<AlertKind> }
+}
+
+const isPlain = (check: AlertCheck): check is PlainCheck<void> => "find" in check
 
 export class AlertMonitor implements Timed {
   /** The alerts are up to date. This comes within about a second of a change, and at least once a minute. */
   readonly afterRound = new Signal()
   neededAt = Infinity
-  private readonly node: ManagedNode
-  private plain: ReadonlyArray<PlainCheck> = []
-  private critical: ReadonlyArray<PlainCheck> = []
+  private readonly node: Monitored
+  private plain: ReadonlyArray<PlainCheck<void>> = []
+  private critical: ReadonlyArray<PlainCheck<void>> = []
   private slow: ReadonlyArray<SlowCheck> = []
   /** Set while the monitor runs. */
   private running:
@@ -53,19 +62,23 @@ export class AlertMonitor implements Timed {
   private trafficAtRound = 0
   private canAlertsEnd = false
 
-  constructor(node: ManagedNode) {
+  constructor(node: Monitored) {
     this.node = node
   }
 
-  /** Runs the first round at once. The monitor ends with the scope. */
-  start(checks: ReadonlyArray<AlertCheck>): Effect.Effect<void, never, Scope.Scope> {
+  /** The checks run from the next round on. */
+  add<Subject>(subject: Subject, checks: ReadonlyArray<AlertCheck<Subject>>): void {
+    for (const check of checks.map((one) => boundTo(subject, one))) {
+      if (isPlain(check)) this.plain = [...this.plain, check]
+      else this.slow = [...this.slow, { check, fiber: undefined, beganAt: -Infinity, steps: 0 }]
+    }
+    this.critical = this.plain.filter(({ kinds }) => kinds.some(({ severity }) => severity === "critical"))
+  }
+
+  /** Runs the first round at once. The monitor ends with the scope. A recovery broker never starts it. */
+  start(): Effect.Effect<void, never, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
       const { log: { alerts }, scheduler, wheel } = this.node.services
-      this.plain = checks.filter(isPlain)
-      this.critical = this.plain.filter(({ kinds }) => kinds.some(({ severity }) => severity === "critical"))
-      this.slow = checks.flatMap((check) =>
-        isPlain(check) ? [] : [{ check, fiber: undefined, beganAt: -Infinity, steps: 0 }]
-      )
       const fork = yield* FiberSet.makeRuntime<never, void, never>()
       const timer = wheel.schedule(nextBeat(scheduler.now, quietMillis), this)
       this.running = { timer, fork }
@@ -96,6 +109,7 @@ export class AlertMonitor implements Timed {
     this.roundAt = scheduler.now
     this.trafficAtRound = this.traffic
     for (const check of this.plain) this.runPlain(check)
+    alerts.update(this.node.extensions.uncheckedKinds, [])
     alerts.settle()
     this.canAlertsEnd = alerts.active.some(({ kind }) => kind.ends !== "acknowledgement" && kind.severity !== "info")
     this.neededAt = Infinity
@@ -132,7 +146,7 @@ export class AlertMonitor implements Timed {
     this.neededAt = Infinity
     wheel.reschedule(this.running.timer, nextBeat(now, quietMillis))
     for (const one of this.slow) {
-      const isEarly = "probe" in one.check && one.check.isDue?.(this.node) === true
+      const isEarly = "probe" in one.check && one.check.isDue?.() === true
       const isRested = hasPassed(one.beganAt, Math.max(idleMillis, one.steps * pausePerStep))
       if (one.fiber === undefined && (isEarly || isRested)) {
         this.begin(one)
@@ -150,9 +164,9 @@ export class AlertMonitor implements Timed {
     return counters.messagesReceived + counters.clients_connected_total + counters.clients_disconnected_total
   }
 
-  private runPlain(check: PlainCheck): void {
+  private runPlain(check: PlainCheck<void>): void {
     try {
-      this.node.services.log.alerts.update(check.kinds, check.find(this.node))
+      this.node.services.log.alerts.update(check.kinds, check.find())
     } catch (error) {
       this.failed(check, Cause.pretty(Cause.die(error)))
     }
@@ -165,14 +179,14 @@ export class AlertMonitor implements Timed {
   }
 
   private begin(one: SlowCheck): void {
-    const { node, node: { services: { log, scheduler } } } = this
+    const { log, scheduler } = this.node.services
     const { check } = one
     one.beganAt = scheduler.now
     let steps = 0
     const count = (more: number) => one.steps = Math.max(one.steps, steps += more)
     const find = "scan" in check
-      ? runInSlices(node, () => countingSteps(check.scan(node), count))
-      : Effect.suspend(() => check.probe(node))
+      ? inSlices(scheduler, () => countingSteps(check.scan(), count))
+      : Effect.suspend(() => check.probe())
     // The fiber must not end before it is noted.
     one.fiber = this.running?.fork(Effect.yieldNow.pipe(
       Effect.andThen(find),
@@ -192,6 +206,3 @@ export class AlertMonitor implements Timed {
     }, defect)
   }
 }
-
-/** A recovery broker never starts its monitor. */
-export const monitorOf = oncePerNode((node) => new AlertMonitor(node))

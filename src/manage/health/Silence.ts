@@ -25,6 +25,7 @@ export const silenceKind: RecordKind<Silence> = {
   deletion: "permanent",
   damage: "report",
   backup: "whole",
+  isExpendable: true,
   export: "warn"
 }
 

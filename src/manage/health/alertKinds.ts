@@ -1,5 +1,7 @@
 // All kinds of alerts, and all reasons why a warning or a counter raises none. A part's file `alerts.ts` exports only
 // such declarations, so a new kind needs no line here.
+import * as ofBackups from "../../features/backups/alerts.ts"
+import * as ofHome from "../../features/homeAssistant/alerts.ts"
 import * as ofAccess from "../../access/alerts.ts"
 import * as ofBridges from "../../features/bridges/alerts.ts"
 import * as ofKafkaSources from "../../features/kafka/source/alerts.ts"
@@ -22,6 +24,7 @@ import * as ofWatches from "../../features/devices/watches/alerts.ts"
 
 const parts: ReadonlyArray<Readonly<Record<string, Alerting>>> = [
   ofStore,
+  ofBackups,
   ofSessions,
   ofPublishing,
   ofStreams,
@@ -37,6 +40,7 @@ const parts: ReadonlyArray<Readonly<Record<string, Alerting>>> = [
   ofSettings,
   ofNode,
   ofWatches,
+  ofHome,
   ofChannels,
   general
 ]

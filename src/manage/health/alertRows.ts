@@ -4,19 +4,19 @@ import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { type AlertRow, othersInRow } from "../../metrics/AlertRow.ts"
 import { type Alert, otherSubjects, thisNode } from "../../metrics/Alerts.ts"
 import type { Scope } from "../Scope.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 import { systemTimesOf } from "../../features/alerts/alertRecord.ts"
 import { isInForce, silenceKind, silenceName } from "./Silence.ts"
 
-const subjectOf = (node: ManagedNode, { subject }: Alert): string =>
+const subjectOf = (node: Parts<"services">, { subject }: Alert): string =>
   subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : subject
 
 /** In ms since 1970. */
-export const systemNow = ({ services: { scheduler: { clock } } }: ManagedNode): number =>
+export const systemNow = ({ services: { scheduler: { clock } } }: Parts<"services">): number =>
   clock.toSystemTime(clock.now())
 
 /** The name of a node with workers stands for all of them. */
-const isSilenced = (node: ManagedNode, alert: Alert): boolean => {
+const isSilenced = (node: Parts<"builtIn" | "services">, alert: Alert): boolean => {
   const silences = node.builtIn.records.of(silenceKind)
   if (silences.size === 0) return false
   const subject = subjectOf(node, alert)
@@ -27,7 +27,7 @@ const isSilenced = (node: ManagedNode, alert: Alert): boolean => {
   })
 }
 
-export const alertRow = (node: ManagedNode, alert: Alert): AlertRow => {
+export const alertRow = (node: Parts<"builtIn" | "services">, alert: Alert): AlertRow => {
   const { count, detail, kind } = alert
   return {
     id: alert.id,
@@ -48,11 +48,15 @@ export const alertRow = (node: ManagedNode, alert: Alert): AlertRow => {
   }
 }
 
-export const activeRows = (node: ManagedNode): ReadonlyArray<AlertRow> =>
+export const activeRows = (node: Parts<"builtIn" | "services">): ReadonlyArray<AlertRow> =>
   node.services.log.alerts.active.map((alert) => alertRow(node, alert))
 
 /** A tenant gets the alerts whose subject is one of its clients. Those about several clients may name others. */
-export const rowsIn = (node: ManagedNode, scope: Scope, alerts: ReadonlyArray<Alert>): ReadonlyArray<AlertRow> =>
+export const rowsIn = (
+  node: Parts<"builtIn" | "services">,
+  scope: Scope,
+  alerts: ReadonlyArray<Alert>
+): ReadonlyArray<AlertRow> =>
   alerts.flatMap((alert) => {
     const { clientId = "", subject } = alert
     if (!scope.has(clientId)) return []

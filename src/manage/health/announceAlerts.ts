@@ -3,11 +3,11 @@
 // Invariant: the start and the end of one alert alternate, and a silence holds back only a start.
 import type { AlertRow } from "../../metrics/AlertRow.ts"
 import type { Alert } from "../../metrics/Alerts.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 import { alertRow } from "./alertRows.ts"
 
 /** Returns the function for each round. The alerts of an earlier run or of another member were announced there. */
-export const announceAlerts = (node: ManagedNode): () => void => {
+export const announceAlerts = (node: Parts<"builtIn" | "extensions" | "services">): () => void => {
   const { alerts } = node.services.log
   const isOpen = new WeakMap<Alert, boolean>()
   /** The alerts that have ended since the last round. */
@@ -19,8 +19,8 @@ export const announceAlerts = (node: ManagedNode): () => void => {
   const wasAnnounced = (alert: Alert) => isOpen.get(alert) ?? (alert.restored !== undefined && !begun.has(alert))
   const announce = (alert: Alert, row: AlertRow) => {
     isOpen.set(alert, row.ended_at === null)
-    // Otherwise the end of such an alert would reach the message rule, fail there, and begin the alert again.
-    if (node.messageRules.current?.readsAlarms(row.subject) !== true) alerts.announced.emit(row)
+    // Otherwise the end of such an alert would reach its subject, fail there, and begin the alert again.
+    if (!node.extensions.hooks.some((hooks) => hooks.readsAlerts?.(row.subject))) alerts.announced.emit(row)
   }
   const announceStart = (alert: Alert) => {
     const row = wasAnnounced(alert) ? undefined : alertRow(node, alert)

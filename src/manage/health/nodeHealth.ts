@@ -1,8 +1,7 @@
 // The health of this node, as its active alerts show it: for /status, systemd and the metrics.
 import { severities, type Severity } from "../../metrics/AlertKind.ts"
 import { type AlertRow, healthOf, type HealthState } from "../../metrics/AlertRow.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
-import { monitorOf } from "./AlertMonitor.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 import { activeRows } from "./alertRows.ts"
 
 export interface AlertHealth {
@@ -29,7 +28,7 @@ const byTitle = (rows: ReadonlyArray<AlertRow>): ReadonlyMap<string, ReadonlyArr
     ({ title }) => title
   )
 
-export const alertHealth = (node: ManagedNode): AlertHealth => {
+export const alertHealth = (node: Parts<"builtIn" | "services">): AlertHealth => {
   const rows = activeRows(node)
   const countOf = (severity: Severity) => rows.filter((row) => !row.silenced && row.severity === severity).length
   return {
@@ -49,7 +48,7 @@ export const alertHealth = (node: ManagedNode): AlertHealth => {
 }
 
 /** Calls the listener now, and after each change. */
-export const followHealth = (node: ManagedNode, listener: HealthListener): void => {
+export const followHealth = (node: Parts<"builtIn" | "monitor" | "services">, listener: HealthListener): void => {
   let told: string | undefined
   const tell = () => {
     const rows = activeRows(node)
@@ -58,6 +57,6 @@ export const followHealth = (node: ManagedNode, listener: HealthListener): void 
     if (text !== told) listener(health)
     told = text
   }
-  monitorOf(node).afterRound.listen(tell)
+  node.monitor.afterRound.listen(tell)
   tell()
 }

@@ -4,8 +4,9 @@ import { addressLimit, limitReached } from "../../broker/listener/alerts.ts"
 import { isLimitOfAddress } from "../../broker/listener/Overload.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 
-export const checks: ReadonlyArray<AlertCheck> = [{
+export const checks: ReadonlyArray<AlertCheck<Parts<"overload" | "services">>> = [{
   kinds: [limitReached, addressLimit],
   *find({ overload, services }) {
     const isLockout = services.log.alerts.active.some(({ kind }) => kind === clientsLockedOut)

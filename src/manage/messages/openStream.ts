@@ -23,9 +23,11 @@ import { validateSubscription } from "../../broker/session/subscriptions/subscri
 import { subscriptionCost } from "../../broker/session/subscriptions/Subscriptions.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import type { Principal } from "../Principal.ts"
-import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
 import { MessageStream } from "./MessageStream.ts"
 import { type MessageError, mountOf, sessionIdOfPrincipal, settingsFor } from "./publishMessages.ts"
+
+type Needs = Parts<"builtIn" | "listeners" | "services" | "streams">
 
 export type StreamEntry =
   | {
@@ -84,7 +86,7 @@ export const openStream = async (
 
 /** A subscription whose messages wait until the reader takes them. */
 export class StreamReader {
-  private readonly node: ManagedNode
+  private readonly node: Needs
   private readonly principal: Principal
   private readonly mount: Mount
   private readonly filters: ReadonlyArray<string>
@@ -94,7 +96,7 @@ export class StreamReader {
   private checkedRules: object | undefined
   private onClosed: (() => void) | undefined
 
-  constructor(node: ManagedNode, principal: Principal, filters: ReadonlyArray<string>, onClosed: () => void) {
+  constructor(node: Needs, principal: Principal, filters: ReadonlyArray<string>, onClosed: () => void) {
     this.onClosed = onClosed
     this.node = node
     this.principal = principal

@@ -27,7 +27,7 @@ import { sumOf } from "../../base/std/collections.ts"
 import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import { isOutOfCluster, leavingReason } from "../cluster/ClusteredNode.ts"
 import type { Principal } from "../Principal.ts"
-import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 
 /** The reason why a message was not published. `message` is written for people. */
@@ -73,10 +73,10 @@ export const publishMessages = (
     node.services.scheduler.enqueue(new Publishing(node, request))
   })
 
-export const maxPublishList = ({ builtIn }: ManagedNode): number => builtIn.settings().http.maxPublishList
+export const maxPublishList = ({ builtIn }: Parts<"builtIn">): number => builtIn.settings().http.maxPublishList
 
 /** An MQTT user gets the settings of the listener `http.users_of` and its zone. A key gets those of the node. */
-export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: Principal): Settings =>
+export const settingsFor = ({ builtIn, listeners }: Parts<"builtIn" | "listeners">, { subject }: Principal): Settings =>
   listeners.open.find(({ settings }) => settings.name === subject.listener)?.currentSettings ?? builtIn.settings()
 
 export const sessionIdOfPrincipal = ({ subject, tenant }: Principal): string =>
@@ -84,7 +84,7 @@ export const sessionIdOfPrincipal = ({ subject, tenant }: Principal): string =>
 
 /** The mount point of a tenant replaces that of the listener. */
 export const mountOf = (
-  { builtIn }: ManagedNode,
+  { builtIn }: Parts<"builtIn">,
   { mountpoint, subject, tenant = subject.tenant }: Principal
 ): Mount => {
   if (tenant !== undefined) return tenantMount(tenant)

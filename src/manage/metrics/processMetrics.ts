@@ -13,11 +13,25 @@ import { usedMemory } from "../../base/platform/usedMemory.ts"
 import { watermarkShare } from "../../broker/session/memoryGuard.ts"
 import { alertKinds } from "../health/alertKinds.ts"
 import { activeRows } from "../health/alertRows.ts"
-import { examinedInForce } from "../../features/certificates/examinedInForce.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import { expiriesOf } from "../listeners/examinedInForce.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 import type { ProcessMetrics } from "./api.ts"
 
-export const processMetrics = (broker: ManagedNode) => {
+type Needs = Parts<
+  | "builtIn"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "extensions"
+  | "httpAddresses"
+  | "listeners"
+  | "losses"
+  | "overload"
+  | "services"
+  | "sessions"
+>
+
+export const processMetrics = (broker: Needs) => {
   const startedAt = Date.now()
   const fileLimit = openFileLimit()
   // The shares of all workers add up to the limit of the node.
@@ -37,14 +51,12 @@ export const processMetrics = (broker: ManagedNode) => {
         ...alertGauges(broker),
         ...clientGauges(broker),
         expiryGauge(broker),
-        ...acmeGauges(broker),
         ...messageGauges(broker),
         ...broker.services.ledger.traffic.recorder.value?.metrics() ?? [],
         ...storeGauges(broker),
-        ...backupGauges(broker),
         clusterGauge(broker),
         skewGauge(broker),
-        ...broker.extensions.toReversed().flatMap((extension) => extension.metrics()),
+        ...broker.extensions.metrics(),
         gauge("open_files", "Files and sockets that the process has open.", files ?? []),
         gauge("open_files_limit", "Limit of the system for open files.", finite(fileLimit)),
         gauge("memory_resident_bytes", "Memory that the process uses.", process.memoryUsage.rss()),
@@ -59,7 +71,7 @@ export const processMetrics = (broker: ManagedNode) => {
     readNow,
     read: async () => {
       files = await openFileCount()
-      const known = broker.extensions.map(({ current }) => current?.readWaiting ?? Effect.void)
+      const known = broker.extensions.hooks.flatMap(({ beforeMetrics }) => beforeMetrics ?? [])
       await Effect.runPromise(Effect.all(known, { concurrency: "unbounded", discard: true }))
       return readNow()
     }
@@ -69,7 +81,7 @@ export const processMetrics = (broker: ManagedNode) => {
 /** A limit that does not exist has no sample. */
 const finite = (value: number): number | ReadonlyArray<readonly [Labels, number]> => Number.isFinite(value) ? value : []
 
-const alertGauges = (broker: ManagedNode): ReadonlyArray<Family> => {
+const alertGauges = (broker: Parts<"builtIn" | "services">): ReadonlyArray<Family> => {
   const rows = activeRows(broker)
   const byKind = Map.groupBy(rows.filter(({ silenced }) => !silenced), ({ kind }) => kind)
   return [
@@ -88,7 +100,7 @@ const alertGauges = (broker: ManagedNode): ReadonlyArray<Family> => {
 }
 
 const clientGauges = (
-  { currentSettings, listeners, overload, services: { counters } }: ManagedNode
+  { currentSettings, listeners, overload, services: { counters } }: Needs
 ): ReadonlyArray<Family> => {
   const list = listeners.list().filter(({ status }) => status === "running")
   const reached = new Set(overload.reachedLimits.map(({ setting }) => setting))
@@ -118,9 +130,7 @@ const clientGauges = (
   ]
 }
 
-const expiriesOf = (broker: ManagedNode) => examinedInForce(broker).flatMap(({ expiries }) => expiries)
-
-const expiryGauge = (broker: ManagedNode): Family => {
+const expiryGauge = (broker: Parts<"clusteredNode" | "httpAddresses" | "listeners">): Family => {
   const first = new Map<string, readonly [Labels, number]>()
   for (const { at, of, setting } of expiriesOf(broker)) {
     const key = `${setting} ${of}`
@@ -133,33 +143,10 @@ const expiryGauge = (broker: ManagedNode): Family => {
   return gauge("certificate_expiry_timestamp_seconds", help, [...first.values()], "same")
 }
 
-const acmeGauges = (broker: ManagedNode): ReadonlyArray<Family> => {
-  const { failure, renewsAt = Infinity } = broker.acmeStatus() ?? {}
-  return [
-    gauge(
-      "acme_failing",
-      "1 while a certificate from ACME cannot be obtained for this reason.",
-      failure === undefined ? [] : [[{ reason: failure.code }, 1]],
-      "each"
-    ),
-    gauge(
-      "acme_expiry_timestamp_seconds",
-      "When a certificate that comes from ACME expires, in seconds since 1970.",
-      expiriesOf(broker).filter(({ isFromAcme }) => isFromAcme)
-        .map(({ at, of, setting }) => [{ setting, of }, at / 1000]),
-      "same"
-    ),
-    gauge(
-      "acme_renewal_timestamp_seconds",
-      "When the certificate from ACME is due for renewal, in seconds since 1970.",
-      finite(Math.round(renewsAt / 1000)),
-      "same"
-    )
-  ]
-}
-
 const messageGauges = (
-  { services: { delayed, groups, memory, nodeLimits: { subscriptions }, retainer, router }, sessions }: ManagedNode
+  { services: { delayed, groups, memory, nodeLimits: { subscriptions }, retainer, router }, sessions }: Parts<
+    "services" | "sessions"
+  >
 ): ReadonlyArray<Family> => [
   gauge("sessions", "Sessions of clients, connected or not.", sessions.clientCount),
   gauge("subscriptions", "Subscriptions of all clients.", router.clientSubscriptionCount),
@@ -177,7 +164,7 @@ const messageGauges = (
   gauge("queued_limit_bytes", "Limit for the memory of waiting messages.", finite(Math.floor(memory.limit)))
 ]
 
-const clusterGauge = ({ clusteredNode }: ManagedNode): Family => {
+const clusterGauge = ({ clusteredNode }: Parts<"clusteredNode">): Family => {
   const members = [...clusteredNode?.membership.table.members.values() ?? []]
   const stopped = members.filter(({ status }) => status === "dead").length
   const running = members.filter(({ status }) => status === "alive" || status === "suspect").length
@@ -189,7 +176,7 @@ const clusterGauge = ({ clusteredNode }: ManagedNode): Family => {
   )
 }
 
-const skewGauge = ({ clusteredNode }: ManagedNode): Family =>
+const skewGauge = ({ clusteredNode }: Parts<"clusteredNode">): Family =>
   gauge(
     "cluster_clock_skew_seconds",
     "The largest difference from the system clock of another member. 0 up to 5 seconds.",
@@ -197,26 +184,8 @@ const skewGauge = ({ clusteredNode }: ManagedNode): Family =>
     "same"
   )
 
-const backupGauges = (broker: ManagedNode): ReadonlyArray<Family> => {
-  const status = broker.backupStatus()
-  return [
-    gauge(
-      "backup_failing",
-      "1 while the scheduled backup fails.",
-      Number(status?.failure !== undefined),
-      "each"
-    ),
-    gauge(
-      "backup_last_success_timestamp_seconds",
-      "When the last verified scheduled backup began, in seconds since 1970.",
-      status?.lastAt === undefined ? [] : status.lastAt / 1000,
-      "each"
-    )
-  ]
-}
-
 const storeGauges = (
-  { engine, losses, services: { budget, journal, settings } }: ManagedNode
+  { engine, losses, services: { budget, journal, settings } }: Parts<"engine" | "losses" | "services">
 ): ReadonlyArray<Family> => [
   gauge("store_used_bytes", "Size of the store at its last commit.", engine?.usedBytes ?? []),
   gauge("store_limit_bytes", "Limit for the size of the store.", finite(settings.store.maxBytes || Infinity)),

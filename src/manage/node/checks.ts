@@ -1,20 +1,20 @@
 // Finds the alerts about the parts of the node, and about its clock.
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 import { clockNotSet, clockStepped, partDown } from "./alerts.ts"
 
 const dayMillis = 86_400_000
 
 /** Says which of the parts that should always run do not. */
-export const partsDown = (node: ManagedNode): ReadonlyArray<string> => [
+export const partsDown = (node: Parts<"catchUp" | "tree">): ReadonlyArray<string> => [
   ...(node.catchUp.closedBecause === undefined ? [] : [node.catchUp.closedBecause]),
   ...node.tree(0).children
     .filter(({ restart, status }) => restart === "permanent" && status !== "running")
     .map(({ name, status }) => `${name} is ${status}`)
 ]
 
-const ofParts: AlertCheck = {
+const ofParts: AlertCheck<Parts<"catchUp" | "services" | "tree">> = {
   kinds: [partDown],
   *find(node) {
     const down = partsDown(node)
@@ -27,7 +27,7 @@ const ofParts: AlertCheck = {
   }
 }
 
-const ofClock: AlertCheck = {
+const ofClock: AlertCheck<Parts<"services">> = {
   kinds: [clockNotSet, clockStepped],
   *find(node) {
     const { isSystemSet, lastStep, now } = node.services.scheduler.clock
@@ -42,4 +42,4 @@ const ofClock: AlertCheck = {
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck> = [ofParts, ofClock]
+export const checks: ReadonlyArray<AlertCheck<Parts<"catchUp" | "services" | "tree">>> = [ofParts, ofClock]

@@ -13,7 +13,7 @@ export const handlers: Handlers<typeof NodeApi> = (node) => ({
   status: () => Effect.map(noticeDisplacedFiles(node.engine, node.services.journal), () => nodeStatus(node)),
   tree: ({ query }) => Effect.succeed(node.tree(withinLimit(query.limit, defaultTreeLimit))),
   counters: () => Effect.succeed({ ...node.services.counters.snapshot() }),
-  reload: () => Effect.andThen(logChange(node, "reload of the settings requested"), node.reloadSettings),
+  reload: () => Effect.andThen(logChange(node, "reload of the settings requested"), node.program.reload),
   previewReload: () =>
     Effect.map(node.program.previewReload, (preview) => ({ nodes: [{ node: nodeName(node), ...preview }] }))
 })

@@ -3,26 +3,38 @@ import packageJson from "../../../package.json" with { type: "json" }
 import { memoryLimit } from "../../base/platform/memoryLimit.ts"
 import { runtimeName } from "../../base/platform/runtimeName.ts"
 import { lockReason } from "../../store/Losses.ts"
-import { monitorOf } from "../health/AlertMonitor.ts"
 import { alertHealth } from "../health/nodeHealth.ts"
 import type { ListenerStatus } from "../listeners/api.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
-import { recordersOf } from "../server/recorders.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 import type { Status } from "./api.ts"
 import { partsDown } from "./checks.ts"
 
-export const listListeners = ({ listeners }: ManagedNode): ReadonlyArray<ListenerStatus> =>
+type Needs = Parts<
+  | "builtIn"
+  | "catchUp"
+  | "isClosing"
+  | "listeners"
+  | "losses"
+  | "monitor"
+  | "overload"
+  | "recorders"
+  | "services"
+  | "sessions"
+  | "tree"
+>
+
+export const listListeners = ({ listeners }: Parts<"listeners">): ReadonlyArray<ListenerStatus> =>
   listeners.list().map(({ maxConnections, status, ...rest }) => ({
     ...rest,
     state: status,
     max_connections: maxConnections
   }))
 
-export const nodeStatus = (node: ManagedNode): Status => {
+export const nodeStatus = (node: Needs): Status => {
   const { journal, retainer, router, scheduler, settings } = node.services
-  const { startedAt } = recordersOf(node)
+  const { startedAt } = node.recorders
   const reasons = healthProblems(node)
-  monitorOf(node).round()
+  node.monitor.round()
   const { state, ...ofAlerts } = alertHealth(node)
   return {
     version: packageJson.version,
@@ -51,13 +63,13 @@ export const nodeStatus = (node: ManagedNode): Status => {
   }
 }
 
-const storeProblems = ({ services: { budget: { refusal }, journal } }: ManagedNode): ReadonlyArray<string> => {
+const storeProblems = ({ services: { budget: { refusal }, journal } }: Parts<"services">): ReadonlyArray<string> => {
   if (journal.failing !== null) return ["the store cannot write"]
   return refusal === undefined ? [] : [`the store refuses new messages, because ${refusal}`]
 }
 
 /** Returns the reasons why this node does not do all its work. */
-const healthProblems = (node: ManagedNode): ReadonlyArray<string> => [
+const healthProblems = (node: Needs): ReadonlyArray<string> => [
   ...(node.isClosing ? ["the node is shutting down"] : []),
   ...storeProblems(node),
   ...(node.losses.isLocked ? [lockReason] : []),

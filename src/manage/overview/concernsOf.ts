@@ -6,7 +6,7 @@ import type { Alert, Finding } from "../../metrics/Alerts.ts"
 import { alertRow } from "../health/alertRows.ts"
 import { reconnectingClients, refusedAddresses } from "../clients/checks.ts"
 import { wholeBroker } from "../Scope.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 import type { Concern } from "./api.ts"
 import { type ConcernOfAlert, withDropsSummed } from "./dropConcerns.ts"
 
@@ -15,7 +15,7 @@ const maxOfKind = 5
 const rankOf = ({ kind }: Alert): number => severities.indexOf(kind.severity)
 
 /** Within a kind of concern, the most severe alerts come first, and then those with the largest counts. */
-export const concernsOf = (node: ManagedNode): ReadonlyArray<Concern> => {
+export const concernsOf = (node: Parts<"builtIn" | "recorders" | "services">): ReadonlyArray<Concern> => {
   const ofAlerts = node.services.log.alerts.active
     .toSorted((one, other) => rankOf(other) - rankOf(one) || other.count - one.count)
     .flatMap((alert): ReadonlyArray<ConcernOfAlert> => {
@@ -43,7 +43,7 @@ export const concernsOf = (node: ManagedNode): ReadonlyArray<Concern> => {
 const summing = [strangersRefused, clientsReconnecting]
 
 /** A row names the alert that covers it. A few refusals have none. */
-const detailsOf = (node: ManagedNode): ReadonlyArray<Concern> => {
+const detailsOf = (node: Parts<"builtIn" | "recorders" | "services">): ReadonlyArray<Concern> => {
   const { log: { alerts: { active } }, scheduler: { clock, now } } = node.services
   const reconnecting = [...reconnectingClients(node)].filter(({ kind }) => kind !== clientLoop).slice(0, maxOfKind)
   const rowsOf = (kind: Concern["kind"], findings: ReadonlyArray<Finding>) =>

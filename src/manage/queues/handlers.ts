@@ -16,7 +16,6 @@ import { Invalid, NotFound, refuse, type Refused } from "../errors.ts"
 import { propertyFields, shownPayload } from "../messages/messageFields.ts"
 import { Author } from "../Principal.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
-import { auditLogOf } from "../support/AuditLog.ts"
 import { awaitDisk, changedNothing, type Handlers, logRequest } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode, runInSlices } from "../server/ManagedNode.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
@@ -179,7 +178,7 @@ const remove = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue
     const messages = (deletion?.messages ?? 0) + counts.messages
     const action = "queued messages deleted by the administrator"
     yield* logRequest(node, action, { ...chosen, messages: counts.messages })
-    deletion = { key: yield* auditLogOf(node).add(by, action, { ...chosen, messages }, deletion?.key), messages }
+    deletion = { key: yield* node.auditLog.add(by, action, { ...chosen, messages }, deletion?.key), messages }
   })
   const walk = from === null
     ? Effect.succeed(null)

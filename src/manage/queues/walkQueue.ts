@@ -9,7 +9,7 @@ import { type Position, type WaitingMessage, waitingMessages } from "../../broke
 import { type DeliveryPage, hasMore } from "../../store/Engine.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 
 const walkMillis = 700
 const readSeconds = 5
@@ -52,7 +52,7 @@ export const cursorBefore = (id: string): Cursor | null => {
     : { subQueue: Number(subQueue), stored: 0, memory: number - 1, until: 0 }
 }
 
-export const cursorText = (node: ManagedNode, cursor: Cursor | null): string | null =>
+export const cursorText = (node: Parts<"services">, cursor: Cursor | null): string | null =>
   cursor &&
   Buffer.from(JSON.stringify([nodeName(node), epoch, cursor.subQueue, cursor.stored, cursor.memory, cursor.until]))
     .toString("base64url")
@@ -60,7 +60,7 @@ export const cursorText = (node: ManagedNode, cursor: Cursor | null): string | n
 export const startAgain = (): Refused => refuse("the queue has moved, or its node has restarted. Start again.")
 
 /** The text has a part for each node that has not reached its end. Returns null if this node has none. */
-export const readCursor = Effect.fnUntraced(function* (node: ManagedNode, text: string) {
+export const readCursor = Effect.fnUntraced(function* (node: Parts<"services">, text: string) {
   for (const part of text.split(".")) {
     const read = readRoundedJson(Buffer.from(part, "base64url").toString())
     const [name, made, ...numbers]: ReadonlyArray<unknown> = Array.isArray(read) ? read : []
@@ -85,7 +85,7 @@ interface Walk {
 }
 
 const readPage = Effect.fnUntraced(
-  function* ({ services: { journal, reads } }: ManagedNode, { durable }: Outgoing, at: Cursor, limit: number) {
+  function* ({ services: { journal, reads } }: Parts<"services">, { durable }: Outgoing, at: Cursor, limit: number) {
     if (durable === null || at.stored >= at.until) return { batch: Infinity, rows: [], hasMore: false }
     const batch = journal.barrier()
     yield* Effect.mapError(awaitBatch(journal, batch), ({ message }) => refuse(`the store fails: ${message}`))
@@ -115,7 +115,7 @@ const enter = (subQueues: ReadonlyArray<Outgoing>, at: Cursor) => {
 }
 
 /** Returns the cursor for the next request, or null at the end. */
-export const walkQueue = Effect.fnUntraced(function* (node: ManagedNode, queue: Queue, walk: Walk) {
+export const walkQueue = Effect.fnUntraced(function* (node: Parts<"services">, queue: Queue, walk: Walk) {
   const { scheduler } = node.services
   const deadline = scheduler.refresh() + walkMillis
   let cursor = walk.from

@@ -2,7 +2,7 @@
 // each portion. Every step can be repeated, so a crash only leaves work for the next start.
 import { Effect } from "effect"
 import { clientKeyOf, tenantOfSession } from "../../config/sessionIds.ts"
-import { tenantMountpoint, tenantOfTopic } from "../../config/tenantNames.ts"
+import { tenantOfTopic } from "../../config/tenantNames.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import type { KeptBirth } from "../../broker/publish/Births.ts"
@@ -12,29 +12,30 @@ import type { Session } from "../../broker/session/Session.ts"
 import { increment, sumOf } from "../../base/std/collections.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
-import { endSession, userOf } from "../../features/devices/removal/takeStep.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { endSession } from "../../features/devices/removal/takeStep.ts"
+import { type Parts, runInSlices } from "../server/ManagedNode.ts"
 import { atMost } from "../server/pageResponse.ts"
 import { SessionSteps } from "../sessions/SessionSteps.ts"
-import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
-import { watcherOf } from "../../features/devices/watches/checks.ts"
-import { topicSelector } from "../../features/devices/watches/selection.ts"
 import type { Counts, Item } from "./items.ts"
 import { recordsOfTenants, tenantIn } from "./recordsOfTenants.ts"
 import type { Target } from "./Target.ts"
+import { KnownDevices } from "../clients/KnownDevices.ts"
+import type { Sweeping } from "./Sweeping.ts"
+
+type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services" | "sessions" | "trafficWatch">
 
 const portion = 200
 /** Nodes of the tree of retained messages in one step (otp/inSlices.ts). */
 const nodesPerStep = 10
 
-export class Sweep {
+export class Sweep implements Sweeping {
   readonly counts: Counts = new Map()
-  private readonly node: ManagedNode
-  private readonly target: Target
-  private readonly deletes: boolean
+  private readonly node: Needs
+  readonly target: Target
+  readonly deletes: boolean
   private readonly steps = new SessionSteps()
 
-  constructor(node: ManagedNode, target: Target, mode: "count" | "delete") {
+  constructor(node: Needs, target: Target, mode: "count" | "delete") {
     this.node = node
     this.target = target
     this.deletes = mode === "delete"
@@ -45,10 +46,10 @@ export class Sweep {
     yield* this.sessions()
     yield* this.groupQueues()
     yield* this.delayed()
-    // The list of devices knows the client ids of a user, and must outlast the retained messages that they find.
-    yield* this.devices(false)
+    // An extension may know the client ids of a user. Its data must outlast the retained messages that they find.
+    yield* this.node.extensions.run((hooks) => hooks.beforeSweep?.(this))
     yield* this.retained()
-    yield* this.devices(true)
+    yield* this.node.extensions.run((hooks) => hooks.sweep?.(this))
     yield* this.history()
     yield* this.records()
     yield* this.certificates()
@@ -57,12 +58,11 @@ export class Sweep {
     return this.counts
   })
 
-  private count(item: Item, count = 1): void {
+  count(item: Item, count = 1): void {
     if (count > 0) increment(this.counts, item, count)
   }
 
-  /** Calls `take` for each match. `take` has to check that it is still current. Undefined is a step without an entry. */
-  private each<A>(all: Iterable<A | undefined>, matches: (one: A) => boolean, take: (one: A) => void) {
+  each<A>(all: Iterable<A | undefined>, matches: (one: A) => boolean, take: (one: A) => void) {
     const entries = all[Symbol.iterator]()
     function* next(): Work<ReadonlyArray<A>> {
       const found: Array<A> = []
@@ -88,9 +88,10 @@ export class Sweep {
   }
 
   private sessions() {
-    const { node: { devices, services: { scheduler }, sessions }, target } = this
+    const { node: { extensions, services: { scheduler }, sessions }, target } = this
+    const devices = extensions.get(KnownDevices)
     const loginAt = ({ client, clientId }: Session) =>
-      client === null ? devices.find(clientKeyOf(clientId))?.connectedAt : client.connectedAt || scheduler.now
+      client === null ? devices?.find(clientKeyOf(clientId))?.connectedAt : client.connectedAt || scheduler.now
     const all = atMost(sessions.size + sessions.departingCount, sessions.withDeparting())
     return this.each(
       all,
@@ -137,26 +138,6 @@ export class Sweep {
       this.count("retained_messages")
       if (this.deletes) retainer.purge(message, target.tenants.covers(message) ? "each node" : "this node")
     })
-  }
-
-  private devices(takes: boolean) {
-    const { node: { devices }, target } = this
-    const found = this.each(
-      devices.all(),
-      (one) => target.hasOwn(one.clientId, userOf(one), () => one.connectedAt) && takes,
-      ({ clientId }) => {
-        this.count("devices")
-        if (this.deletes) devices.forget(clientId)
-      }
-    )
-    const { labels } = devices
-    const isOfTarget = ({ name }: { readonly name: string }) =>
-      target.hasClient(name) && target.isOlder(name, devices.find(name)?.connectedAt)
-    const labelled = this.each(atMost(labels.size, labels.all()), isOfTarget, ({ name }) => {
-      this.count("device_labels")
-      if (this.deletes) labels.remove(name)
-    })
-    return takes ? Effect.andThen(labelled, found) : found
   }
 
   private history() {
@@ -217,9 +198,7 @@ export class Sweep {
         if (this.deletes) births?.forget(birth)
       })
       if (!this.deletes || recent.size === 0) return
-      trafficWatchOf(node).forget()
-      const selector = topicSelector(Array.from(recent, (name) => `${tenantMountpoint(name)}#`))
-      yield* watcherOf(node).value?.forgetTopics(selector) ?? Effect.void
+      node.trafficWatch.forget()
     })
   }
 }

@@ -4,7 +4,9 @@ import { sessionIdOf, tenantOfSession } from "../../config/sessionIds.ts"
 import { isTenantKey, type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
 import { messageOwner, tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/ManagedNode.ts"
+
+type Needs = Parts<"builtIn" | "currentSettings">
 
 export interface RemovedUser {
   /** That of a tenant's user is qualified. */
@@ -34,7 +36,7 @@ export class Target {
   private readonly clients = new Map<string, RemovedUser>()
   private readonly namesAreClientIds: boolean
 
-  private constructor(node: ManagedNode, tenants: RemovedTenants, users: ReadonlyArray<RemovedUser>) {
+  private constructor(node: Needs, tenants: RemovedTenants, users: ReadonlyArray<RemovedUser>) {
     this.tenants = tenants
     this.users = new Map(users.map((user) => [user.name, user]))
     this.namesAreClientIds = node.currentSettings.auth_users.key === "client_id"
@@ -43,18 +45,18 @@ export class Target {
     }
   }
 
-  static ofTenant(node: ManagedNode, key: TenantKey): Target {
+  static ofTenant(node: Needs, key: TenantKey): Target {
     const name = tenantNameOf(key)
     const covers = ({ topic }: Published) => tenantOfTopic(topic) === name
     return new Target(node, { names: [name], recent: new Set([name]), has: (one) => one === key, covers }, [])
   }
 
-  static ofUser(node: ManagedNode, name: string, tenant: TenantKey | undefined): Target {
+  static ofUser(node: Needs, name: string, tenant: TenantKey | undefined): Target {
     return new Target(node, noTenants, [{ name, tenant, cutoff: Infinity }])
   }
 
   /** All removed tenants, because their data may arrive late. Of the users only the unfinished ones. */
-  static ofRemovals(node: ManagedNode, unfinished: ReadonlyArray<Removal>): Target {
+  static ofRemovals(node: Needs, unfinished: ReadonlyArray<Removal>): Target {
     const { removals, tenants, users } = node.builtIn
     const names = [...removals.tenantNames()]
     const recent = new Set(unfinished.flatMap(({ name, of }) => of === "tenant" ? name : []))

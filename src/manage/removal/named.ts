@@ -7,13 +7,13 @@ import { qualifiedUserName, type TenantKey, tenantNameOf } from "../../config/te
 import { InputError } from "../../base/std/InputError.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { silenceKind } from "../health/Silence.ts"
-import { ownRules } from "../../features/devices/removal/planCredentials.ts"
 import { Author } from "../Principal.ts"
 import { logChange } from "../server/Handlers.ts"
-import { type ManagedNode, selectInSlices } from "../server/ManagedNode.ts"
+import { type ManagedNode, type Parts, selectInSlices } from "../server/ManagedNode.ts"
 import { atMost } from "../server/pageResponse.ts"
 import type { Item } from "./items.ts"
 import { tenantIn } from "./recordsOfTenants.ts"
+import { ownRules } from "../../access/rules/ownRules.ts"
 
 export interface NamedChange {
   readonly item: Item
@@ -51,7 +51,7 @@ const ruleChanges = (node: ManagedNode, own: Omit<Parameters<typeof ownRules>[1]
   }))
 }
 
-const banChanges = Effect.fnUntraced(function* (node: ManagedNode, isOwn: (userName: string) => boolean) {
+const banChanges = Effect.fnUntraced(function* (node: Parts<"services">, isOwn: (userName: string) => boolean) {
   const [{ bans }, by] = [node.services, yield* Author]
   const all = atMost(bans.list.size, bans.list.values())
   const found = yield* selectInSlices(node, all, (ban) => ban.kind === "user_name" && isOwn(ban.value))

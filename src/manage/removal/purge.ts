@@ -10,7 +10,11 @@ import { defect } from "../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { backoffMillis } from "../../base/std/backoff.ts"
 import { storeTrouble } from "../../store/alerts.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/ManagedNode.ts"
+
+type Needs = Parts<
+  "builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "services" | "sessions" | "trafficWatch"
+>
 
 /** Asks a node how many removals it has not finished. */
 export const removalProgress = requestKind<undefined, number>("removal progress", { limitMillis: 1_000 })
@@ -21,7 +25,7 @@ const retryMillis = 5_000
 /** The start waits this long, so that no client resumes a session that is to go. */
 const startMillis = 10_000
 
-const purgeOnce = Effect.fnUntraced(function* (node: ManagedNode) {
+const purgeOnce = Effect.fnUntraced(function* (node: Needs) {
   const { log, removals } = node.services
   const { unfinished } = removals
   if (unfinished.length === 0 && !removals.hasTenants) return
@@ -40,7 +44,7 @@ const purgeOnce = Effect.fnUntraced(function* (node: ManagedNode) {
 })
 
 /** A node that was away may get messages for the successor in this very turn. So this cannot wait for slices. */
-const dismissPredecessor = ({ sessions }: ManagedNode, { after, before }: TenantChange): void => {
+const dismissPredecessor = ({ sessions }: Parts<"sessions">, { after, before }: TenantChange): void => {
   if (before === undefined || after === undefined || after.generation <= before.generation) return
   const prefix = sessionIdOf("", keyOfTenant(before))
   for (const session of sessions.all()) {
@@ -49,7 +53,7 @@ const dismissPredecessor = ({ sessions }: ManagedNode, { after, before }: Tenant
   }
 }
 
-export const startPurge = Effect.fnUntraced(function* (node: ManagedNode): Effect.fn.Return<void, never, Scope.Scope> {
+export const startPurge = Effect.fnUntraced(function* (node: Needs): Effect.fn.Return<void, never, Scope.Scope> {
   const { log, removals } = node.services
   const news = yield* Queue.sliding<true>(1)
   let repeats = 0

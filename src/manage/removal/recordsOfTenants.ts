@@ -8,14 +8,14 @@ import { keyKind } from "../../access/keys/ApiKeys.ts"
 import { userKind } from "../../access/users/User.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 import type { Item } from "./items.ts"
 
 interface RecordsOfTenants {
   readonly kind: RecordKind
   readonly item: Item
   /** Returns the key of the record's tenant. */
-  readonly tenantOf: (entry: unknown, node: ManagedNode) => string | undefined
+  readonly tenantOf: (entry: unknown, node: Parts<"builtIn">) => string | undefined
 }
 
 export const tenantIn = (entry: unknown): string | undefined =>
@@ -23,7 +23,7 @@ export const tenantIn = (entry: unknown): string | undefined =>
     ? entry.tenant
     : undefined
 
-const tenantOfLogin = (entry: unknown, { builtIn: { accounts, keys } }: ManagedNode): string | undefined => {
+const tenantOfLogin = (entry: unknown, { builtIn: { accounts, keys } }: Parts<"builtIn">): string | undefined => {
   const { by, name } = entry as { readonly by: string; readonly name: string } // It is a record of `loginKind`.
   return tenantIn(by === "account" ? accounts.find(name) : by === "key" ? keys.find(name) : undefined)
 }

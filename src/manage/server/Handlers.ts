@@ -10,8 +10,7 @@ import { isInMinority } from "../cluster/ClusteredNode.ts"
 import { declarationOf, type ResourceApi } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 import { Author, CurrentPrincipal } from "../Principal.ts"
-import { auditLogOf } from "../support/AuditLog.ts"
-import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
+import { type ManagedNode, type Parts, showsPayloads } from "./ManagedNode.ts"
 
 /** The scope ends when the response is sent. */
 type Services = CurrentPrincipal | HttpServerRequest.HttpServerRequest | Scope.Scope
@@ -79,7 +78,7 @@ export const auditChange = Effect.fnUntraced(function* (node: ManagedNode, messa
   duty.isDue = false
   const counts = yield* ChangeCounts
   if (counts !== undefined) increment(counts, message)
-  if ((counts?.get(message) ?? 0) <= maxEntriesOfKind) yield* auditLogOf(node).add(yield* Author, message, fields)
+  if ((counts?.get(message) ?? 0) <= maxEntriesOfKind) yield* node.auditLog.add(yield* Author, message, fields)
 })
 
 /**
@@ -102,7 +101,7 @@ export const logChange = (node: ManagedNode, message: string, fields: LogFields 
 
 /** If this fails, the change is still in force, but a crash now would lose it. The administrator is told so. */
 export const awaitDisk = (
-  { services: { journal } }: ManagedNode,
+  { services: { journal } }: Parts<"services">,
   batch = journal.barrier()
 ): Effect.Effect<void, Refused> =>
   Effect.mapError(
@@ -118,7 +117,9 @@ export const commitChange = (node: ManagedNode, message: string, fields: LogFiel
 /**
  * Decides if this node may change the records that all nodes share, such as stored settings, users and access rules.
  */
-export const notWritableBecause = ({ catchUp, clusteredNode, services }: ManagedNode): string | undefined => {
+export const notWritableBecause = (
+  { catchUp, clusteredNode, services }: Parts<"catchUp" | "clusteredNode" | "services">
+): string | undefined => {
   if (catchUp.closedBecause !== undefined) return `Changes are refused, because ${catchUp.closedBecause}.`
   if (clusteredNode === undefined || services.settings.cluster.minority !== "refuse") return undefined
   if (!isInMinority(clusteredNode)) return undefined

@@ -1,7 +1,8 @@
-// The parts of a running node, as the handlers of all resources get them. app/Broker.ts has these fields. The list
-// stands here because the broker starts the management API, so the handlers cannot import the broker.
+// The parts of a node, by the phase of the start that makes them. Code names the few that it needs: plain code takes
+// `Parts<"services" | "sessions">`, and the layer of a feature asks for them with `parts`.
+// A part that is itself made of parts adds its name to these interfaces in its own file.
 // A request that only reads takes plain values and never waits for an actor. A change is a message.
-import { Effect } from "effect"
+import { Effect, Scope } from "effect"
 import type { Account } from "../../access/accounts/Account.ts"
 import type { Logins } from "../../access/accounts/Logins.ts"
 import type { PersonLogins } from "../../features/sso/PersonLogins.ts"
@@ -17,18 +18,12 @@ import type { Tenants } from "../../access/tenants/Tenants.ts"
 import type { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import type { Uploads } from "../../access/uploads/Uploads.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
-import type { Bridges } from "../../features/bridges/Bridges.ts"
-import type { KafkaSources } from "../../features/kafka/source/KafkaSources.ts"
-import type { LogLevel, Settings } from "../../config/Settings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import type { LazyExtension } from "../feature/Extension.ts"
 import type { Listeners } from "../../broker/listener/Listeners.ts"
 import type { Overload } from "../../broker/listener/Overload.ts"
-import type { MessageRules } from "../../features/messageRules/MessageRules.ts"
-import type { Notifier } from "../../features/alerts/channels/Notifier.ts"
 import { inSlices, type Work } from "../../base/otp/inSlices.ts"
-import type { TreeNode } from "../../base/otp/Supervisor.ts"
-import type { Plugins } from "../../features/plugins/Plugins.ts"
+import type { Supervisor, TreeNode } from "../../base/otp/Supervisor.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
 import type { Engine } from "../../store/Engine.ts"
 import type { Losses } from "../../store/Losses.ts"
@@ -37,36 +32,18 @@ import type { NodeState, StoredState } from "../../store/StoredState.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { NodeSettings } from "../config/stored/NodeSettings.ts"
 import type { SettingsPeers } from "../config/stored/SettingsPeers.ts"
-import type { Devices } from "../../features/devices/Devices.ts"
-import { refuse, type Refused } from "../errors.ts"
-import type { Reloaded, ReloadPreview } from "../node/api.ts"
 import type { PrincipalRole } from "../Principal.ts"
-import { LogTail } from "../support/LogTail.ts"
 import type { HttpAddress } from "./localUrl.ts"
+import type { HostProgram } from "../feature/HostProgram.ts"
+import type { Placement } from "../cluster/Placement.ts"
+import type { EventFollowers } from "../../metrics/EventFollower.ts"
+import type { Sys } from "../../broker/sys/Sys.ts"
+import type { TrafficWatch } from "../topicTree/TrafficWatch.ts"
+import type { RecordKind } from "../../store/RecordKind.ts"
+import type { RuleSessions } from "../../broker/session/rules/RuleSession.ts"
+import type { LiveSettings } from "../config/LiveSettings.ts"
+import type { AlertMonitor } from "../health/AlertMonitor.ts"
 import type { NodeApi } from "./NodeApi.ts"
-
-/**
- * The interface between the management API and the program that started the broker. cli/start.ts implements it, because
- * only the program knows where the settings come from, and it owns the logger.
- */
-export interface HostProgram {
-  readonly logTail: LogTail
-  /** Reads the settings again, and says what a reload would do. */
-  readonly previewReload: Effect.Effect<ReloadPreview, Refused>
-  readonly changeLogLevel: (level: LogLevel) => void
-  /** True once all workers of this node have started. */
-  readonly hasAllWorkers: () => boolean
-  /** Stops the broker in order and starts it again, with all workers. Only the command `emqttd` can do that. */
-  readonly restart?: () => void
-}
-
-/** The default for brokers that a test or another program starts from settings alone. */
-export const noProgram: HostProgram = {
-  logTail: new LogTail(),
-  previewReload: Effect.fail(refuse("this broker cannot reload its settings")),
-  changeLogLevel: () => {},
-  hasAllWorkers: () => false
-}
 
 export interface BuiltInAccess {
   readonly tenants: Tenants
@@ -85,7 +62,7 @@ export interface BuiltInAccess {
   /** The certificates and keys that stored settings name. */
   readonly uploads: Uploads
   readonly clientCertificates: ClientCertificates
-  /** These records, and those of the kinds in manage/recordKinds.ts that have no class of their own. */
+  /** These records, and those of the kinds in app/recordKinds.ts that have no class of their own. */
   readonly records: NodeRecords
   readonly state: StoredState
   /** Returns the settings in force. */
@@ -94,85 +71,78 @@ export interface BuiltInAccess {
   readonly change: (settings: Settings) => void
 }
 
-export interface ManagedNode {
+/** These exist before the sessions are restored. */
+export interface CoreParts {
   readonly services: ConnectionServices
   readonly sessions: Sessions
-  readonly devices: Devices
-  readonly listeners: Listeners
+  readonly ruleSessions: RuleSessions
   readonly overload: Overload
   readonly builtIn: BuiltInAccess
-  readonly extensions: ReadonlyArray<LazyExtension>
-  readonly bridges: LazyExtension<Bridges>
-  readonly kafkaSources: LazyExtension<KafkaSources>
-  readonly messageRules: LazyExtension<MessageRules>
-  readonly plugins: LazyExtension<Plugins>
-  /** `current.list()` has the state of the channels. */
-  readonly notifier: LazyExtension<Notifier>
-  /** Undefined if the node is in no cluster. */
-  readonly clusteredNode: ClusteredNode | undefined
   /** Undefined if nothing survives a restart. */
   readonly engine: Engine | undefined
-  readonly state: NodeState
+  readonly recordKinds: ReadonlyArray<RecordKind>
   readonly losses: Losses
-  /** The open event streams. The broker ends them when it stops. */
-  readonly streams: Set<{ readonly end: (reason: string) => void }>
-  readonly api: NodeApi
-  readonly loginLinks: LoginLinks
-  readonly program: HostProgram
+  /** When the last run ended, by the broker's clock. */
+  readonly stoppedAt: number
   /** The settings in force, including the changes of reloads. */
   readonly currentSettings: Settings
+  readonly live: LiveSettings
+  /** The parts that follow the events of clients and messages. */
+  readonly followers: EventFollowers
+  /** Adds a supervisor with this name to the broker's tree. */
+  readonly supervise: (name: string) => Effect.Effect<Supervisor, never, Scope.Scope>
+  /** Lists at most `limit` children of each supervisor below the root. */
+  readonly tree: (limit?: number) => TreeNode
+  readonly monitor: AlertMonitor
+  readonly program: HostProgram
+  readonly isClosing: boolean
+  /** The open event streams. The broker ends them when it stops. */
+  readonly streams: Set<{ readonly end: (reason: string) => void }>
+}
+
+/** These exist before the first link to another node. */
+export interface RestoredParts extends CoreParts {
+  /** Undefined if the node is in no cluster. */
+  readonly clusteredNode: ClusteredNode | undefined
+  /** Undefined if the node is in no cluster. The names of all users must differ. */
+  readonly placement: ((user: string) => Placement) | undefined
+  /** The name of this broker or cluster at its remote brokers. */
+  readonly identity: () => string
+  readonly sys: Pick<Sys, "bridgeChanged">
+  /** `closedBecause` is set while the node waits for the records of its peers, or their release is too old. */
+  readonly catchUp: { readonly closedBecause: string | undefined }
+}
+
+export interface ManagedNode extends RestoredParts {
+  readonly listeners: Listeners
+  readonly httpAddresses: ReadonlyArray<HttpAddress>
+  /** Makes the listeners of MQTT and HTTP look at their certificates. */
+  readonly reloadCertificates: Effect.Effect<void>
+  /** Reads the access rules again, and applies them to connected clients too. */
+  readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
+  readonly state: NodeState
+  readonly api: NodeApi
+  readonly trafficWatch: TrafficWatch
+  /** One-time links that log browsers in. `emqttd ctl dashboard` makes them. */
+  readonly loginLinks: LoginLinks
   /** The stored settings, and the same on the other nodes. */
   readonly nodeSettings: NodeSettings
   readonly settingsPeers: SettingsPeers
-  /** `closedBecause` is set while the node waits for the records of its peers, or their release is too old. */
-  readonly catchUp: { readonly closedBecause: string | undefined }
-  readonly httpAddresses: ReadonlyArray<HttpAddress>
-  /** Returns undefined without `[acme]`. */
-  readonly acmeStatus: () => AcmeStatus | undefined
-  /** The certificates of the own CA that are due and could not be renewed. */
-  readonly renewalFailures: () => ReadonlyArray<RenewalFailure>
-  /** Returns undefined without scheduled backups, and in all workers but the first one. */
-  readonly backupStatus: () => BackupStatus | undefined
-  readonly isClosing: boolean
-  /** Reads the settings again from the same sources. */
-  readonly reloadSettings: Effect.Effect<Reloaded, Refused>
-  readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
-  readonly tree: (limit: number) => TreeNode
 }
 
-/** The times are in ms since 1970. */
-export interface BackupStatus {
-  /** When the last verified backup began. Undefined if there is none. */
-  readonly lastAt: number | undefined
-  /** Why the last attempt has failed. */
-  readonly failure: { readonly reason: string; readonly since: number } | undefined
-}
+export type PartName = keyof ManagedNode
 
-export interface RenewalFailure {
-  readonly file: string
-  readonly reason: string
-}
+/** Some parts are getters, such as `currentSettings`. So keep this object, and do not spread it. */
+export type Parts<Name extends PartName> = Pick<ManagedNode, Name>
 
-/** The times are in ms since 1970. */
-export interface AcmeStatus {
-  /** Undefined while there is no certificate for the settings. */
-  readonly renewsAt: number | undefined
-  /** True while the CA may soon send a challenge. */
-  readonly expectsChallenge: boolean
-  /** Why the last order has failed, or why this node cannot order. */
-  readonly failure:
-    | { readonly code: string; readonly reason: string; readonly since?: number; readonly retryAt?: number }
-    | undefined
-}
-
-export const nodeName = ({ services }: ManagedNode): string => services.settings.node.name
+export const nodeName = ({ services }: Parts<"services">): string => services.settings.node.name
 
 /** True if this role may read the payloads of all topics. */
-export const showsPayloads = ({ currentSettings }: ManagedNode, role: PrincipalRole): boolean =>
+export const showsPayloads = ({ currentSettings }: Parts<"currentSettings">, role: PrincipalRole): boolean =>
   role === "administrator" || (role === "viewer" && currentSettings.http.viewerPayloads)
 
 /** Runs the long work of a request without holding the event loop. */
-export const runInSlices = <A>({ services }: ManagedNode, work: () => Work<A>): Effect.Effect<A> =>
+export const runInSlices = <A>({ services }: Parts<"services">, work: () => Work<A>): Effect.Effect<A> =>
   inSlices(services.scheduler, work)
 
 /**
@@ -188,7 +158,7 @@ export const oncePerNode = <A extends object>(make: (node: ManagedNode) => A): (
   }
 }
 
-export const selectInSlices = <A>(node: ManagedNode, all: Iterable<A>, isWanted: (one: A) => boolean) =>
+export const selectInSlices = <A>(node: Parts<"services">, all: Iterable<A>, isWanted: (one: A) => boolean) =>
   runInSlices(node, function* () {
     const found: Array<A> = []
     for (const one of all) {

@@ -20,7 +20,7 @@ import {
   writeCursor
 } from "../pages.ts"
 import { bytesResponse } from "./bytesResponse.ts"
-import { type ManagedNode, runInSlices } from "./ManagedNode.ts"
+import { type Parts, runInSlices } from "./ManagedNode.ts"
 
 export interface Listing<Entry, Row> {
   /** An undefined item stands for a step that found no entry. */
@@ -185,7 +185,7 @@ function* writeLines(
 
 /** Returns the page that `query` asks for. `field` is the name of the entries in the response. */
 export const pageResponse = Effect.fnUntraced(function* <Entry, Row>(
-  node: ManagedNode,
+  node: Parts<"services">,
   field: string,
   query: PageRequest,
   listing: () => Listing<Entry, Row>

@@ -5,18 +5,33 @@ import { processMetrics } from "../metrics/processMetrics.ts"
 import { Curves } from "../overview/Curves.ts"
 import { LoadRecorder } from "../overview/LoadRecorder.ts"
 import { readFigures } from "../overview/readFigures.ts"
-import { oncePerNode } from "./ManagedNode.ts"
+import type { Parts } from "./ManagedNode.ts"
+import { KnownDevices } from "../clients/KnownDevices.ts"
 
-/** The broker calls this when it has started. */
-export const recordersOf = oncePerNode((node) => {
+type Needs = Parts<
+  | "builtIn"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "extensions"
+  | "httpAddresses"
+  | "listeners"
+  | "losses"
+  | "overload"
+  | "services"
+  | "sessions"
+>
+
+export const makeRecorders = (node: Needs): Recorders => {
+  const devices = node.extensions.get(KnownDevices)
   const { log, scheduler, settings } = node.services
-  const troubles = new ClientTroubles(log.history, node.sessions, node.devices)
+  const troubles = new ClientTroubles(log.history, node.sessions, devices)
   // A history can have only one follower. So traces follow a second history, which keeps no events.
   const traced = new ClientEvents({ ...settings.history, clients: 0 }, scheduler.clock.now)
   log.history.follower = {
     onEvent: (clientId, address, info) => {
       troubles.onEvent(clientId, address, info, scheduler.now)
-      if (info.event === "refused") node.devices.onRefused(clientId, info)
+      if (info.event === "refused") devices?.onRefused(clientId, info)
       traced.follower?.onEvent(clientId, address, info)
     }
   }
@@ -24,4 +39,19 @@ export const recordersOf = oncePerNode((node) => {
   const curves = new Curves(scheduler.clock, log)
   const load = new LoadRecorder(node.services, curves, () => readFigures(node))
   return { startedAt, curves, load, troubles, traced, metrics: processMetrics(node) }
-})
+}
+
+interface Recorders {
+  readonly startedAt: number
+  readonly curves: Curves
+  readonly load: LoadRecorder
+  readonly troubles: ClientTroubles
+  readonly traced: ClientEvents
+  readonly metrics: ReturnType<typeof processMetrics>
+}
+
+declare module "./ManagedNode.ts" {
+  interface ManagedNode {
+    readonly recorders: Recorders
+  }
+}

@@ -6,10 +6,10 @@ import { chainFor, credentialsKey } from "../../access/authentication/Authentica
 import { type Credentials, wrongPassword } from "../../access/authentication/Authenticator.ts"
 import { formatPasswordHash } from "../../access/authentication/passwords/PasswordHash.ts"
 import { applicantOf, CurrentApplicant, loginWaitMillis } from "../../access/whenAdmitted.ts"
-import type { ManagedNode } from "./ManagedNode.ts"
+import type { Parts } from "./ManagedNode.ts"
 
 export const verifyAccount = Effect.fnUntraced(function* (
-  { builtIn: { accounts, passwords, settings }, services: { authentication } }: ManagedNode,
+  { builtIn: { accounts, passwords, settings }, services: { authentication } }: Parts<"builtIn" | "services">,
   { name, password }: { readonly name: string; readonly password: string },
   address: string
 ): Effect.fn.Return<Account | "paused" | "busy" | "unknown account" | "wrong password"> {

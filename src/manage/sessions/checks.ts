@@ -6,7 +6,7 @@ import { abandonedQueue, jobStuck, longQueue } from "../../broker/session/alerts
 import type { Session } from "../../broker/session/Session.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 
 const dayMillis = 86_400_000
 const abandonedMillis = 7 * dayMillis
@@ -22,7 +22,7 @@ class LongestQueues {
   private longest: ReadonlyArray<FoundQueue> = []
   private readonly kind: AlertKind
 
-  constructor({ services: { log } }: ManagedNode, kind: AlertKind) {
+  constructor({ services: { log } }: Parts<"services">, kind: AlertKind) {
     this.kind = kind
     this.alerted = new Set(log.alerts.active.flatMap((alert) => alert.kind === kind ? [alert.subject] : []))
   }
@@ -41,7 +41,7 @@ class LongestQueues {
 }
 
 /** The queue of a bridge or rule expires only after its removal from the settings. No other list shows it then. */
-function* ofRemoved({ services: { scheduler: { now } }, sessions }: ManagedNode): Iterable<Finding> {
+function* ofRemoved({ services: { scheduler: { now } }, sessions }: Parts<"services" | "sessions">): Iterable<Finding> {
   for (const { clientId: subject, expiresAt, kind, pending } of sessions.ofBridgesAndRules()) {
     if (pending === 0 || expiresAt === Infinity) continue
     const days = counted(Math.ceil((expiresAt - now) / dayMillis), "day")
@@ -55,7 +55,7 @@ const isHalfFull = ({ details, durable, pending, services: { settings: { queue }
   2 * pending >= (queue.capacity || Infinity) ||
   2 * (details.outgoing?.queuedBytes ?? durable?.storedBytes ?? 0) >= queue.maxBytes
 
-export const checks: ReadonlyArray<AlertCheck> = [{
+export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> = [{
   kinds: [jobStuck],
   find: ({ services }) => services.groups.jobs?.stuckJobs() ?? []
 }, {

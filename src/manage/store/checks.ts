@@ -1,11 +1,10 @@
-// Finds the alerts about the store, its disk and its backups.
+// Finds the alerts about the store and its disk.
 import { Effect } from "effect"
 import { statfs } from "node:fs/promises"
 import { thisNode } from "../../metrics/Alerts.ts"
 import { abandonedSessions } from "../../broker/session/alerts.ts"
 import { bytesText, counted } from "../../base/std/text.ts"
 import {
-  backupFailing,
   diskNearlyFull,
   storeDamaged,
   storeFailing,
@@ -15,15 +14,15 @@ import {
 } from "../../store/alerts.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 
 /** Abandoned sessions fill the disk on purpose, and give way when the space is needed. */
-const spareBytes = ({ services: { budget, ledger, log, settings } }: ManagedNode): number =>
+const spareBytes = ({ services: { budget, ledger, log, settings } }: Parts<"services">): number =>
   settings.queue.capacity === 0 && log.alerts.active.some(({ kind }) => kind === abandonedSessions)
     ? Math.min(budget.usedBytes, ledger.held.queued_bytes.total)
     : 0
 
-const ofWrites: AlertCheck = {
+const ofWrites: AlertCheck<Parts<"services">> = {
   kinds: [storeFailing, storeFull, storeNearlyFull],
   *find(node) {
     const { budget, journal: { failing, isOverQuota } } = node.services
@@ -40,7 +39,7 @@ const ofWrites: AlertCheck = {
 const lowBytes = 1024 ** 3
 const lowPart = 0.1
 
-const ofDisk: AlertCheck = {
+const ofDisk: AlertCheck<Parts<"services">> = {
   kinds: [diskNearlyFull],
   probe: Effect.fnUntraced(function* (node) {
     const { budget, settings } = node.services
@@ -58,7 +57,7 @@ const ofDisk: AlertCheck = {
 }
 
 /** The store itself keeps these losses until an operator accepts them. */
-const ofLosses: AlertCheck = {
+const ofLosses: AlertCheck<Parts<"losses" | "services">> = {
   kinds: [storeDamaged, storeLocked],
   *find(node) {
     const { all, all: [oldest], isLocked } = node.losses
@@ -75,21 +74,4 @@ const ofLosses: AlertCheck = {
   }
 }
 
-const ofBackups: AlertCheck = {
-  kinds: [backupFailing],
-  *find(node) {
-    const { failure, lastAt } = node.backupStatus() ?? {}
-    if (failure === undefined) return
-    const last = lastAt === undefined
-      ? "There is no backup yet."
-      : `The last one is of ${new Date(lastAt).toISOString()}.`
-    yield {
-      kind: backupFailing,
-      subject: `backup of ${nodeName(node)}`,
-      message: `The scheduled backup fails: ${failure.reason}. ${last}`,
-      since: node.services.scheduler.clock.fromSystemTime(failure.since)
-    }
-  }
-}
-
-export const checks: ReadonlyArray<AlertCheck> = [ofWrites, ofDisk, ofLosses, ofBackups]
+export const checks: ReadonlyArray<AlertCheck<Parts<"losses" | "services">>> = [ofWrites, ofDisk, ofLosses]

@@ -15,13 +15,13 @@ import { tenantStreamName } from "../../broker/stream/tenantStreamNames.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
-import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
 import type { MessagesQuery } from "./api.ts"
 
 const openRangesOf = oncePerNode(() => new Tally<string>())
 
 /** A tenant finds only its own part of a stream. */
-export const findStream = Effect.fnUntraced(function* ({ services: { streams } }: ManagedNode, name: string) {
+export const findStream = Effect.fnUntraced(function* ({ services: { streams } }: Parts<"services">, name: string) {
   const { tenant } = yield* CurrentPrincipal
   const found = tenant === undefined ? streams.find(name) : streams.ofTenants.open(tenantStreamName(name, tenant))
   return yield* orNotFound(found?.shownName === name ? found : undefined, `there is no stream ${name}`)
@@ -33,7 +33,7 @@ export const ownMountpoint = CurrentPrincipal.useSync(({ tenant }) =>
 )
 
 /** Takes a stream and a filter as the principal names them. The operator's filter chooses the part of a tenant. */
-export const locate = Effect.fnUntraced(function* (node: ManagedNode, name: string, filter = allTopics) {
+export const locate = Effect.fnUntraced(function* (node: Parts<"services">, name: string, filter = allTopics) {
   const [stream, mountpoint] = [yield* findStream(node, name), yield* ownMountpoint]
   if (mountpoint !== "") return { subject: { stream: stream.name, filter: mountpoint + (filter || "#") }, mountpoint }
   if (stream.settings?.isPerTenant !== true) return { subject: { stream: name, filter } }
@@ -52,7 +52,7 @@ const invalid = (parameter: string, value: string | undefined, expected: string)
   new Invalid({ message: `${parameter}: expected ${expected}, not ${JSON.stringify(value?.slice(0, 100))}` })
 
 const rangeOf = Effect.fnUntraced(
-  function* ({ services: { streams } }: ManagedNode, name: string, query: MessagesQuery) {
+  function* ({ services: { streams } }: Parts<"services">, name: string, query: MessagesQuery) {
     const { cursor, since = "earliest", until: end = "now" } = query
     const now = streams.parts.now()
     const [start, until] = [parseStart(since, now), parseTime(end, now)]
@@ -86,7 +86,7 @@ const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
 
 /** Opens a cursor until the scope ends. It takes no share, so the caller has to limit its requests. */
 export const openCursor = (
-  { services: { streams } }: ManagedNode,
+  { services: { streams } }: Parts<"services">,
   { principal, ...options }: Omit<CursorOptions, "owner"> & { readonly principal: string }
 ) =>
   Effect.acquireRelease(

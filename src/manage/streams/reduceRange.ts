@@ -8,7 +8,7 @@ import type { StreamLoss } from "../../broker/stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type ManagedNode, type Parts, runInSlices } from "../server/ManagedNode.ts"
 import { chartedNumber, chartedState } from "../topicTree/chartedNumber.ts"
 import type { Chart, ChartPoint, ChartQuery, ChartState } from "./api.ts"
 import { findStream, locate, openCursor, openRange } from "./openRange.ts"
@@ -39,28 +39,30 @@ function* add(intervals: Intervals, messages: ReadonlyArray<StreamMessage>, from
 }
 
 /** Returns no states if the field has been a number, or if the store has lost messages that may have changed it. */
-const statesBefore = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ChartQuery, since: number) {
-  const cursor = yield* openCursor(node, {
-    ...yield* locate(node, name, query.topic),
-    position: new Position(0, earlierMessages),
-    until: since - 1,
-    principal: (yield* CurrentPrincipal).name
-  })
-  const readerAt = yield* valueReaders(node, name, query, cursor.until)
-  const states: Array<ChartState> = []
-  for (;;) {
-    const { isAtEnd, losses, messages } = yield* cursor.next(earlierMessages)
-    if (losses.some(({ reason }) => reason === "damaged")) return []
-    for (const message of messages) {
-      const reader = yield* readerAt(message.time)
-      const found = yield* runInSlices(node, () => valueOf(message, reader))
-      const state = chartedState(found)
-      if (state !== undefined) states.push({ time: message.correctedTime, seen: [state] })
-      else if (chartedNumber(found) !== undefined) return []
+const statesBefore = Effect.fnUntraced(
+  function* (node: Parts<"services">, name: string, query: ChartQuery, since: number) {
+    const cursor = yield* openCursor(node, {
+      ...yield* locate(node, name, query.topic),
+      position: new Position(0, earlierMessages),
+      until: since - 1,
+      principal: (yield* CurrentPrincipal).name
+    })
+    const readerAt = yield* valueReaders(node, name, query, cursor.until)
+    const states: Array<ChartState> = []
+    for (;;) {
+      const { isAtEnd, losses, messages } = yield* cursor.next(earlierMessages)
+      if (losses.some(({ reason }) => reason === "damaged")) return []
+      for (const message of messages) {
+        const reader = yield* readerAt(message.time)
+        const found = yield* runInSlices(node, () => valueOf(message, reader))
+        const state = chartedState(found)
+        if (state !== undefined) states.push({ time: message.correctedTime, seen: [state] })
+        else if (chartedNumber(found) !== undefined) return []
+      }
+      if (isAtEnd) return states
     }
-    if (isAtEnd) return states
   }
-})
+)
 
 export const reduceRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ChartQuery) {
   const { intervals: most = defaultIntervals, since, topic, until } = query

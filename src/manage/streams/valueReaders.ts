@@ -16,7 +16,7 @@ import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts
 import { shownStream } from "../../broker/stream/tenantStreamNames.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 import type { ChartQuery } from "./api.ts"
 import { keysOf } from "./fieldTable.ts"
 import { locate, openCursor, ownMountpoint } from "./openRange.ts"
@@ -29,7 +29,7 @@ export const costOfReading = (bytes: number): number => 3 + bytes / 30
 
 /** Returns a function that gives the reader for the messages from a time on. */
 export const valueReaders = Effect.fnUntraced(
-  function* (node: ManagedNode, name: string, query: ChartQuery, until: number) {
+  function* (node: Parts<"services">, name: string, query: ChartQuery, until: number) {
     const { alias, datatype, field = "", topic } = query
     const filter = sparkplugTopic(topic)?.birthTopic
     if (filter === undefined) {

@@ -10,8 +10,10 @@ import { increment } from "../../base/std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import { type ManagedNode, nodeName, oncePerNode } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 import { AuditEntry, maxAuditEntries } from "./api.ts"
+
+type Needs = Parts<"clusteredNode" | "engine" | "losses" | "services">
 
 export const auditKind = "audit"
 /** A change does not wait longer for a slow store to read the former entries. */
@@ -24,14 +26,14 @@ const isEntry = Schema.is(AuditEntry)
 
 export type KeyedEntries = ReadonlyArray<readonly [key: string, entry: AuditEntry]>
 
-class AuditLog {
-  private readonly node: ManagedNode
+export class AuditLog {
+  private readonly node: Needs
   /** A key begins with the broker's time, so a wrong system clock does not change the order. */
   private readonly entries = new Map<string, AuditEntry>()
   private lastTime = 0
   private isRestored = false
 
-  constructor(node: ManagedNode) {
+  constructor(node: Needs) {
     this.node = node
   }
 
@@ -113,4 +115,8 @@ class AuditLog {
   }
 }
 
-export const auditLogOf = oncePerNode((node) => new AuditLog(node))
+declare module "../server/ManagedNode.ts" {
+  interface ManagedNode {
+    readonly auditLog: AuditLog
+  }
+}

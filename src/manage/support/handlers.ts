@@ -6,7 +6,6 @@ import { refuse } from "../errors.ts"
 import { type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedSetting, SupportApi } from "./api.ts"
-import { auditLogOf } from "./AuditLog.ts"
 import { diagnostics } from "./diagnostics.ts"
 
 export const handlers: Handlers<typeof SupportApi> = (node) => ({
@@ -16,7 +15,7 @@ export const handlers: Handlers<typeof SupportApi> = (node) => ({
     return HttpServerResponse.jsonUnsafe({ lines })
   }),
   audit: () =>
-    Effect.mapBoth(auditLogOf(node).list(), {
+    Effect.mapBoth(node.auditLog.list(), {
       onFailure: ({ message }) => refuse(`cannot read the audit log: ${message}`),
       onSuccess: (entries) => ({ entries: entries.map(([, entry]) => entry) })
     }),

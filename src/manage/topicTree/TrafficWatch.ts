@@ -4,7 +4,6 @@
 import { tenantOfTopic } from "../../config/tenantNames.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
-import { oncePerNode } from "../server/ManagedNode.ts"
 import { type Meter, Traffic } from "./Traffic.ts"
 
 /** This is long enough to go to a terminal, publish something and come back. */
@@ -93,7 +92,3 @@ export class TrafficWatch {
     this.services.wheel.schedule(this.services.scheduler.now + 1_000, this)
   }
 }
-
-export const trafficWatchOf = oncePerNode((node) =>
-  new TrafficWatch(node.services, () => node.currentSettings.http.topicTreeMemory)
-)

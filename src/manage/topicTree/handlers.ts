@@ -17,7 +17,6 @@ import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Branch, maxBranches, type TopicTreeApi } from "./api.ts"
 import { nearMiss } from "./nearMiss.ts"
 import { type Sample, sampleBytes, sampleOf, type TopicNode } from "./Traffic.ts"
-import { trafficWatchOf } from "./TrafficWatch.ts"
 
 /** A topic in all trees. The root has no topic. For a tenant, the root is its mount point. */
 interface TopicEntry {
@@ -59,7 +58,7 @@ const containing = (search: string, isLoose: boolean): Matcher => {
 
 export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   const { publish: { hooks }, retainer, scheduler, settings, streams } = node.services
-  const watch = trafficWatchOf(node)
+  const watch = node.trafficWatch
   const timeOf = (at: number) => Math.round(scheduler.clock.toSystemTime(at))
   const idOf = ({ at, number }: Pick<Sample, "at" | "number">) => `${settings.node.name}:${Math.round(at)}:${number}`
   const retainedAt = ({ retained }: TopicEntry): Message | undefined =>

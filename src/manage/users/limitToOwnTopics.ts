@@ -5,7 +5,7 @@ import { shortUserName, type TenantKey } from "../../config/tenantNames.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { obstacleToRule } from "../accessRules/handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 
 export interface Grant {
   readonly names: ReadonlyArray<string>
@@ -13,13 +13,13 @@ export interface Grant {
 }
 
 /** The key of an access rule that names a stored user, and the placeholder for that name. */
-export const ruleWords = ({ builtIn }: ManagedNode) =>
+export const ruleWords = ({ builtIn }: Parts<"builtIn">) =>
   builtIn.settings().auth_users.key === "client_id" ? { key: "client", own: "%c" } : { key: "user", own: "%u" }
 
 export const fitsPlaceholder = (name: string): boolean => isPlainLevel(name) && !name.startsWith("$")
 
 /** The source "jwt" has no access rules for the users of the store. */
-export const asksStoreFirst = ({ builtIn }: ManagedNode): boolean =>
+export const asksStoreFirst = ({ builtIn }: Parts<"builtIn">): boolean =>
   builtIn.settings().authorization.sources.find(({ type }) => type !== "jwt")?.type === "built_in"
 
 /** Returns the numbers of the new access rules. After an error nothing has changed. */
@@ -38,7 +38,7 @@ export const limitToOwnTopics = (
 }
 
 /** Splits the access rules that may concern these users into those before the new ones, and the first one after them. */
-export const placeOfLimits = (node: ManagedNode, names: ReadonlyArray<string>) => {
+export const placeOfLimits = (node: Parts<"builtIn">, names: ReadonlyArray<string>) => {
   const { key } = ruleWords(node)
   const named = new Set<unknown>(names)
   const concerning = node.builtIn.rules.list.filter(({ table }) =>

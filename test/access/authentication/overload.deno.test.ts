@@ -11,6 +11,7 @@ import { adminCall } from "../../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 import { stopAllClocks } from "../../support/stopClock.ts"
 import type { TestClient } from "../../support/TestClient.ts"
+import { PluginsService } from "../../../src/features/plugins/PluginsService.ts"
 
 let inner: InnerBroker | undefined
 let server: Server | undefined
@@ -188,7 +189,7 @@ describe("logins under overload", () => {
       })
     }, async (at) => {
       startClocks = stopAllClocks()
-      const queue = at.broker.plugins.current?.["connects"]
+      const queue = at.broker.extensions.get(PluginsService)?.["connects"]
       const first = await begin(at, "first")
       await eventually("the logins reach this state", () => queue?.["running"] === 1)
       const second = await begin(at, "second")

@@ -22,6 +22,7 @@ import { confinedSettings, type Values } from "../../support/confinedSettings.ts
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
+import { NotifierService } from "../../../src/features/alerts/channels/NotifierService.ts"
 
 const folder = mkdtempSync(join(tmpdir(), "emqttd-out-"))
 const socketFile = join(folder, "socket")
@@ -125,7 +126,11 @@ const withUse = async (stored: Values, fixed: Values, run: (inner: InnerBroker) 
     client.send({ cmd: "publish", topic: "t", payload: "", qos: 0, dup: false, retain: false })
     if (inner.broker.currentSettings.channels.length > 0) {
       inner.broker.services.log.alerts.report(defect, "part", "a crash")
-      await hurryUntil("an attempt", () => (inner.broker.notifier.current?.list()[0]?.failed ?? 0) > 0, inner)
+      await hurryUntil(
+        "an attempt",
+        () => (inner.broker.extensions.get(NotifierService)?.list()[0]?.failed ?? 0) > 0,
+        inner
+      )
     }
     await run(inner)
   } finally {

@@ -2,7 +2,6 @@
 import { connect } from "node:net"
 import { describe, expect, it } from "vitest"
 import { defaultListener } from "../../../src/config/Settings.ts"
-import { recordersOf } from "../../../src/manage/server/recorders.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
@@ -24,7 +23,7 @@ describe.skipIf(opensslMissing !== undefined).each(["tcp", "ws", "tls", "wss"] a
         const listeners = [{ ...defaultListener, type, address: "127.0.0.1", port: 0, proxyProtocol, ...files }]
         const { broker, stop } = await startInnerBrokerWithoutStore((all) => ({ ...all, listeners }))
         context.onTestFinished(stop)
-        const { refused } = recordersOf(broker).troubles
+        const { refused } = broker.recorders.troubles
         const { lastLines } = broker.services.log
         const before = lastLines.all.length
         const send = (bytes: string) =>

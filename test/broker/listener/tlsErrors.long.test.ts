@@ -7,7 +7,6 @@ import { basename, delimiter, join } from "node:path"
 import { connect as connectTls } from "node:tls"
 import type { TestContext } from "vitest"
 import { defaultListener, type ListenerSettings } from "../../../src/config/Settings.ts"
-import { recordersOf } from "../../../src/manage/server/recorders.ts"
 import { describeEvent } from "../../../src/metrics/describeEvent.ts"
 import { runtime } from "../../../src/base/platform/runtimeName.ts"
 import { onlyIf } from "../../support/applicable.ts"
@@ -244,7 +243,7 @@ describe.skipIf(opensslMissing !== undefined)("a failed handshake names its caus
   it("health checks raise no alert, are no failures, and make one event", async (context) => {
     const { inner, port } = await start(context)
     const { counters, log } = inner.broker.services
-    const { refused } = recordersOf(inner.broker).troubles
+    const { refused } = inner.broker.recorders.troubles
     for (let count = 1; count <= 3; count++) {
       const socket = tlsClient(context, port).once("secureConnect", () => socket.end())
       await eventually("it is recorded", () => log.history.ofAddress("127.0.0.1")[0]?.times === count)

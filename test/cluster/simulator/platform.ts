@@ -71,9 +71,9 @@ const replacements: Record<string, (source: string) => string> = {
       if (simulated.isCrowded) this.clients = Infinity
       return holds.call(this, goOn, simulated.isCrowded ? 26 : peers, now)
     }`,
-  "app/Broker.ts": (source) =>
+  "app/start/makeRunningNode.ts": (source) =>
     `import { simulated } from ${JSON.stringify(import.meta.path)}; ${
-      source.replace("started = broker", "$&; yield* simulated.host(broker)")
+      source.replace("joined.started.set(broker)", "$&; yield* simulated.host(broker)")
     }`,
   // Names of one letter keep the trace short.
   "config/sections/node.ts": (source) => source.replace("value.length <= 255", "value.length === 1 || $&"),

@@ -1,6 +1,5 @@
 // Alerts as EMQX's alarms, under `$SYS` and in message rules.
 import { expect, it, onTestFinished } from "vitest"
-import { monitorOf } from "../../../src/manage/health/AlertMonitor.ts"
 import { isAlarmSource } from "../../../src/features/messageRules/sources.ts"
 import { fieldsOf } from "../../../src/features/messageRules/sql/fields.ts"
 import { defect } from "../../../src/metrics/generalAlerts.ts"
@@ -16,7 +15,7 @@ const start = async (toml: string, filter: string) => {
   await watcher.subscribe(filter, 0)
   /** Skips the alerts of the machine, such as a disk that is nearly full. */
   const next = async () => {
-    monitorOf(node.broker).round()
+    node.broker.monitor.round()
     for (;;) {
       const { payload, topic } = await watcher.receive("publish")
       const alarm = JSON.parse(payload.toString())

@@ -4,9 +4,10 @@ import { readdirSync } from "node:fs"
 import { join } from "node:path"
 import { alertChecks } from "../../../src/manage/health/alertChecks.ts"
 import { alertDeclarations, alertKinds } from "../../../src/manage/health/alertKinds.ts"
-import { isAlertKind } from "../../../src/metrics/AlertKind.ts"
+import { type AlertKind, isAlertKind } from "../../../src/metrics/AlertKind.ts"
 import { channelFailing, heartbeatFailing, mailRefused } from "../../../src/features/alerts/channels/alerts.ts"
 import { projectRoot } from "../../support/brokerCommand.ts"
+import { features } from "../../../src/app/features.ts"
 
 const kinds = alertDeclarations.filter(isAlertKind)
 
@@ -32,9 +33,20 @@ it("alertKinds.ts lists each file of declarations", async () => {
   }
 })
 
-it("a kind that a check finds has one check, and no other kind has one", () => {
+it("a kind that a check finds has one check, and no other kind has one", async () => {
+  const ofFeatures: Array<AlertKind> = []
+  for (const file of readdirSync(join(projectRoot, "src/features"), { recursive: true, encoding: "utf8" })) {
+    if (!file.endsWith("/checks.ts")) continue
+    const { checks, makeChecks } = await import(join(projectRoot, "src/features", file))
+    ofFeatures.push(...(checks ?? makeChecks()).flatMap((check) => check.kinds))
+  }
   // The channels and the heartbeat report their own state.
-  const checked = [...alertChecks.flatMap((check) => check.kinds), channelFailing, heartbeatFailing, mailRefused]
+  ofFeatures.push(heartbeatFailing)
+  const endedWhileOff = features.flatMap(({ extensions = [] }) => extensions).flatMap(({ whileOff }) =>
+    whileOff?.ends ?? []
+  )
+  assert.sameMembers(endedWhileOff, ofFeatures)
+  const checked = [...alertChecks.flatMap((check) => check.kinds), ...ofFeatures, channelFailing, mailRefused]
   assert.sameMembers(
     checked.map(({ name }) => name),
     kinds.filter(({ ends }) => ends === "check").map(({ name }) => name)

@@ -2,7 +2,6 @@
 import { connect } from "node:tls"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { maxRefused } from "../../../src/manage/clients/Lockouts.ts"
-import { recordersOf } from "../../../src/manage/server/recorders.ts"
 import { skip } from "./channels/Inbox.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
@@ -280,5 +279,5 @@ it("keeps a bounded number of refused clients", async () => {
   for (const at of numbers(maxRefused + 100)) {
     history.recordByAddress(`c${at}`, lan, { event: "refused", peer: `${lan}:1`, blame: "broker" })
   }
-  expect(recordersOf(broker).troubles.lockouts.lockedOut(broker.services.scheduler.now)).toHaveLength(maxRefused)
+  expect(broker.recorders.troubles.lockouts.lockedOut(broker.services.scheduler.now)).toHaveLength(maxRefused)
 })

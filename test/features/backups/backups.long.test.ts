@@ -19,6 +19,7 @@ import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { canMount, SmallDisk } from "../../support/SmallDisk.ts"
 import { publishMany } from "../../product/state/publishMany.ts"
+import { ScheduledBackups } from "../../../src/features/backups/schedule/BackupStatus.ts"
 
 const mebibyte = 1024 * 1024
 
@@ -147,8 +148,8 @@ describe("a store on a read-only file system", onlyIf(canMount), () => {
 describe("scheduled backups", () => {
   const backupsIn = (directory: string) =>
     fs.existsSync(directory) ? fs.readdirSync(directory).filter((name) => name.endsWith("Z.sqlite")).sort() : []
-  const lastAt = (node: DurableBroker) => node.broker.backupStatus()?.lastAt
-  const failure = (node: DurableBroker) => node.broker.backupStatus()?.failure?.reason
+  const lastAt = (node: DurableBroker) => node.broker.extensions.get(ScheduledBackups)?.status()?.lastAt
+  const failure = (node: DurableBroker) => node.broker.extensions.get(ScheduledBackups)?.status()?.failure?.reason
   const reload = (node: DurableBroker, backup: Partial<Settings["backup"]>) => {
     const settings = node.broker.currentSettings
     return Effect.runPromise(node.broker.reload({ ...settings, backup: { ...settings.backup, ...backup } }))
@@ -275,9 +276,12 @@ describe("scheduled backups", () => {
     const { currentSettings: settings, services: { log } } = node.broker
     disk.keepFull()
     await Effect.runPromise(node.broker.reload({ ...settings, backup: { ...settings.backup, directory } }))
-    await eventually("the failure", () => node.broker.backupStatus()?.failure?.reason.includes("ENOSPC") === true)
+    await eventually(
+      "the failure",
+      () => node.broker.extensions.get(ScheduledBackups)?.status()?.failure?.reason.includes("ENOSPC") === true
+    )
     disk.free()
-    await eventually("its end", () => node.broker.backupStatus()?.failure === undefined)
+    await eventually("its end", () => node.broker.extensions.get(ScheduledBackups)?.status()?.failure === undefined)
     expect(fs.readFileSync(path.join(disk.directory, "backups.json"), "utf8")).toContain(backupsIn(directory)[0])
     expect(log.alerts.active.map(({ kind }) => kind.name)).not.toContain("upkeep_failed")
   })

@@ -5,6 +5,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/features/bridges/settings/bridges.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 it("a bridge that is stopped during a handshake closes its socket", async () => {
   const sockets: Array<Socket> = []
@@ -23,7 +24,7 @@ it("a bridge that is stopped during a handshake closes its socket", async () => 
   }))
   try {
     await eventually("the bridge has dialled", () => sockets.length === 1)
-    inner.broker.bridges.current?.order("cloud", "stopped")
+    inner.broker.extensions.get(BridgesService)?.order("cloud", "stopped")
     await eventually("its socket is closed", () => sockets.every(({ destroyed }) => destroyed))
   } finally {
     await inner.stop()

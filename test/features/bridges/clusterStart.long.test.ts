@@ -3,6 +3,7 @@ import { it } from "@effect/vitest"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/features/bridges/settings/bridges.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 it("all nodes of a cluster become ready if they start at once, and one of them runs the bridge", async () => {
   const far = await new DurableBroker().start()
@@ -12,7 +13,8 @@ it("all nodes of a cluster become ready if they start at once, and one of them r
   const cluster = new BrokerCluster((settings) => ({ ...settings, bridges: [bridge] }))
   try {
     const nodes = await cluster.start("a", "b", "c")
-    const states = () => nodes.map(({ broker }) => broker.bridges.current?.list()[0]?.connections[0]?.state).sort()
+    const states = () =>
+      nodes.map(({ broker }) => broker.extensions.get(BridgesService)?.list()[0]?.connections[0]?.state).sort()
     await until("one connected bridge", () => states().join() === "connected,elsewhere,elsewhere")
   } finally {
     await cluster.stop()

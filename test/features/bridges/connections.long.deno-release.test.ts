@@ -13,6 +13,7 @@ import { check, nothing } from "../../cluster/History.ts"
 import { Publisher, Subscriber } from "../../product/crash/clients.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 const topic = (given: Partial<BridgeTopic>): BridgeTopic => ({
   ...bridgeTopicDefaults,
@@ -63,7 +64,7 @@ class Bridged {
   }
 
   order(order: "started" | "stopped"): void {
-    assert.isTrue(this.here.broker.bridges.current?.order("far", order))
+    assert.isTrue(this.here.broker.extensions.get(BridgesService)?.order("far", order))
   }
 
   async publish(count: number): Promise<void> {
@@ -72,7 +73,7 @@ class Bridged {
   }
 
   get statuses() {
-    return this.here.broker.bridges.current?.list()[0]?.connections ?? []
+    return this.here.broker.extensions.get(BridgesService)?.list()[0]?.connections ?? []
   }
 
   connected(count: number): Promise<void> {
@@ -151,7 +152,10 @@ describe("a bridge with several connections", () => {
     assert.isTrue(await bridged.subscriber.seen(Array.from({ length: 10 }, (_, count) => `r:${count}`), 20_000))
     await bridged.publish(1)
     await bridged.whole()
-    assert.strictEqual(bridged.here.broker.bridges.current?.list()[0]?.messagesOut, 10 + bridged.publishers.length)
+    assert.strictEqual(
+      bridged.here.broker.extensions.get(BridgesService)?.list()[0]?.messagesOut,
+      10 + bridged.publishers.length
+    )
   })
 
   it.each(["reload", "restart"] as const)(

@@ -3,6 +3,7 @@ import { afterEach, assert, describe, it } from "@effect/vitest"
 import { BridgedBrokers, type Link, payloadsOf, publishesOf } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
 import type { TestClient } from "../../support/TestClient.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 let net: BridgedBrokers
 afterEach(() => net.stop())
@@ -84,7 +85,7 @@ describe("bridges in a circle", () => {
     await net.settle()
     const counts = await Promise.all(subscribers.map(async (subscriber) => (await payloadsOf(subscriber)).length))
     assert.deepStrictEqual(counts, [1, 1, 1, 0])
-    assert.strictEqual(net.at(2).broker.bridges.current?.list()[0]?.dropped.loop, 1)
+    assert.strictEqual(net.at(2).broker.extensions.get(BridgesService)?.list()[0]?.dropped.loop, 1)
     const fetching = { from: 0, to: 3, topics: into, more }
     await net.connect([fetching])
     const hiveMq = await net.at(3).connect(5)

@@ -5,6 +5,7 @@ import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
 import { bridgeSettings, payloadsOf } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 let cluster: BrokerCluster | undefined
 let remote: InnerBroker | undefined
@@ -24,12 +25,12 @@ describe("two bridges of a cluster", () => {
     assert.isDefined(one)
     assert.isDefined(two)
     const runs = (index: number, name: string) =>
-      nodes[index]?.broker.bridges.current?.list().some((bridge) =>
+      nodes[index]?.broker.extensions.get(BridgesService)?.list().some((bridge) =>
         bridge.name === name && bridge.connections.every(({ state }) => state === "connected")
       ) === true
     for (const [index, bridges] of [[one], [two], [one, two]].entries()) {
       const broker = nodes[index]?.broker ?? assert.fail("no node")
-      await Effect.runPromise(broker.bridges.apply({ ...broker.services.settings, bridges }))
+      await Effect.runPromise(broker.extensions.of(BridgesService).apply({ ...broker.services.settings, bridges }))
       if (index === 0) await eventually("the first bridge is connected", () => runs(0, "one"))
       if (index === 1) await eventually("the second bridge is connected", () => runs(1, "two"))
     }

@@ -6,6 +6,7 @@ import { BridgedBrokers, payloadsOf, publishesOf } from "../../support/bridgedBr
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
 import { TestClient } from "../../support/TestClient.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 const topics = [{ qos: 1, direction: "both" }] as const
 
@@ -69,7 +70,7 @@ describe.skipIf(mosquittoMissing !== undefined)("bridges in a circle with Mosqui
       await net.start(1, [{ from: 0, to, topics, more: { protocol: "3.1.1" } }])
       const { broker, connect, lines } = net.at(0)
       await eventually("Mosquitto is connected", () => broker.sessions.get("back")?.connected === true)
-      const dropped = () => broker.bridges.current?.list()[0]?.dropped.loop ?? 0
+      const dropped = () => broker.extensions.get(BridgesService)?.list()[0]?.dropped.loop ?? 0
       const subscriber = await connect(5)
       await subscriber.subscribe("#", 0)
       const publisher = await connect(5)

@@ -10,6 +10,7 @@ import { bytes } from "../../support/bytes.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { Link } from "./support/Link.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 const firstByte = { connack: 0x20, subscribe: 0x82, unsubscribe: 0xa2 }
 
@@ -39,7 +40,9 @@ const start = async (prepare: (link: Link) => void = () => {}) => {
     link,
     remote,
     change: (filter: string) =>
-      Effect.runPromise(here.broker.bridges.apply({ ...here.broker.services.settings, bridges: bridges(filter) })),
+      Effect.runPromise(
+        here.broker.extensions.of(BridgesService).apply({ ...here.broker.services.settings, bridges: bridges(filter) })
+      ),
     /** Returns the filters at the remote when a message has crossed connection number `n` and was acknowledged. */
     filtersAfter: async (n: number) => {
       await eventually(`connection ${n}`, () => count("bridge connected") >= n)

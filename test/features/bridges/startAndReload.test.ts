@@ -8,6 +8,7 @@ import { withPlugins } from "../plugins/support.ts"
 import { bridgeSettings } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
+import { MessageRulesService } from "../../../src/features/messageRules/MessageRulesService.ts"
 
 const rule = { ...messageRuleDefaults, name: "r", sql: `SELECT payload FROM "t"` }
 
@@ -21,11 +22,14 @@ it("a reload raises queue_messages of a bridge and of a rule", async () => {
   })
   const inner = await startInnerBroker((settings) => limited(settings, 5))
   try {
-    const { messageRules, services, sessions } = inner.broker
+    const { extensions, services, sessions } = inner.broker
     await Effect.runPromise(inner.broker.reload(limited(services.settings, 50)))
     const client = await inner.connect(5)
     for (let n = 0; n < 30; n++) await client.publish("t", "x", { qos: 1 })
-    assert.deepEqual([sessions.get("bridge:b")?.pending, messageRules.current?.list()[0]?.stored], [30, 30])
+    assert.deepEqual([sessions.get("bridge:b")?.pending, extensions.get(MessageRulesService)?.list()[0]?.stored], [
+      30,
+      30
+    ])
   } finally {
     await inner.stop()
   }
@@ -53,7 +57,7 @@ for (const moment of ["start", "reload"]) {
         const { currentSettings: settings } = broker
         const next = withAll({ ...settings, plugins: { ...settings.plugins, directory } })
         if (moment === "reload") await Effect.runPromise(broker.reload(next))
-        await eventually("the rule has it", () => broker.messageRules.current?.list()[0]?.matched === 1)
+        await eventually("the rule has it", () => broker.extensions.get(MessageRulesService)?.list()[0]?.matched === 1)
       })
     } finally {
       await remote.stop()

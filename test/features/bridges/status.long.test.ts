@@ -13,6 +13,7 @@ import type { Settings } from "../../../src/config/Settings.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 const bridge = (given: Partial<BridgeSettings>): BridgeSettings => ({
   ...bridgeDefaults,
@@ -30,9 +31,9 @@ const withBridge = (given: Partial<BridgeSettings>) => (settings: Settings): Set
 })
 
 /** The status, with the age of messages on disk. */
-const statusOf = async ({ broker: { bridges } }: Pick<InnerBroker, "broker">): Promise<BridgeStatus> => {
-  await Effect.runPromise(bridges.current?.readWaiting ?? Effect.void)
-  const status = bridges.current?.list()[0]
+const statusOf = async ({ broker: { extensions } }: Pick<InnerBroker, "broker">): Promise<BridgeStatus> => {
+  await Effect.runPromise(extensions.get(BridgesService)?.readWaiting ?? Effect.void)
+  const status = extensions.get(BridgesService)?.list()[0]
   if (status === undefined) throw new Error("the broker has no bridge")
   return status
 }
@@ -157,7 +158,7 @@ describe("the status of a bridge", () => {
       const present = await broker.connect(5)
       await present.subscribe("$SYS/broker/connection/#")
       await present.receive("publish", { ...state, payload: "0", retain: true })
-      broker.broker.bridges.current?.order("cloud", "started")
+      broker.broker.extensions.get(BridgesService)?.order("cloud", "started")
       await present.receive("publish", { ...state, payload: "1" })
       const later = await broker.connect(5)
       await later.subscribe("$SYS/broker/connection/#")
@@ -180,7 +181,7 @@ describe("the status of a bridge", () => {
       register().make(made)
       // It connects to nobody.
       register().order(madeBridgeName(made), "stopped")
-      await Effect.runPromise(broker.broker.bridges.renew)
+      await Effect.runPromise(broker.broker.extensions.of(BridgesService).renew)
       const publish = async () => {
         const client = await broker.connect(5, { clientId: "sensor" })
         for (let n = 0; n < 4; n++) await client.publish("a", "x", { qos: 1 })
@@ -193,8 +194,8 @@ describe("the status of a bridge", () => {
       await eventually("drops after the restart", async () => (await statusOf(broker)).dropped.queue_full === 4)
       assert.strictEqual((await connectionOf(broker)).queuedMessages, 3)
       register().unmake(madeBridgeName(made))
-      await Effect.runPromise(broker.broker.bridges.renew)
-      assert.deepStrictEqual(broker.broker.bridges.current?.list(), [])
+      await Effect.runPromise(broker.broker.extensions.of(BridgesService).renew)
+      assert.deepStrictEqual(broker.broker.extensions.get(BridgesService)?.list(), [])
     } finally {
       await broker.stop()
     }

@@ -8,6 +8,7 @@ import { BridgedBrokers, bridgeSettings, payloadsOf } from "../../support/bridge
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 const renaming = [{ localPrefix: "old/", remotePrefix: "new/" }]
 
@@ -35,7 +36,7 @@ it("says in its state and in the log that this cannot work with MQTT 5", async (
   const advice = `write protocol = "3.1.1"`
   await eventually(
     "the failure",
-    () => broker.bridges.current?.list()[0]?.connections[0]?.failure.includes(advice) === true
+    () => broker.extensions.get(BridgesService)?.list()[0]?.connections[0]?.failure.includes(advice) === true
   )
   expect(lines.filter((line) => line.startsWith("bridge not connected")).at(-1)).toContain("its own broker")
   expect(lines.filter((line) => line.startsWith("bridge connected"))).toEqual([])

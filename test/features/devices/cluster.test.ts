@@ -4,12 +4,13 @@ import { expect, it, onTestFinished } from "vitest"
 import { leave } from "../alerts/logins.ts"
 import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
+import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
 
 const start = async (...names) => {
   const cluster = new BrokerCluster(withHttp)
   onTestFinished(() => cluster.stop())
   const holders = (clientId) =>
-    [...cluster.nodes.values()].filter(({ broker }) => broker.devices.find(clientId)).map(({ name }) => name).join()
+    [...cluster.nodes.values()].filter(({ broker }) => devicesOn(broker).find(clientId)).map(({ name }) => name).join()
   const isOnlyOn = (name, clientId = "meter") => until(`only ${name} has ${clientId}`, () => holders(clientId) === name)
   return { cluster, isOnlyOn, nodes: await cluster.start(...names) }
 }
@@ -24,7 +25,7 @@ it("a device that moves is listed once, with its first time and its last message
   const { isOnlyOn, nodes: [a, b, c] } = await start("a", "b", "c")
   const api = new ApiClient(c.broker)
   await visit(a)
-  const { firstSeenAt } = a.broker.devices.find("meter")
+  const { firstSeenAt } = devicesOn(a.broker).find("meter")
   await b.connect(5, { clientId: "meter" })
   await isOnlyOn("b")
   await api.call("PUT", "/api/v1/devices/meter", { body: { display_name: "Boiler" } })
@@ -46,7 +47,7 @@ it("a named device moves to the node of its first connection, and a refusal find
   await visit(b)
   await isOnlyOn("b")
   a.broker.services.log.history.recordByAddress("meter", "", { event: "refused", peer: "127.0.0.1:1", reason: "no" })
-  await until("it is refused", () => b.broker.devices.find("meter").isRefused)
+  await until("it is refused", () => devicesOn(b.broker).find("meter").isRefused)
 })
 
 it("the later connection wins after a split", async () => {
@@ -60,7 +61,7 @@ it("the later connection wins after a split", async () => {
   await heal()
   await isOnlyOn("a", "to-a")
   await isOnlyOn("b", "to-b")
-  expect(b.broker.devices.find("to-b").record(0)).toMatchObject({ topic: "new", is_established: true })
+  expect(devicesOn(b.broker).find("to-b").record(0)).toMatchObject({ topic: "new", is_established: true })
 })
 
 it("a leave moves the devices, also the connected ones", async () => {
@@ -69,5 +70,5 @@ it("a leave moves the devices, also the connected ones", async () => {
   expect(await Effect.runPromise(a.broker.clusteredNode.leave([]))).toEqual([])
   await isOnlyOn("b")
   await cluster.kill("b")
-  expect((await cluster.startOne("b")).broker.devices.find("meter").isOnline).toBe(false)
+  expect(devicesOn((await cluster.startOne("b")).broker).find("meter").isOnline).toBe(false)
 })

@@ -3,9 +3,7 @@ import { Effect } from "effect"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { requestHttpSocket } from "../../../src/broker/http/requestHttpSocket.ts"
-import { monitorOf } from "../../../src/manage/health/AlertMonitor.ts"
 import { deviceRow } from "../../../src/features/devices/deviceRow.ts"
-import { recordersOf } from "../../../src/manage/server/recorders.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import { deviceRecordKind } from "../../../src/store/StoredState.ts"
 import { addUser, behindProxy, connectFrom, leave, login, refusedFrom, withUsers } from "../alerts/logins.ts"
@@ -17,6 +15,7 @@ import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
+import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
 
 const minute = 60_000
 const day = 24 * 60 * minute
@@ -35,7 +34,7 @@ const label = (inner, clientId, body) =>
   adminCall(inner, "PUT", `/api/v1/devices/${encodeURIComponent(clientId)}`, body)
 const visit = async (inner, clientId, address = lan) => leave(inner, await connectFrom(inner, address, { clientId }))
 const rowOf = (broker, clientId) => {
-  const device = broker.devices.find(clientId)
+  const device = devicesOn(broker).find(clientId)
   return device && deviceRow(broker, device)
 }
 
@@ -44,7 +43,7 @@ const pass = async ({ broker }, millis) => {
   const { journal, scheduler } = broker.services
   jumpClock(broker, millis)
   scheduler.refresh()
-  monitorOf(broker).round()
+  broker.monitor.round()
   for (let quiet = 0; quiet < 20; quiet = scheduler.busy || journal.underWay.records.length > 0 ? 0 : quiet + 1) {
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -182,7 +181,7 @@ describe("the list", () => {
     await eventually("one has expired", async () => (await ids(inner)).join() === "back,named,twice")
     await pass(inner, 30 * day)
     await eventually("two have expired", async () => (await ids(inner)).join() === "back,named")
-    expect(inner.broker.devices.size).toBe(2)
+    expect(devicesOn(inner.broker).size).toBe(2)
   })
 })
 
@@ -212,11 +211,11 @@ describe("the store", () => {
     const node = await durable()
     await leave(node, await node.connect(5, { clientId: "once" }))
     await node.connect(5, { clientId: "connected" })
-    const { connectedAt } = node.broker.devices.find("once")
+    const { connectedAt } = devicesOn(node.broker).find("once")
     await node.restart()
-    expect(node.broker.devices.find("once").connectedAt).toBe(connectedAt)
+    expect(devicesOn(node.broker).find("once").connectedAt).toBe(connectedAt)
     expect(rowOf(node.broker, "connected")).toMatchObject({ state: "offline" })
-    const { lockouts } = recordersOf(node.broker).troubles
+    const { lockouts } = node.broker.recorders.troubles
     for (const clientId of ["once", "unknown"]) {
       for (const at of [1, 2, 3]) lockouts.onRefused(clientId, "127.0.0.1", { event: "refused" }, at)
     }

@@ -8,13 +8,13 @@ import { setTimeout as delay } from "node:timers/promises"
 import { expect, it, onTestFinished } from "vitest"
 import type { Broker } from "../../../src/app/Broker.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
-import { monitorOf } from "../../../src/manage/health/AlertMonitor.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
+import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
 
 interface Node {
   readonly broker: Broker
@@ -47,7 +47,7 @@ const change = ({ broker }: Node, own: Partial<Settings["home_assistant"]>, othe
 /** A look at the alerts begins a round. */
 const pass = async (seconds: number, ...nodes: ReadonlyArray<Node>) => {
   for (const { broker } of nodes) jumpClock(broker, seconds * 1000)
-  for (const { broker } of nodes) await Effect.runPromise(monitorOf(broker).look)
+  for (const { broker } of nodes) await Effect.runPromise(broker.monitor.look)
   await delay(30)
 }
 
@@ -104,7 +104,7 @@ it("shows health, alerts, clients and a device that goes missing and returns", a
   const before = home.state().alerts.count
 
   await pump.disconnect()
-  await eventually("it is offline", () => node.broker.devices.find("pump-1")?.isOnline === false)
+  await eventually("it is offline", () => devicesOn(node.broker).find("pump-1")?.isOnline === false)
   await pass(61, node)
   await until([node], "the alert", () => home.sensors() === "Well OFF" && home.state().alerts.count > before)
   expect(home.state()).toMatchObject({ health: "degraded", missing: { count: 1, details: { devices: ["Well"] } } })

@@ -10,6 +10,7 @@ import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { sinkDefaults } from "../../support/sinkDefaults.ts"
 import { withService } from "./withService.ts"
+import { MessageRulesService } from "../../../src/features/messageRules/MessageRulesService.ts"
 
 const resultOf = (id: number, clientId: string, text = "") => ({
   id: `${id}`,
@@ -99,7 +100,7 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
         sinks: [{ ...sinkDefaults, ...times, name: "s", type: "http", url }]
       })).start()
       onTestFinished(() => at.stop())
-      const rules = at.broker.messageRules.current
+      const rules = at.broker.extensions.get(MessageRulesService)
       const isBalanced = () =>
         rules?.list().every(({ dropped, matched, deadLetters, stored, written }) =>
           matched === Object.values(dropped).reduce((sum, count) => sum + count, written + deadLetters + stored)

@@ -5,6 +5,7 @@ import { inProcess, withPlugins } from "../plugins/support.ts"
 import { eventually } from "../../support/eventually.ts"
 import { withRulesFor } from "./sinks/withSink.ts"
 import { withService } from "./withService.ts"
+import { MessageRulesService } from "../../../src/features/messageRules/MessageRulesService.ts"
 
 const rule = { name: "each", sql: `FOREACH payload AS n DO n AS n FROM "t"`, template: "${n}" }
 const numbers = (from: number, count: number) => Array.from({ length: count }, (_, index) => from + index)
@@ -48,7 +49,7 @@ describe("a message with thousands of results", () => {
       await client.subscribe("out")
       await (await at.connect(5)).publish("t", "[]", { qos: 1 })
       assert.strictEqual((await client.receive("publish")).payload.toString(), "1")
-      assert.strictEqual(at.broker.messageRules.current?.list()[0]?.matched, 3_000)
+      assert.strictEqual(at.broker.extensions.get(MessageRulesService)?.list()[0]?.matched, 3_000)
     }))
 
   it("keeps its place among the messages of a publisher that leaves at once", () =>

@@ -10,6 +10,7 @@ import { eventually } from "../../support/eventually.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { sinkDefaults } from "../../support/sinkDefaults.ts"
+import { MessageRulesService } from "../../../src/features/messageRules/MessageRulesService.ts"
 
 const messages = 600
 const outageMillis = 3 * 24 * 3_600_000
@@ -51,13 +52,16 @@ describe.skipIf(missingPostgres !== undefined)("a rule that writes to PostgreSQL
       await publish(messages / 3, messages * 2 / 3)
       // The outage lasts for three days.
       jumpClock(broker.broker, outageMillis)
-      const oldest = () => broker.broker.messageRules.current?.list()[0]?.oldestMillis ?? 0
+      const oldest = () => broker.broker.extensions.get(MessageRulesService)?.list()[0]?.oldestMillis ?? 0
       await eventually("the results are three days old", () => oldest() >= outageMillis)
       await broker.crash()
       server.resume()
       await publish(messages * 2 / 3, messages)
       const count = () => Number(server.query("SELECT count(DISTINCT (client, n)) FROM public.t"))
-      await eventually("no result waits", () => broker.broker.messageRules.current?.list()[0]?.stored === 0)
+      await eventually(
+        "no result waits",
+        () => broker.broker.extensions.get(MessageRulesService)?.list()[0]?.stored === 0
+      )
       await eventually("all messages are in the table", () => count() === messages * 3)
       // The first copy of each message counts. Copies may follow.
       const wrong = server.query(

@@ -9,9 +9,7 @@ import {
   type MessageRuleSettings
 } from "../../../src/features/messageRules/settings/messageRules.ts"
 import type { SinkSettings } from "../../../src/features/messageRules/settings/sinks.ts"
-import type { LazyExtension } from "../../../src/manage/feature/Extension.ts"
-import { deadLetterKind } from "../../../src/features/messageRules/DeadLetters.ts"
-import { RuleSession } from "../../../src/features/messageRules/RuleSession.ts"
+import { RuleSession } from "../../../src/broker/session/rules/RuleSession.ts"
 import type { RuleStatus } from "../../../src/features/messageRules/RuleStatus.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 import { sinkDefaults } from "../../support/sinkDefaults.ts"
@@ -20,6 +18,9 @@ import { BridgedBrokers, bridgeSettings } from "../../support/bridgedBrokers.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { withService } from "./withService.ts"
+import type { LazyExtension } from "../../../src/manage/feature/LazyExtension.ts"
+import { deadLetterKind } from "../../../src/store/StoredState.ts"
+import { MessageRulesService } from "../../../src/features/messageRules/MessageRulesService.ts"
 
 const rule = (given: Partial<MessageRuleSettings>): MessageRuleSettings => ({
   ...messageRuleDefaults,
@@ -51,7 +52,7 @@ const linesOf = (broker: DurableBroker): ReadonlyArray<unknown> => {
 }
 
 const statusOf = ({ broker }: Pick<DurableBroker, "broker">): RuleStatus => {
-  const [status] = broker.messageRules.current?.list() ?? []
+  const [status] = broker.extensions.get(MessageRulesService)?.list() ?? []
   if (status === undefined) throw new Error("there is no rule")
   return status
 }
@@ -89,7 +90,7 @@ describe("a message rule", () => {
         "the ninth result is dead-lettered",
         () => statusOf(at).deadLetters === 1 && statusOf(at).stored === 0
       )
-      assert.strictEqual(at.broker.messageRules.current?.discard("r"), 1)
+      assert.strictEqual(at.broker.extensions.get(MessageRulesService)?.discard("r"), 1)
       assert.deepInclude(statusOf(at), { matched: 9, written: 8, deadLetters: 0, dropped: { discarded: 1 } })
       await client.expectNothing()
     }))
@@ -208,8 +209,10 @@ describe("a message rule", () => {
       const other = await broker.connect(5)
       await other.publish("t/a", `{"n": 2}`, { qos: 1 })
       assert.strictEqual(session?.pending, 1)
-      const { messageRules, services: { settings } } = broker.broker
-      await Effect.runPromise(messageRules.apply({ ...settings, message_rules: [rule({ sink: "f" })], sinks: [file] }))
+      const { extensions, services: { settings } } = broker.broker
+      await Effect.runPromise(
+        extensions.of(MessageRulesService).apply({ ...settings, message_rules: [rule({ sink: "f" })], sinks: [file] })
+      )
       await other.publish("t/a", `{"n": 3}`, { qos: 1 })
       await eventually("the rule is back", () => statusOf(broker).written === 2)
       assert.sameDeepMembers([...linesOf(broker)], [{ n: 1 }, { n: 3 }])
@@ -224,13 +227,15 @@ describe("a message rule", () => {
       const client = await at.connect(5)
       for (let n = 1; n <= 20; n++) await client.publish("t/a", JSON.stringify({ n }), { qos: 1 })
       await eventually("20 results wait", () => statusOf(at).state === "troubled" && statusOf(at).stored === 20)
-      const { messageRules, services: { settings } } = at.broker
+      const { extensions, services: { settings } } = at.broker
       const apply = (sink: SinkSettings, template = "") =>
-        errorsOf(messageRules.apply({
-          ...settings,
-          message_rules: [rule({ sink: "f", keep: false, template })],
-          sinks: [sink]
-        }))
+        errorsOf(
+          extensions.of(MessageRulesService).apply({
+            ...settings,
+            message_rules: [rule({ sink: "f", keep: false, template })],
+            sinks: [sink]
+          })
+        )
       assert.deepEqual(await apply(blocked), [])
       assert.deepInclude(statusOf(at), { state: "troubled", stored: 20 })
       assert.lengthOf(await apply(file, "${"), 0)
@@ -288,14 +293,16 @@ describe("a message rule", () => {
     try {
       const topics = [{ filter: "t/#", direction: "in" }] as const
       await brokers.start(2, [{ from: 0, to: 1, topics }])
-      const { messageRules, services: { settings } } = brokers.at(0).broker
-      const errors = await errorsOf(messageRules.apply({
-        ...settings,
-        bridges: [bridgeSettings("link0", `mqtt://127.0.0.1:${brokers.ports[1]}`, topics)],
-        message_rules: ["link0", "none"].map((name) =>
-          rule({ name, publishTopic: "out", sql: `SELECT payload FROM "$bridges/mqtt:${name}"` })
-        )
-      }))
+      const { extensions, services: { settings } } = brokers.at(0).broker
+      const errors = await errorsOf(
+        extensions.of(MessageRulesService).apply({
+          ...settings,
+          bridges: [bridgeSettings("link0", `mqtt://127.0.0.1:${brokers.ports[1]}`, topics)],
+          message_rules: ["link0", "none"].map((name) =>
+            rule({ name, publishTopic: "out", sql: `SELECT payload FROM "$bridges/mqtt:${name}"` })
+          )
+        })
+      )
       assert.deepEqual(errors, ["message_rules.none.sql: there is no table [bridges.none] with incoming topics"])
       const [near, far] = [await brokers.at(0).connect(5), await brokers.at(1).connect(5)]
       await near.subscribe("out", 0)
@@ -342,7 +349,7 @@ describe("a message rule", () => {
         assert.deepEqual(taken, l.map((n) => `m n=${n}`).filter((line) => line !== bad))
         await at.restart()
         bad = ""
-        assert.strictEqual(at.broker.messageRules.current?.retry("r"), 1)
+        assert.strictEqual(at.broker.extensions.get(MessageRulesService)?.retry("r"), 1)
         await eventually("it is written", () => taken.includes("m n=37"))
       })
     })

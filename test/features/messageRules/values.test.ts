@@ -15,6 +15,7 @@ import { run } from "../../cli/EmqttdProcess.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startHttpBroker } from "../../support/httpBroker.ts"
 import { sinkDefaults } from "../../support/sinkDefaults.ts"
+import { MessageRulesService } from "../../../src/features/messageRules/MessageRulesService.ts"
 
 const frame = Buffer.from([1, 3, 2, 0, 0xfa, 0xb8])
 const ann = { username: "ann", password: Buffer.from("secret") }
@@ -68,7 +69,8 @@ describe("a new message", () => {
     })
     await at.client.publish("t", frame, { qos: 1 })
     await at.client.publish("u", String.raw`{"s":"\ud800"}`, { qos: 1 })
-    const reasons = () => ["a", "b"].flatMap((name) => at.broker.messageRules.current?.deadLetters.of(name) ?? [])
+    const reasons = () =>
+      ["a", "b"].flatMap((name) => at.broker.extensions.get(MessageRulesService)?.deadLetters.of(name) ?? [])
     await eventually("both are dead-lettered", () => reasons().length === 2)
     assert.match(reasons().map(({ reason }) => reason).join(), /is not UTF-8.*surrogate pair/)
   })
@@ -89,7 +91,10 @@ describe("a rule", () => {
   it("shows all digits of a refused result", async (context) => {
     const at = await start(context, { sql: `SELECT payload.id AS n, payload.no AS no FROM "t"`, publishTopic: "${no}" })
     await at.client.publish("t", `{"id":1811234567890123457}`, { qos: 1 })
-    await eventually("it is dead-lettered", () => at.broker.messageRules.current?.deadLetters.count("r") === 1)
+    await eventually(
+      "it is dead-lettered",
+      () => at.broker.extensions.get(MessageRulesService)?.deadLetters.count("r") === 1
+    )
     const exact = /"result":\s*\{\s*"n":\s*1811234567890123457,/
     assert.match(await at.get("/api/v1/message-rules/r/set-aside"), exact)
     assert.match(await at.ctl("refused", "r", "--json"), exact)

@@ -14,6 +14,7 @@ import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import type { PacketOf, TestClient } from "../../support/TestClient.ts"
 import { type PluginBroker, type PluginSetup, withPlugins } from "./support.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 /** Adds the number of the call and of its batch to each payload. A microtask runs only after a whole batch. */
 const numbering = (...topics: ReadonlyArray<string>): string => `
@@ -207,13 +208,13 @@ describe("a bridge beside a plugin in a thread", () => {
       const address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
       const more = { localStatusTopic: "t/status", clientId: "bridge" }
       const bridges = [bridgeSettings("peer", address, [{ filter: "t/1", direction: "in" }], more)]
-      await Effect.runPromise(broker.bridges.apply({ ...broker.services.settings, bridges }))
+      await Effect.runPromise(broker.extensions.of(BridgesService).apply({ ...broker.services.settings, bridges }))
       await delivered("0 1/1", "1 2/2")
       await eventually("the bridge has subscribed", () => remote.session("bridge").subscriptions !== null)
       const publisher = await remote.connect(5)
       publisher.send(publish("a"), publish("b"))
       await delivered("a 3/3", "b 4/3")
-      assert.strictEqual(broker.bridges.current?.list()[0]?.messagesIn, 2)
+      assert.strictEqual(broker.extensions.get(BridgesService)?.list()[0]?.messagesIn, 2)
     }).finally(remote.stop)
   })
 })

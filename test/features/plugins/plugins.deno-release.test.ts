@@ -6,6 +6,7 @@ import { readdirSync, rmSync } from "node:fs"
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import { inProcess, withPlugins } from "./support.ts"
+import { PluginsService } from "../../../src/features/plugins/PluginsService.ts"
 
 const gate = `
 type Reading = { humidity: number }
@@ -208,7 +209,7 @@ describe("the directory of plugins", () => {
       client.send({ cmd: "publish", topic: "t/1", payload: "", qos: 0, dup: false, retain: false })
       await client.receive("publish", { payload: "seen" })
 
-      const plugins = at.broker.plugins.current ?? assert.fail("no plugins")
+      const plugins = at.broker.extensions.get(PluginsService) ?? assert.fail("no plugins")
       assert.strictEqual((await Effect.runPromise(Effect.flip(plugins.load("a")))).message, error)
     }))
 
@@ -243,7 +244,7 @@ describe("the directory of plugins", () => {
       publisher.send({ cmd: "publish", topic: "t", payload: "", qos: 1, messageId: 1, dup: false, retain: false })
       subscriber.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "t", qos: 1 }] })
       await eventually("the first plugin has both", () => waiting.length === 2)
-      await Effect.runPromise(at.broker.plugins.current?.load("b") ?? Effect.die("no plugins"))
+      await Effect.runPromise(at.broker.extensions.get(PluginsService)?.load("b") ?? Effect.die("no plugins"))
       for (const goOn of waiting) goOn()
       await publisher.receive("puback", { reasonCode: 0x83 })
       assert.deepStrictEqual([...(await subscriber.receive("suback")).granted], [0x87])
@@ -252,7 +253,7 @@ describe("the directory of plugins", () => {
 
   it("a plugin can be unloaded and loaded", () =>
     withPlugins({ files: { "a.js": dangerous } }, async (at) => {
-      const plugins = at.broker.plugins.current ?? assert.fail("no plugins")
+      const plugins = at.broker.extensions.get(PluginsService) ?? assert.fail("no plugins")
       assert.isTrue(await Effect.runPromise(plugins.unload("a")))
       assert.strictEqual(at.status("a").state, "unloaded")
       assert.isNull(at.broker.services.publish.hooks.messages)

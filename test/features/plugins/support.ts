@@ -6,6 +6,7 @@ import type { Settings } from "../../../src/config/Settings.ts"
 import type { PluginStatus } from "../../../src/features/plugins/PluginStatus.ts"
 import type { PluginSettings, PluginsSettings } from "../../../src/features/plugins/settings/plugins.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
+import { PluginsService } from "../../../src/features/plugins/PluginsService.ts"
 
 export interface PluginBroker extends InnerBroker {
   readonly directory: string
@@ -40,7 +41,7 @@ export const withPlugins = async (
       })
     )
     const status = (name: string): PluginStatus => {
-      const found = inner.broker.plugins.current?.list().find((one) => one.name === name)
+      const found = inner.broker.extensions.get(PluginsService)?.list().find((one) => one.name === name)
       if (found === undefined) throw new Error(`no plugin ${name}`)
       return found
     }

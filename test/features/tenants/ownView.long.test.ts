@@ -15,7 +15,6 @@ import { keyOf, storedKey } from "../../../src/access/keys/ApiKey.ts"
 import { sso } from "../../../src/features/sso/settings/sso.ts"
 import { ctlPrincipal, CurrentPrincipal, inTenant } from "../../../src/manage/Principal.ts"
 import { maxAuditEntries } from "../../../src/manage/support/api.ts"
-import { auditLogOf } from "../../../src/manage/support/AuditLog.ts"
 import { runInProcess } from "../../cli/runInProcess.ts"
 import { begin, logIn, send, tryLogin } from "../../support/browserLogin.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -166,7 +165,7 @@ describe("the principal of a tenant", () => {
     const before = (await asOperator("GET /log/audit")).entries
     const add = () =>
       Effect.provideService(
-        auditLogOf(broker.broker).add("key acme/admin", "a", {}),
+        broker.broker.auditLog.add("key acme/admin", "a", {}),
         CurrentPrincipal,
         inTenant(ctlPrincipal, "acme@1")
       )

@@ -4,7 +4,7 @@ import { globSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { sessionIdOf } from "../../../src/config/sessionIds.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
-import { recordKinds } from "../../../src/manage/recordKinds.ts"
+import { recordKinds } from "../../../src/app/recordKinds.ts"
 import { recordsOfTenants } from "../../../src/manage/removal/recordsOfTenants.ts"
 import { recordPolicies, statePolicies } from "./removalPolicies.ts"
 import { isLoss } from "../../../src/metrics/Alerts.ts"
@@ -29,6 +29,7 @@ import {
   withNodes
 } from "./removalSupport.ts"
 import { loginOf, password } from "./support.ts"
+import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
 
 await import("../../../src/manage/server/webHandler.ts")
 
@@ -188,7 +189,8 @@ describe("the removal of a tenant", () => {
     assert.isTrue(again.broker.builtIn.clientCertificates.isRevoked(certificate))
     assert.deepStrictEqual([lossesOf(again), again.broker.services.bans.list.size], [[], 1])
     assert.deepStrictEqual(await preview(again, "acme"), {})
-    const { builtIn, devices, services, sessions } = again.broker
+    const { builtIn, services, sessions } = again.broker
+    const devices = devicesOn(again.broker)
     const sizes = [
       builtIn.users,
       builtIn.keys,
@@ -432,7 +434,8 @@ describe("the removal of a user with its data", () => {
     await client.publish("$delayed/1000/x", "new", { qos: 1 })
     await client.disconnect()
     await heal()
-    const { devices, services: { delayed, removals }, sessions } = b.broker
+    const { services: { delayed, removals }, sessions } = b.broker
+    const devices = devicesOn(b.broker)
     await until("b has purged", () => sessions.ofClient("old") === undefined && removals.unfinished.length === 0)
     assert.deepStrictEqual([sessions.size, delayed.size], [1, 1])
     assert.deepStrictEqual([...devices.all()].flatMap((one) => one?.clientId ?? []), ["new"])

@@ -6,9 +6,7 @@ import { join } from "node:path"
 import { randomUUID } from "node:crypto"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
-import { monitorOf } from "../../../src/manage/health/AlertMonitor.ts"
 import { UsageCalendar } from "../../../src/features/tenants/usage/UsageCalendar.ts"
-import { usageLogOf } from "../../../src/features/tenants/usage/UsageLog.ts"
 import { EmqttdProcess, run } from "../../cli/EmqttdProcess.ts"
 import { BrokerCluster, until, withoutWait } from "../../cluster/BrokerCluster.ts"
 import { adminCall, socketCall } from "../../support/adminCall.ts"
@@ -19,6 +17,7 @@ import { basic, startHttpBroker } from "../../support/httpBroker.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import { addTenant, loginOf } from "./support.ts"
+import { UsageLogService } from "../../../src/features/tenants/usage/UsageLogService.ts"
 
 const dayMillis = 86_400_000
 
@@ -43,7 +42,7 @@ const atNoon = () => {
     offset += millis
     jumpClock(broker, millis)
     broker.services.scheduler.refresh()
-    monitorOf(broker).round()
+    broker.monitor.round()
   }
 }
 
@@ -220,15 +219,17 @@ describe("the usage of tenants", () => {
     const whole = await usageOf(a)
     expect(whole).toMatchObject({ complete: true, usage: [sums] })
 
-    for (const record of await Effect.runPromise(usageLogOf(back.broker).read(whole.usage[0].day))) {
-      usageLogOf(a.broker).put(record)
+    for (
+      const record of await Effect.runPromise(back.broker.extensions.get(UsageLogService).read(whole.usage[0].day))
+    ) {
+      a.broker.extensions.get(UsageLogService).put(record)
     }
     expect(await usageOf(a)).toEqual(whole)
     await (await back.connect(5, as("acme", "3"))).publish("t", "x", { qos: 1 })
     expect(await Effect.runPromise(back.broker.clusteredNode.leave([]))).toEqual([])
     await until("b has left", () => a.broker.clusteredNode.otherNodes.members().length === 0)
     expect(await usageOf(a)).toMatchObject({ complete: true, usage: [{ ...sums, connects: 3, messages_in: 3 }] })
-    expect(await Effect.runPromise(usageLogOf(back.broker).days())).toEqual([])
+    expect(await Effect.runPromise(back.broker.extensions.get(UsageLogService).days())).toEqual([])
   })
 
   it("survives a stop and a change of workers, and ctl exports it", async () => {

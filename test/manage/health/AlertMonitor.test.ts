@@ -4,7 +4,6 @@ import { Effect, Exit, Scope } from "effect"
 import { onTestFinished } from "vitest"
 import type { AlertCheck } from "../../../src/manage/health/AlertCheck.ts"
 import { AlertMonitor } from "../../../src/manage/health/AlertMonitor.ts"
-import type { ManagedNode } from "../../../src/manage/server/ManagedNode.ts"
 import type { AlertKind, Severity } from "../../../src/metrics/AlertKind.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
@@ -38,11 +37,12 @@ const startMonitor = async (...checks: ReadonlyArray<AlertCheck>) => {
   const scheduler = new Scheduler(() => now)
   const wheel = new TimerWheel<Timed>(100, 4096, now)
   const [log, counters] = [new EventLog(() => {}, () => now, 0), new Counters()]
-  const node = { isClosing: false, services: { counters, log, scheduler, wheel } }
-  const monitor = new AlertMonitor(node as unknown as ManagedNode)
+  const node = { isClosing: false, extensions: { uncheckedKinds: [] }, services: { counters, log, scheduler, wheel } }
+  const monitor = new AlertMonitor(node)
+  monitor.add(node, checks)
   const scope = Scope.makeUnsafe()
   onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
-  await Effect.runPromise(Scope.provide(monitor.start(checks), scope))
+  await Effect.runPromise(Scope.provide(monitor.start(), scope))
   /** Lets the seconds pass, and waits for the scans that they begin. */
   const pass = async (seconds: number, eachSecond = () => {}) => {
     for (let left = seconds; left > 0; left--) {

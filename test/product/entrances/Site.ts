@@ -16,6 +16,7 @@ import { type HttpBroker, startHttpBroker } from "../../support/httpBroker.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import { type ConnectOptions, TestClient } from "../../support/TestClient.ts"
+import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 export interface Setup {
   /** `directory` has the files. */
@@ -132,11 +133,13 @@ export class Site {
   async withBridge<A>(make: (name: string, address: string) => BridgeSettings, run: () => Promise<A>): Promise<A> {
     const { broker } = this.at
     const bridge = make(`b${++this.bridges}`, `mqtt://127.0.0.1:${this.remote.broker.addresses[0]?.port}`)
-    await Effect.runPromise(broker.bridges.apply({ ...broker.currentSettings, bridges: [{ ...bridge, user: "ann" }] }))
+    await Effect.runPromise(
+      broker.extensions.of(BridgesService).apply({ ...broker.currentSettings, bridges: [{ ...bridge, user: "ann" }] })
+    )
     try {
       return await run()
     } finally {
-      await Effect.runPromise(broker.bridges.apply(broker.currentSettings))
+      await Effect.runPromise(broker.extensions.of(BridgesService).apply(broker.currentSettings))
     }
   }
 

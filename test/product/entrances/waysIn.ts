@@ -11,6 +11,7 @@ import type { HttpBroker } from "../../support/httpBroker.ts"
 import { awaitResponses, type Connect, overDashboard, overListener } from "./clients.ts"
 import { type Attempt, type Entrance, prefixed, repeat, type Way } from "./Entrance.ts"
 import { ann, inject, type Site } from "./Site.ts"
+import { MessageRulesService } from "../../../src/features/messageRules/MessageRulesService.ts"
 
 const observed = (send: (site: Site, attempt: Attempt) => Promise<void>): Way => async (site, attempt) => {
   await send(site, attempt)
@@ -109,7 +110,7 @@ const order = ({ at }: Site, to: string, { text, times, topic }: Attempt): Promi
 
 const ofRule: Way = observed(async (site, attempt) => {
   const decided = () => {
-    const rule = site.at.broker.messageRules.current?.list().find(({ name }) => name === "maker")
+    const rule = site.at.broker.extensions.get(MessageRulesService)?.list().find(({ name }) => name === "maker")
     return (rule?.written ?? 0) + (rule?.deadLetters ?? 0)
   }
   const before = decided()

@@ -11,7 +11,7 @@ import { NewerContent } from "../../../src/app/store/NewerContent.ts"
 import { importNode } from "../../../src/cli/store/jobs.ts"
 import { prepareJoin } from "../../../src/cli/store/prepareJoin.ts"
 import { removeSecrets } from "../../../src/features/backups/removeSecrets.ts"
-import { recordKinds } from "../../../src/manage/recordKinds.ts"
+import { recordKinds } from "../../../src/app/recordKinds.ts"
 import type { RecordRow } from "../../../src/store/Engine.ts"
 import type { RecordKind } from "../../../src/store/RecordKind.ts"
 import { openSqliteReader } from "../../../src/store/sqlite/openReader.ts"
@@ -21,6 +21,7 @@ import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "../../cluster/BrokerCluster.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { sampleOf } from "./samples.ts"
+import { redactionOf } from "../../../src/features/backups/Redaction.ts"
 
 let cluster: BrokerCluster
 let next: { readonly isAlone?: boolean; readonly dataDir?: string } = {}
@@ -162,7 +163,7 @@ it("an export and a backup without secrets have all kinds, and the export counts
   await Effect.runPromise(importNode(settings, lines.map((line) => JSON.stringify(line)), () => {}))
   assert.deepStrictEqual(heldBy(await start("b", { isAlone: true, dataDir })), namesOf(recordKinds))
 
-  removeSecrets(file, () => {})
+  await removeSecrets(file, redactionOf(recordKinds), () => {})
   const kept = recordKinds.filter(({ backup, codec, name }) => {
     const { key, value } = sampleOf({ name })
     return backup === "whole" || backup.withoutSecrets(codec.decode(key, value)) !== null

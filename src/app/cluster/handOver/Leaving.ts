@@ -8,46 +8,69 @@ import {
   leavingReason,
   type RestoredNode
 } from "../../../manage/cluster/ClusteredNode.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 import { callerIsTold, nothingIsLost } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../base/otp/until.ts"
 import type { SessionServices } from "../../../broker/session/SessionServices.ts"
-import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
+import type { HandOver, HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
-import { alertHandOver } from "../../../features/alerts/alertHandOver.ts"
 import { auditHandOver } from "./auditHandOver.ts"
-import { usageHandOver } from "../../../features/tenants/usage/usageHandOver.ts"
+import type { Extensions } from "../../../manage/feature/Extensions.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const maxRounds = 10
 
 /** Returns undefined during the start. Other nodes can send requests before it is over. */
-export type StartedBroker = () => ManagedNode | undefined
+export type StartedBroker = () =>
+  | Parts<"auditLog" | "currentSettings" | "listeners" | "nodeSettings" | "services">
+  | undefined
 
 type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
+
+interface LeavingNeeds {
+  readonly services: Services
+  readonly handOvers: Partial<HandOvers>
+  readonly extensions: Extensions
+  readonly started: StartedBroker
+}
+
+/** Joins two hand-overs of one kind. */
+const inTurn = (first: HandOver | undefined, next: HandOver): HandOver =>
+  first === undefined ? next : {
+    isOptional: first.isOptional === true && next.isOptional === true,
+    held: () => first.held() + next.held(),
+    obstacle: (receivers) => first.obstacle?.(receivers) ?? next.obstacle?.(receivers),
+    move: (receivers) => Effect.andThen(first.move(receivers), () => next.move(receivers))
+  }
 
 export class Leaving {
   /** The state that the last leave has not moved. */
   leftovers: ReadonlyArray<HeldState> = []
-  /** The kinds move in the order of their keys. */
-  private readonly handOvers: HandOvers
+  private readonly ofCore: Partial<HandOvers>
   private readonly failures = new Map<StateKind, string>()
   private readonly node: RestoredNode
   private readonly services: Services
   private readonly started: StartedBroker
   private readonly moveAuditLog: ReturnType<typeof auditHandOver>
-  private readonly moveAlerts: ReturnType<typeof alertHandOver>
-  private readonly moveUsage: ReturnType<typeof usageHandOver>
+  private readonly extensions: Extensions
 
-  constructor(node: RestoredNode, services: Services, handOvers: HandOvers, started: StartedBroker) {
+  constructor(node: RestoredNode, { extensions, handOvers, services, started }: LeavingNeeds) {
     this.node = node
     this.services = services
-    this.handOvers = handOvers
+    this.ofCore = handOvers
+    this.extensions = extensions
     this.started = started
     this.moveAuditLog = auditHandOver(node, started)
-    this.moveAlerts = alertHandOver(node, services)
-    this.moveUsage = usageHandOver(node, started)
+  }
+
+  /** The kinds move in this order. */
+  private get handOvers(): ReadonlyMap<StateKind, HandOver> {
+    const all = new Map<StateKind, HandOver>()
+    for (const some of [this.ofCore, ...this.extensions.hooks.flatMap(({ handOvers }) => handOvers ?? [])]) {
+      for (const [kind, next] of Record.toEntries(some as HandOvers)) all.set(kind, inTurn(all.get(kind), next))
+    }
+    return all
   }
 
   /** Lists what this node holds. A kind has a reason if it is known that it cannot move. */
@@ -55,7 +78,7 @@ export class Leaving {
     const receivers = () => this.receivers(options)
     const unfit = this.candidates(options).map((name) => `${name} ${this.whyUnfit(name)}`).join(", ")
     const noReceiver = receivers().length > 0 ? undefined : unfit || "no other member stays"
-    return Record.toEntries(this.handOvers).map(([kind, handOver]) => {
+    return Array.from(this.handOvers, ([kind, handOver]) => {
       const count = handOver.held()
       const isFree = count === 0 || handOver.isOptional === true
       return { kind, count, reason: isFree ? undefined : noReceiver ?? handOver.obstacle?.(receivers) }
@@ -64,7 +87,9 @@ export class Leaving {
 
   /** Lists the kinds that have not moved, each with a reason. */
   held(options: LeaveOptions): ReadonlyArray<HeldState> {
-    const held = this.plan(options).filter(({ count, kind }) => count > 0 && this.handOvers[kind].isOptional !== true)
+    const held = this.plan(options).filter(({ count, kind }) =>
+      count > 0 && this.handOvers.get(kind)?.isOptional !== true
+    )
     return held.map(({ count, kind, reason }) => ({
       kind,
       count,
@@ -108,9 +133,9 @@ export class Leaving {
       for (let round = 1;; round++) {
         const stuck = yield* this.moveAll(options)
         yield* reconciler.backup.handOver(() => this.receivers(options))
-        yield* this.moveUsage(() => this.receivers(options))
-        // The moves can lose messages too.
-        yield* this.moveAlerts(() => this.receivers(options))
+        for (const hooks of this.extensions.hooks.toReversed()) {
+          yield* hooks.afterHandOvers?.(() => this.receivers(options)) ?? Effect.void
+        }
         const isStuck = (kind: StateKind) => round === maxRounds || stuck.has(kind)
         if (yield* inClusterTurn(this.node.takeover, () => this.conclude(options, isStuck))) break
       }
@@ -125,7 +150,7 @@ export class Leaving {
   private readonly moveAll = Effect.fnUntraced(function* (this: Leaving, options: LeaveOptions) {
     const stuck = new Set<StateKind>()
     this.failures.clear()
-    for (const [kind, handOver] of Record.toEntries(this.handOvers)) {
+    for (const [kind, handOver] of this.handOvers) {
       if (kind === "sessions") yield* this.disconnectClients
       const before = handOver.held()
       const note = ({ message }: { readonly message: string }) => Effect.sync(() => this.failures.set(kind, message))

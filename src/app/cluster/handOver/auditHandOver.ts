@@ -4,8 +4,8 @@ import { Effect } from "effect"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
-import { auditLogOf, type KeyedEntries } from "../../../manage/support/AuditLog.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { KeyedEntries } from "../../../manage/support/AuditLog.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { giveToFirst } from "../../../manage/cluster/giveToFirst.ts"
 
@@ -13,13 +13,16 @@ import { giveToFirst } from "../../../manage/cluster/giveToFirst.ts"
 const auditEntries = requestKind<KeyedEntries, boolean>("audit entries")
 
 /** Call this before the first link is up. */
-export const auditHandOver = ({ requests }: RestoredNode, started: () => ManagedNode | undefined) => {
+export const auditHandOver = (
+  { requests }: RestoredNode,
+  started: () => Parts<"auditLog" | "services"> | undefined
+) => {
   requests.serve(auditEntries, (entries) => {
     const broker = started()
     if (broker === undefined) throw new Error("the node is starting")
     const { journal } = broker.services
     return Effect.runPromise(
-      auditLogOf(broker).put(entries).pipe(
+      broker.auditLog.put(entries).pipe(
         Effect.andThen(() => awaitBatch(journal, journal.barrier())),
         Effect.as(true)
       )
@@ -32,7 +35,7 @@ export const auditHandOver = ({ requests }: RestoredNode, started: () => Managed
       const warn = (reason: string) =>
         broker.services.log.warning("cluster: audit log not handed over", { reason }, clusterTrouble)
       return Effect.gen(function* () {
-        const audit = auditLogOf(broker)
+        const audit = broker.auditLog
         const entries = yield* audit.list()
         if (entries.length === 0) return
         yield* giveToFirst(receivers, (peer) => requests.ask(auditEntries, peer, entries))

@@ -1,17 +1,15 @@
 // The hand-overs of the kinds of state that are queues. Clients, bridges and message rules keep theirs in sessions.
 import { Effect } from "effect"
 import { isAfter, nowhere, type Position } from "../../../cluster/forward/Entry.ts"
-import { BodyReader, BodyWriter } from "../../../cluster/frameBody.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import type { SessionKind } from "../../../config/sessionIds.ts"
 import { lacksTable } from "../../../config/uniformSettings.ts"
-import type { PreparedNode, RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { until, untilNone } from "../../../base/otp/until.ts"
 import type { Session } from "../../../broker/session/Session.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import type { HandOver, Receivers } from "../../../store/StoredState.ts"
-import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { Core } from "../../startCore.ts"
 import { handOverBridges } from "../bridgesOfCluster.ts"
 import type { StartedBroker } from "./Leaving.ts"
@@ -28,7 +26,6 @@ const nameOf = ({ clientId }: Session): string => clientId.split(":")[1] ?? ""
 export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core, started: StartedBroker) => {
   const { introductions, links, routes: { forwarder, otherMembers }, takeover } = node
   const { counters, groups, log, settings: { cluster: { takeoverTimeoutMillis } } } = services
-  const deadLetters = deadLetterHandOver(node, services.journal, started)
   const deletions = peerDeletions(node, services.journal)
   const moving = () => Number(sessions.claiming.size > 0) + takeover.moving + takeover.departures.relaying
   const ofKind = (kind: SessionKind) => [...sessions.ofBridgesAndRules()].filter((one) => one.kind === kind)
@@ -90,7 +87,7 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
       })
     },
     rule_queues: {
-      held: () => pendingIn(stored("rule")) + deadLetters.held(),
+      held: () => pendingIn(stored("rule")),
       obstacle: withoutReader("rule"),
       move: Effect.fnUntraced(function* (receivers) {
         yield* untilNone(() => pendingIn(ofKind("rule")), sinkMillis)
@@ -99,7 +96,6 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
         yield* offerToReaders(stored("rule"), receivers)
         // Each message rule opens a new session. It needs that if the leave fails and clients publish here again.
         yield* untilNone(() => Math.max(0, before - running()), sinkMillis)
-        yield* deadLetters.move(receivers)
       })
     },
     group_queues: {
@@ -162,48 +158,6 @@ const peerDeletions = ({ lifecycle, links, requests, routes: { forwarder } }: Re
       const peers = due().join(", ")
       if (peers === "") return
       return yield* Effect.fail({ message: `${peers} could repeat messages after a crash; check the store there` })
-    })
-  }
-}
-
-/** The response is true when the record is committed, and false if the member does not take it. */
-const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Array }, boolean>("dead letter", {
-  request: {
-    write: ({ key, value }) => new BodyWriter().text(key).data(value).written(),
-    read: (bytes) => {
-      const reader = new BodyReader(bytes)
-      return { key: reader.text(), value: reader.data() }
-    }
-  }
-})
-
-/**
- * Moves the dead letters of message rules to another member. They keep their keys, so a repetition changes nothing.
- */
-const deadLetterHandOver = (node: PreparedNode, journal: Journal, started: StartedBroker): HandOver => {
-  const letters = () => started()?.messageRules.current?.deadLetters
-  const receive = Effect.fnUntraced(function* (key: string, value: Uint8Array) {
-    // Dead letters outlast their message rule or Kafka source, so this node may have neither.
-    const broker = started()
-    if (broker !== undefined) yield* broker.messageRules.load
-    return node.lifecycle.state === "member" && letters()?.receive(key, value) === true &&
-      (yield* Effect.isSuccess(awaitBatch(journal, journal.barrier())))
-  })
-  node.requests.serve(deadLetter, ({ key, value }) => Effect.runPromise(receive(key, value)))
-  const held = () => letters()?.size ?? 0
-  return {
-    held,
-    move: Effect.fnUntraced(function* (receivers) {
-      for (const receiver of receivers()) {
-        for (const record of letters()?.records() ?? []) {
-          const result = yield* Effect.promise(() => node.requests.ask(deadLetter, receiver, record))
-          if (!("response" in result && result.response)) break
-          letters()?.remove(record.rule, record.id)
-        }
-      }
-      if (held() > 0) {
-        return yield* Effect.fail({ message: "no member takes the refused results; retry or discard them" })
-      }
     })
   }
 }

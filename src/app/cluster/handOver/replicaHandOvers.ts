@@ -1,22 +1,20 @@
 // The hand-overs of the kinds of state that all nodes share. Replication moves them, so a hand-over only verifies that
 // one receiver has committed each entry.
 import { Effect } from "effect"
-import { loginKind } from "../../../access/accounts/Logins.ts"
-import { personLoginKind } from "../../../features/sso/PersonLogins.ts"
 import type { Peer } from "../../../cluster/Bus.ts"
 import type { Replica } from "../../../cluster/replicas/Replica.ts"
 import { bucketCount, type Timestamp, winsOver } from "../../../cluster/replicas/Timestamps.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
-import { silenceKind } from "../../../manage/health/Silence.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { revisionKindName } from "../../../manage/config/stored/Revisions.ts"
-import { deviceLabelKind } from "../../../features/devices/DeviceLabel.ts"
 import { untilNone } from "../../../base/otp/until.ts"
 import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { StartedBroker } from "./Leaving.ts"
+import { recordKinds } from "../../recordKinds.ts"
+import type { RecordKind } from "../../../store/RecordKind.ts"
 
 type AnyReplica = Pick<Replica<unknown>, "requestTimestamps" | "timestampListeners" | "timestamps">
 type Entry = readonly [key: string, timestamp: Timestamp & { readonly deleted: boolean }]
@@ -105,13 +103,9 @@ export const replicaHandOvers = (
     retained: handOverOf(retained, () => true),
     // A member may keep a revision that this node has deleted.
     settings: handOverOf(records, ([key, { deleted }]) => isSetting(key) && !deleted),
-    // Logins, silences and labels are no reason to stay.
-    access: handOverOf(
-      records,
-      ([key]) =>
-        !isSetting(key) &&
-        ![loginKind, personLoginKind, silenceKind, deviceLabelKind].some(({ name }) => key.startsWith(name))
-    ),
-    labels: handOverOf(records, ([key]) => key.startsWith(deviceLabelKind.name))
+    access: handOverOf(records, ([key]) => !isSetting(key) && !expendable.some(({ name }) => key.startsWith(name))),
+    handOverOfRecords: ({ name }: Pick<RecordKind, "name">) => handOverOf(records, ([key]) => key.startsWith(name))
   }
 }
+
+const expendable = recordKinds.filter(({ isExpendable }) => isExpendable)

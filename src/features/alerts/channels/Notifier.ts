@@ -6,7 +6,7 @@ import { Cause, Effect, Equal, Exit, FiberSet, Latch, Scope } from "effect"
 import { createHash } from "node:crypto"
 import type { Settings } from "../../../config/Settings.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
-import { type Extension, type ExtensionHost, failIfAny } from "../../../manage/feature/Extension.ts"
+import { failIfAny } from "../../../manage/feature/Extension.ts"
 import { isAtLeast } from "../../../metrics/AlertKind.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import type { Alert, Finding } from "../../../metrics/Alerts.ts"
@@ -26,9 +26,11 @@ import type { RuleResults } from "./RuleResults.ts"
 import { type Attempt, type Rival, Sender } from "./Sender.ts"
 import { StoredLogs } from "./StoredLogs.ts"
 import type { NodeView } from "./viewRequest.ts"
+import type { Supervisor } from "../../../base/otp/Supervisor.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 
 /** The parts of a node that has started. */
-export interface StartedNode {
+interface StartedNode {
   /** A time of the broker's clock. */
   readonly startedAt: number
   readonly rowOf: (alert: Alert) => AlertRow
@@ -57,7 +59,7 @@ const wantedBy = ({ kinds, minSeverity, name }: ChannelSettings) => ({ kind, sev
   isAtLeast(severity, minSeverity) && (kinds.length === 0 || kinds.includes(kind)) &&
   (kind !== channelFailing.name || subject !== name)
 
-export class Notifier implements Extension {
+export class Notifier {
   /** The broker's clock. */
   clock: () => number
   private readonly services: ConnectionServices
@@ -70,21 +72,13 @@ export class Notifier implements Extension {
   private running: { readonly node: StartedNode; readonly own: OwnAlerts; readonly peers?: PeerViews } | undefined
   private isStopping = false
 
-  static readonly prepare = Effect.fnUntraced(function* (
-    host: ExtensionHost,
-    whenStarted: (take: (node: StartedNode) => void) => void
-  ) {
+  static readonly prepare = Effect.fnUntraced(function* (host: Parts<"engine" | "services">) {
     const made = new Notifier(host.services, yield* StoredLogs.load(host))
     yield* Effect.addFinalizer(() =>
       Effect.forEach(made.outlets.values(), ({ scope }) => Scope.close(scope, Exit.void))
     )
     // A broker that exits because of a failure has no shutdown.
     yield* Effect.addFinalizer(() => Effect.interruptible(made.stop))
-    const supervisor = yield* host.supervise("notifications")
-    whenStarted((node) => {
-      made.follow(node)
-      supervisor.startChild({ id: "notifier", kind: "worker", restart: "permanent", start: made.run })
-    })
     return made
   })
 
@@ -93,6 +87,11 @@ export class Notifier implements Extension {
     this.services = services
     this.settings = services.settings
     this.stored = stored
+  }
+
+  start(supervisor: Supervisor, node: StartedNode): void {
+    this.follow(node)
+    supervisor.startChild({ id: "notifier", kind: "worker", restart: "permanent", start: this.run })
   }
 
   /** A channel with an error keeps its former settings. Without such, it fails until a reload. */

@@ -1,12 +1,13 @@
 // Keeps the notification log of each channel as one record, as best effort: nothing waits for the store. Without the
 // record, a restart repeats the begins of the active alerts.
 import { Effect } from "effect"
-import type { ExtensionHost } from "../../../manage/feature/Extension.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { notificationLogKind } from "../../../store/StoredState.ts"
 import type { LogState, NotificationLog } from "./NotificationLog.ts"
+import { eachRecord } from "../../../store/eachRecord.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 
 type Logs = ReadonlyMap<string, { readonly sender: { readonly log: NotificationLog } }>
 
@@ -24,20 +25,22 @@ export class StoredLogs {
     this.journal = journal
   }
 
-  static readonly load = Effect.fnUntraced(function* ({ restore, services: { journal, log } }: ExtensionHost) {
-    const logs = new StoredLogs(journal)
-    const notRead = (reason: string) =>
-      Effect.sync(() => log.warning("the store does not say what the channels were told", { reason }, raisedBeside))
-    yield* restore(notificationLogKind, ({ key, value }) => {
-      const record = readRoundedJson(new TextDecoder().decode(value)) as (LogState & { format?: number }) | null
-      if (record?.format === format) logs.read.set(key, record)
-      logs.versions.set(key, 0)
-    }).pipe(
-      Effect.timeoutOrElse({ duration: readMillis, orElse: () => notRead("it does not respond") }),
-      Effect.catch(({ message }) => notRead(message))
-    )
-    return logs
-  })
+  static readonly load = Effect.fnUntraced(
+    function* ({ engine, services: { journal, log } }: Parts<"engine" | "services">) {
+      const logs = new StoredLogs(journal)
+      const notRead = (reason: string) =>
+        Effect.sync(() => log.warning("the store does not say what the channels were told", { reason }, raisedBeside))
+      yield* eachRecord(engine, notificationLogKind, ({ key, value }) => {
+        const record = readRoundedJson(new TextDecoder().decode(value)) as (LogState & { format?: number }) | null
+        if (record?.format === format) logs.read.set(key, record)
+        logs.versions.set(key, 0)
+      }).pipe(
+        Effect.timeoutOrElse({ duration: readMillis, orElse: () => notRead("it does not respond") }),
+        Effect.catch(({ message }) => notRead(message))
+      )
+      return logs
+    }
+  )
 
   restore(channel: string, log: NotificationLog, now: number): void {
     const state = this.read.get(channel)

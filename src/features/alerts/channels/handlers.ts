@@ -6,6 +6,7 @@ import type { ChannelStatus } from "./ChannelStatus.ts"
 import type { Handlers } from "../../../manage/server/Handlers.ts"
 import { dryRunChannel } from "./dryRun/handlers.ts"
 import type { ChannelsApi, ListedChannel } from "./api.ts"
+import { NotifierService } from "./NotifierService.ts"
 
 const targetOf = ({ chatId, to, topic, url }: ChannelSettings): string =>
   to.join(", ") || topic || chatId || shownSecretAddress(url)
@@ -32,7 +33,7 @@ const listed = (channel: ChannelSettings, status: ChannelStatus | undefined): Li
 export const handlers: Handlers<typeof ChannelsApi> = (node) => ({
   list: () =>
     Effect.sync(() => {
-      const statuses = new Map(node.notifier.current?.list().map((status) => [status.name, status]))
+      const statuses = new Map(node.extensions.get(NotifierService)?.list().map((status) => [status.name, status]))
       return { channels: node.currentSettings.channels.map((one) => listed(one, statuses.get(one.name))) }
     }),
   test: ({ params }) => dryRunChannel(node, params)

@@ -6,21 +6,23 @@ import * as fs from "node:fs/promises"
 import * as path from "node:path"
 import type { BackupSettings } from "../settings.ts"
 import { nodeOfWorker } from "../../../config/workerSettings.ts"
-import type { BackupStatus } from "../../../manage/server/ManagedNode.ts"
 import type { NoAlert } from "../../../metrics/AlertKind.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { backoffMillis } from "../../../base/std/backoff.ts"
 import { errorCode, errorMessage } from "../../../base/std/errors.ts"
-import { backupFailing } from "../../../store/alerts.ts"
 import { backUpInBackground } from "../copy/backUpInBackground.ts"
-import { type StoreFailure, storeFailure } from "../../../store/Engine.ts"
+import { type Engine, type StoreFailure, storeFailure } from "../../../store/Engine.ts"
 import { storeError } from "../../../store/sqlite/failures.ts"
 import { filesOf } from "../../../store/sqlite/SqliteEngine.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { findStores } from "../../../store/workers/workerStores.ts"
-import type { Foundation } from "../../../app/makeFoundation.ts"
-import type { DurableStore } from "../../../app/store/openStore.ts"
 import { BackupCatalog } from "./BackupCatalog.ts"
+import type { SteadyClock } from "../../../base/otp/SteadyClock.ts"
+import type { EventLog } from "../../../metrics/EventLog.ts"
+import type { Journal } from "../../../store/Journal.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import type { BackupStatus } from "./BackupStatus.ts"
+import { backupFailing } from "../alerts.ts"
 
 const firstRetryMillis = 60_000
 const maxRetryMillis = 3_600_000
@@ -53,8 +55,8 @@ const exists = (file: string) =>
 const remove = (file: string) => onFiles(() => fs.rm(file, { force: true }))
 
 export class BackupSchedule {
-  private readonly parts: Pick<Foundation, "clock" | "log" | "settings">
-  private readonly store: Pick<DurableStore, "engine" | "journal">
+  private readonly parts: { readonly clock: SteadyClock; readonly log: EventLog; readonly settings: Settings }
+  private readonly store: { readonly engine: Engine | undefined; readonly journal: Journal }
   private readonly catalog: BackupCatalog
   private failure: BackupStatus["failure"]
   /** Why the file of the catalog lacks a backup. */

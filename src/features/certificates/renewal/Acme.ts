@@ -32,7 +32,7 @@ import { type AcmeOrder, acmeOrderKind } from "../AcmeOrder.ts"
 import { awaitReplicas } from "../../../manage/cluster/awaitReplicas.ts"
 import { isOutOfCluster } from "../../../manage/cluster/ClusteredNode.ts"
 import { awaitDisk, notWritableBecause } from "../../../manage/server/Handlers.ts"
-import { type AcmeStatus, type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"
+import { nodeName } from "../../../manage/server/ManagedNode.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { replaceDataFile } from "../../../base/platform/dataFiles.ts"
 import { errorMessage, tryOr } from "../../../base/std/errors.ts"
@@ -50,6 +50,7 @@ import {
 } from "./Attempts.ts"
 import { OrderFailed, serveChallenges, thumbprintOf } from "./challenges.ts"
 import { RenewalSchedule } from "./RenewalSchedule.ts"
+import type { AcmeStatus, RenewingNode } from "./RenewalStatus.ts"
 
 interface PeerState {
   /** A digest of the certificate that the node wants. */
@@ -85,7 +86,7 @@ const digestOf = (acme: AcmeSettings): string =>
 const loadOrder = Effect.promise(() => import("./orderCertificate.ts"))
 
 export class Acme {
-  private readonly node: ManagedNode
+  private readonly node: RenewingNode
   private attempts: Attempts
   private changedAt = performance.now()
   private isOrdering = false
@@ -99,7 +100,7 @@ export class Acme {
   private readonly schedule: RenewalSchedule
   private inService: string | undefined
 
-  constructor(node: ManagedNode) {
+  constructor(node: RenewingNode) {
     this.node = node
     this.schedule = new RenewalSchedule(node.services.log, () => node.services.scheduler.clock.now())
     this.inService = nameInService(node.currentSettings.node)

@@ -16,11 +16,11 @@ import {
   renewedStem
 } from "../../../broker/listener/renewedCertificates.ts"
 import { notWritableBecause } from "../../../manage/server/Handlers.ts"
-import type { ManagedNode, RenewalFailure } from "../../../manage/server/ManagedNode.ts"
 import { InputError } from "../../../base/std/InputError.ts"
+import type { RenewalFailure, RenewingNode } from "./RenewalStatus.ts"
 
 /** Returns the certificates that are due and could not be renewed. */
-export const renewOwnCertificates = Effect.fnUntraced(function* (node: ManagedNode, now: number) {
+export const renewOwnCertificates = Effect.fnUntraced(function* (node: RenewingNode, now: number) {
   const { builtIn: { uploads }, services: { log } } = node
   const renew = (file: string, text: string): string | undefined => {
     const inUse = renewedCertificate(uploads.all(), text, now) ?? issuedOf({ name: file, text })

@@ -3,7 +3,6 @@ import { Effect } from "effect"
 import { loadavg } from "node:os"
 import { combinedStatus, type Counts, type JointStatus, type Status } from "../../../manage/node/api.ts"
 import { type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"
-import { recordersOf } from "../../../manage/server/recorders.ts"
 import { getOrInsert, sumOf } from "../../../base/std/collections.ts"
 import { RateMeter } from "../../../base/std/RateMeter.ts"
 import type { AskApi } from "./askApi.ts"
@@ -33,7 +32,7 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => {
     const { body: counters } = yield* ask<Counts>(asked.principal, "GET", `/counters${query}`)
     // Only valid node names get here. Any other name has already caused an error.
     const ratesAt = getOrInsert(rates, name, () => messageRates(status.uptime_seconds * 1_000))
-    const { families } = yield* Effect.promise(recordersOf(node).metrics.read)
+    const { families } = yield* Effect.promise(node.recorders.metrics.read)
     const topics = families.find((family) => family.name === "emqttd_topic_filters")?.samples[0]?.value ?? 0
     return Response.json({
       connections: status.sessions,

@@ -33,6 +33,7 @@ import {
 import type { ImportPlan, ImportRequest, NewDevice, OnboardingApi, PlannedRow, PlanRequest } from "./api.ts"
 import { batchesOf } from "./importFiles.ts"
 import { readDevices } from "./readDevices.ts"
+import { devicesOn } from "../DevicesService.ts"
 
 export const handlers: Handlers<typeof OnboardingApi> = (node) => ({
   plan: ({ payload }) => Effect.andThen(changedNothing, inTimeSlices(planImport(node, payload))),
@@ -64,7 +65,7 @@ const topicsError = (node: ManagedNode, { name, topics = [] }: NewDevice): strin
 const labelOf = (node: ManagedNode, device: NewDevice): DeviceLabel | undefined => {
   const { client_id, display_name, note, tags } = device
   const name = client_id ?? node.builtIn.users.find(device.name)?.clientId ?? device.name
-  const former = node.devices.labels.find(name)
+  const former = devicesOn(node).labels.find(name)
   if ((display_name ?? note ?? tags) === undefined) {
     const named = { name, display_name: device.name, tags: [], note: "" }
     return former === undefined && labelError(named) === undefined ? named : undefined
@@ -109,7 +110,7 @@ const grantsOf = (node: ManagedNode, devices: ReadonlyArray<NewDevice>): Readonl
 
 const obstaclesTo = (node: ManagedNode, batches: ReadonlyArray<ReadonlyArray<NewDevice>>): ReadonlyArray<string> => {
   const { rules, users } = node.builtIn
-  const { labels } = node.devices
+  const { labels } = devicesOn(node)
   const devices = batches.flat()
   const newUsers = devices.filter(({ name }) => users.find(name) === undefined).length
   const newRules = batches.reduce((sum, batch) => {
@@ -231,7 +232,7 @@ const importDevices = Effect.fnUntraced(function* (node: ManagedNode, { devices,
     const clientId = device.client_id ?? before?.clientId
     users.put({ ...before, ...login, superuser: before?.superuser ?? false, clientId })
     const label = labelOf(node, device)
-    if (label !== undefined) node.devices.name(label)
+    if (label !== undefined) devicesOn(node).name(label)
   }
   const added = users.size - usersBefore
   const counts = { added, updated: devices.length - added }

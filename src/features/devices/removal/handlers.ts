@@ -31,8 +31,10 @@ import { type ManagedNode, selectInSlices } from "../../../manage/server/Managed
 import { jsonOf, requestOf, whyRefused } from "../../../manage/server/OtherNodes.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import type { DeviceRemovalApi, DeviceTraces, RemovalItem, RemovalQuery, RemovalStep } from "./api.ts"
-import { namesIn, ownRules, planCredentials } from "./planCredentials.ts"
+import { namesIn, planCredentials } from "./planCredentials.ts"
 import { takeStep } from "./takeStep.ts"
+import { ownRules } from "../../../access/rules/ownRules.ts"
+import { devicesOn } from "../DevicesService.ts"
 
 export const handlers: Handlers<typeof DeviceRemovalApi> = (node) => ({
   // A removal outlasts the time limit of its request, so that it is complete and audited.
@@ -104,7 +106,7 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
   if (scope.isConfined && query.ban === "true") return yield* refuse("only the operator may ban a device")
   if (!isDryRun) yield* requireWritable(node)
   const { clientCertificates, rules, users } = node.builtIn
-  const { labels } = node.devices
+  const { labels } = devicesOn(node)
   const missing = new Map<string, Missing>()
   const everywhere = onAllNodes(node, scope, clientId, missing)
 

@@ -2,8 +2,6 @@
 // Any client can claim any client id. So credentials belong to a device because it has logged in with them. A name that
 // only equals the client id counts if the device has never logged in.
 import type { ClientCertificate } from "../../../access/certificates/ClientCertificates.ts"
-import type { Who } from "../../../access/rules/Rule.ts"
-import type { KeptRule, RuleTable } from "../../../access/rules/RuleDatabase.ts"
 import { authenticatorDeclarations } from "../../../config/sections/authentication.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { DeviceTraces, Login, RemovalItem } from "./api.ts"
@@ -136,39 +134,3 @@ const adviceFor = (type: string): string =>
     ? "The broker lets clients in without a password. Require a login for all clients."
     : declarations.get(type)?.howToRevoke ??
       `The broker cannot revoke a login of the back end "${type}". Delete the account there.`
-
-interface RuleOwner {
-  readonly clientId: string
-  readonly names: ReadonlyArray<string>
-  /** Only for the removal of a whole tenant. */
-  readonly tenants?: ReadonlyArray<string>
-  readonly isLockedOut: boolean
-}
-
-/**
- * Selects the stored access rules that name the device. `rest` is what stays of one that names others too.
- * Without its denials a device that can still log in would gain rights. So they go only if it `isLockedOut`.
- */
-export const ownRules = (
-  rules: ReadonlyArray<KeptRule>,
-  { clientId, isLockedOut, names, tenants = [] }: RuleOwner
-): ReadonlyArray<{ readonly number: number; readonly rest?: RuleTable }> => {
-  const isOwn = (who: Who): boolean => {
-    if (who._tag === "And") return who.all.some(isOwn)
-    if (who._tag === "Or") return who.any.length > 0 && who.any.every(isOwn)
-    if (who._tag === "Client") return who.clientId === clientId
-    if (who._tag === "Tenant") return tenants.includes(who.name)
-    if (who._tag === "User") return names.includes(who.name)
-    return who._tag === "CertificateName" && names.includes(who.commonName)
-  }
-  const ownOf = Object.entries({ client: [clientId], user: names, certificate_cn: names, tenant: tenants })
-  return rules.filter(({ rule }) => isLockedOut || rule.effect === "allow").flatMap(({ number, rule, table }) => {
-    if (isOwn(rule.who)) return { number }
-    const shortened = ownOf.flatMap(([key, own]) => {
-      const listed = table[key]
-      if (!Array.isArray(listed) || !own.some((name) => listed.includes(name))) return []
-      return [[key, listed.filter((name) => !own.includes(name))] as const]
-    })
-    return shortened.length === 0 ? [] : { number, rest: { ...table, ...Object.fromEntries(shortened) } }
-  })
-}

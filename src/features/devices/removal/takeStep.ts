@@ -8,11 +8,14 @@ import type { DelayedMessage } from "../../../broker/publish/delayed/DelayedMess
 import type { Session } from "../../../broker/session/Session.ts"
 import { disconnectClients } from "../../../manage/clients/handlers.ts"
 import type { Scope } from "../../../manage/Scope.ts"
-import { type ManagedNode, runInSlices } from "../../../manage/server/ManagedNode.ts"
+import { type ManagedNode, type Parts, runInSlices } from "../../../manage/server/ManagedNode.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import { askSession } from "../../../manage/sessions/handlers.ts"
 import type { Device } from "../Device.ts"
 import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
+import { devicesOn } from "../DevicesService.ts"
+
+type Needs = Parts<"extensions" | "listeners" | "services" | "sessions">
 
 /** A node names this many other devices for each name. */
 const maxOthers = 5
@@ -24,7 +27,7 @@ export const takeStep = Effect.fnUntraced(
     const traces = yield* runInSlices(node, () => findTraces(node, scope, clientId, step === "look" ? names : []))
     if (step === "look") return traces
     // This comes first, or the end of the connection would make a new entry.
-    if (step === "end") node.devices.forget(clientId)
+    if (step === "end") devicesOn(node).forget(clientId)
     const session = node.sessions.ofClient(clientId)
     if (session !== undefined) {
       yield* askSession<void>((respond) =>
@@ -65,13 +68,16 @@ export const endSession = (session: Session): void => {
 }
 
 /** Yields undefined for each message of another client. */
-function* delayedOf({ services: { delayed } }: ManagedNode, clientId: string): Iterable<DelayedMessage | undefined> {
+function* delayedOf(
+  { services: { delayed } }: Parts<"services">,
+  clientId: string
+): Iterable<DelayedMessage | undefined> {
   for (const one of atMost(delayed.size, delayed.values())) {
     yield clientKeyOf(one.publisher) === clientId ? one : undefined
   }
 }
 
-function* connectionsOf({ listeners }: ManagedNode): Iterable<Connection> {
+function* connectionsOf({ listeners }: Parts<"listeners">): Iterable<Connection> {
   for (const { connections } of listeners.open) yield* atMost(connections.size, connections)
 }
 
@@ -86,7 +92,7 @@ export const userOf = ({ connectedAt, origin }: Device): string | null | undefin
   connectedAt === 0 ? undefined : origin.slice(0, origin.indexOf("\0")) || null
 
 function* findTraces(
-  node: ManagedNode,
+  node: Needs,
   scope: Scope,
   clientId: string,
   names: ReadonlyArray<string>
@@ -116,7 +122,7 @@ function* findTraces(
       noteUse(clientKeyOf(session.clientId), session.userName)
       yield 1
     }
-    for (const device of node.devices.all()) {
+    for (const device of devicesOn(node).all()) {
       if (device !== undefined) noteUse(device.clientId, userOf(device))
       yield 1
     }
@@ -128,7 +134,7 @@ function* findTraces(
   }
   const found = node.sessions.ofClient(clientId)
   const session = found?.isFinished === false ? found : undefined
-  const entry = node.devices.find(clientId)
+  const entry = devicesOn(node).find(clientId)
   for (const user_name of [session?.userName, entry && userOf(entry)]) {
     if (user_name !== undefined) logins.push({ user_name })
   }

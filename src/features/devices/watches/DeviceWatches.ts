@@ -7,11 +7,14 @@ import { sessionIdOf, shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../base/otp/inSlices.ts"
 import type { Device } from "../Device.ts"
 import { type Devices, isDeviceId } from "../Devices.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 import { type Lateness, type Moment, timeText } from "./Lateness.ts"
 import type { DeviceAges } from "./peerRequests.ts"
 import { deviceSelector, isPattern } from "./selection.ts"
 import { maxStored } from "./StoredWatches.ts"
+import { devicesOn } from "../DevicesService.ts"
+
+type Needs = Parts<"extensions" | "services">
 
 /** What all nodes know of a device that may be late. */
 export interface Suspect {
@@ -30,13 +33,13 @@ export class DeviceWatches {
   expected: ReadonlyMap<string, number> = new Map()
   /** The first watched devices of the last scan. */
   sample: ReadonlyArray<string> = []
-  private readonly node: ManagedNode
+  private readonly node: Needs
   private readonly list: Devices
   private watches: ReadonlyArray<{ settings: WatchSettings; selects: ReturnType<typeof deviceSelector> }> = []
 
-  constructor(node: ManagedNode) {
+  constructor(node: Needs) {
     this.node = node
-    this.list = node.devices
+    this.list = devicesOn(node)
   }
 
   get isUsed(): boolean {

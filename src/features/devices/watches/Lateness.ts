@@ -5,9 +5,9 @@ import { shownClient } from "../../../config/sessionIds.ts"
 import type { AlertKind } from "../../../metrics/AlertKind.ts"
 import { type Finding, maxSubjects, otherSubjects } from "../../../metrics/Alerts.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 
-export const timeText = ({ services }: ManagedNode, at: number): string =>
+export const timeText = ({ services }: Parts<"services">, at: number): string =>
   `${new Date(services.scheduler.clock.toSystemTime(at)).toISOString().slice(0, 19).replace("T", " ")} UTC`
 
 export interface Moment {

@@ -7,7 +7,7 @@ import { TokenBucket } from "../../../base/std/TokenBucket.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { jsonCodec } from "../../../store/RecordKind.ts"
 import { loader, recordState, watchedTopicsKind, watchStateKind } from "../../../store/StoredState.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import { topicEvents, type TopicRow, type WatchedTopics } from "./WatchedTopics.ts"
 
@@ -50,7 +50,7 @@ export class StoredWatches {
     this.savedAt = now
   }
 
-  restore(node: ManagedNode) {
+  restore(node: Parts<"engine" | "losses">) {
     const takeTopics = loader(topicsCodec.decode, (rows) => rows.forEach((row) => this.topics.merge(...row)))
     return recordState(node, {
       [watchStateKind]: loader(stateCodec.decode, (state) => this.state = state),

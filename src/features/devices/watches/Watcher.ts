@@ -12,7 +12,7 @@ import { counted } from "../../../base/std/text.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { Device } from "../Device.ts"
 import type { DeviceWatcher } from "../Devices.ts"
-import { type ManagedNode, nodeName, runInSlices } from "../../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts, runInSlices } from "../../../manage/server/ManagedNode.ts"
 import { deviceMissing, topicSilent, watchFull } from "./alerts.ts"
 import { addAges, DeviceWatches } from "./DeviceWatches.ts"
 import { Lateness, type Moment, timeText } from "./Lateness.ts"
@@ -21,6 +21,8 @@ import { isPattern } from "./selection.ts"
 import { maxStored, StoredWatches } from "./StoredWatches.ts"
 import { Uptime } from "./Uptime.ts"
 import { type TopicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
+
+type Needs = Parts<"clusteredNode" | "currentSettings" | "engine" | "extensions" | "losses" | "services">
 
 /** The pause after a scan, for each of its steps. A million devices are scanned every few minutes. */
 const pausePerStep = 0.05
@@ -39,7 +41,7 @@ export class Watcher implements DeviceWatcher {
   lateTopics = new Lateness(topicSilent, new Map(), new Set())
   /** What the other nodes have last reported: their devices by the name of the watch. */
   readonly coveredBy = new Map<string, ReadonlyMap<string, number>>()
-  private readonly node: ManagedNode
+  private readonly node: Needs
   private readonly stored: StoredWatches
   private readonly turn = Semaphore.makeUnsafe(1)
   private uptime: Uptime
@@ -56,7 +58,7 @@ export class Watcher implements DeviceWatcher {
   private steps = 0
   private messagesAtSave = 0
 
-  private constructor(node: ManagedNode) {
+  private constructor(node: Needs) {
     const { counters, journal, log, scheduler, startedAt } = node.services
     this.node = node
     this.topics = new WatchedTopics(scheduler, (watch, reason) => {
@@ -69,7 +71,7 @@ export class Watcher implements DeviceWatcher {
   }
 
   /** Without its records it still works, as on a new node. */
-  static readonly restore = Effect.fnUntraced(function* (node: ManagedNode, onFailure: (reason: string) => void) {
+  static readonly restore = Effect.fnUntraced(function* (node: Needs, onFailure: (reason: string) => void) {
     const watcher = new Watcher(node)
     const { services: { scheduler, startedAt } } = node
     watcher.topics.configure(node.currentSettings.watches)

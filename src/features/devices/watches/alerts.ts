@@ -43,13 +43,3 @@ export const watchFull: AlertKind = {
   concern: "limit",
   counters: ["watched_topics_refused_total"]
 }
-
-export const sensorsLeftOut: AlertKind = {
-  name: "home_assistant_full",
-  severity: "info",
-  title: "Some watched devices have no sensor in Home Assistant",
-  advice: "Raise home_assistant.max_devices if you need them. They still count as missing devices when they are late.",
-  manual: "docs/reference/home-assistant.md#connectivity-sensors",
-  ends: "check",
-  concern: "limit"
-}

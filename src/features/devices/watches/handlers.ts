@@ -5,14 +5,14 @@ import { Invalid, NotFound } from "../../../manage/errors.ts"
 import { commitChange, type Handlers } from "../../../manage/server/Handlers.ts"
 import { pageResponse } from "../../../manage/server/pageResponse.ts"
 import type { WatchesApi } from "./api.ts"
-import { watcherOf } from "./checks.ts"
 import { topicSelector } from "./selection.ts"
+import { WatcherService } from "./WatcherService.ts"
 
 const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
 
 export const handlers: Handlers<typeof WatchesApi> = (node) => ({
   list: Effect.fnUntraced(function* () {
-    const watcher = watcherOf(node).value
+    const watcher = node.extensions.get(WatcherService)
     if (watcher !== undefined) yield* watcher.look()
     return {
       watches: node.currentSettings.watches.map((
@@ -30,7 +30,7 @@ export const handlers: Handlers<typeof WatchesApi> = (node) => ({
     }
   }),
   topics: Effect.fnUntraced(function* ({ query }) {
-    const watcher = watcherOf(node).value
+    const watcher = node.extensions.get(WatcherService)
     if (watcher !== undefined) yield* watcher.look(query.state === undefined)
     const isLate = (topic: string, at: number) => at < (watcher?.lateTopics.foundAt.get(topic) ?? -Infinity)
     return yield* pageResponse(node, "topics", query, () => ({
@@ -47,7 +47,8 @@ export const handlers: Handlers<typeof WatchesApi> = (node) => ({
   }),
   forget: Effect.fnUntraced(function* ({ payload: { filter } }) {
     if (!validateTopicFilter(filter)) return yield* new Invalid({ message: "filter: expected a topic filter" })
-    const forgotten = yield* watcherOf(node).value?.forgetTopics(topicSelector([filter])) ?? Effect.succeed(0)
+    const forgotten = yield* node.extensions.get(WatcherService)?.forgetTopics(topicSelector([filter])) ??
+      Effect.succeed(0)
     if (forgotten === 0) return yield* new NotFound({ message: `no watched topic matches ${filter}` })
     yield* commitChange(node, "watched topics forgotten", { filter, topics: forgotten })
     return { forgotten }

@@ -7,12 +7,12 @@ import { entriesOf, pathsOf, revealed } from "../../../config/guard/tablesOf.ts"
 import { kafkaSources, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
-import { type Extension, failIfAny } from "../../../manage/feature/Extension.ts"
-import type { Placement } from "../../bridges/Bridges.ts"
+import { failIfAny } from "../../../manage/feature/Extension.ts"
 import { checkSource } from "./checkSource.ts"
 import { KafkaSource, type SourceParts } from "./KafkaSource.ts"
 
 import type { SourceStatus } from "./SourceStatus.ts"
+import type { Placement } from "../../../manage/cluster/Placement.ts"
 
 export interface SourcesParts extends Pick<SourceParts, "checkpoints" | "deadLetters"> {
   readonly services: ConnectionServices
@@ -37,7 +37,7 @@ const comparable = (settings: KafkaSourceSettings) => {
   return [settings.dialLimits, entries.map(({ value }) => [value].flat().map(revealed))]
 }
 
-export class KafkaSources implements Extension {
+export class KafkaSources {
   private readonly parts: SourcesParts & SourceParts
   private readonly byName = new Map<string, KafkaSource>()
   private readonly turn = Semaphore.makeUnsafe(1)

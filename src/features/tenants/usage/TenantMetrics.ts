@@ -5,8 +5,10 @@ import { type TenantKey, tenantNameOf } from "../../../config/tenantNames.ts"
 import { noTraffic, type Traffic } from "../../../metrics/ledger/TenantTraffic.ts"
 import { counter, type Family, gauge } from "../../../metrics/Family.ts"
 import { ascending, increment } from "../../../base/std/collections.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 import { addTraffic } from "./UsageRecord.ts"
+
+type Needs = Parts<"builtIn" | "currentSettings">
 
 export type Holdings = Readonly<Record<"connections" | "held" | "retained", ReadonlyMap<TenantKey, number>>>
 
@@ -14,13 +16,13 @@ export type Holdings = Readonly<Record<"connections" | "held" | "retained", Read
 const others = "(other)"
 
 export class TenantMetrics {
-  private readonly node: ManagedNode
+  private readonly node: Needs
   private labeled = new Map<TenantKey, Traffic>()
   private readonly rest = noTraffic()
   /** The limit for which `labeled` is up to date. */
   private chosenFor: number | undefined
 
-  constructor(node: ManagedNode) {
+  constructor(node: Needs) {
     this.node = node
     node.builtIn.tenants.changed.listen(() => this.chosenFor = undefined)
   }

@@ -7,8 +7,10 @@ import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { Signal } from "../../../base/std/hooks.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { usageKind, usageStoreKind } from "../../../store/StoredState.ts"
-import { type ManagedNode, oncePerNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 import { type Day, dayOfKey, decodeUsage, encodeUsage, type UsageRecord } from "./UsageRecord.ts"
+
+type Needs = Parts<"currentSettings" | "engine" | "services">
 
 const rowsAtOnce = 1_000
 /** For a node without a store, or whose store fails for days. The oldest days go first. */
@@ -23,11 +25,11 @@ export class UsageLog {
   readonly beforeRead = new Signal()
   /** The records are about to move to another member, so they must not change any more. */
   readonly beforeMove = new Signal()
-  private readonly node: ManagedNode
+  private readonly node: Needs
   /** `batch` is Infinity until the journal has the record. */
   private readonly recent = new Map<string, { readonly record: UsageRecord; batch: number }>()
 
-  constructor(node: ManagedNode) {
+  constructor(node: Needs) {
     this.node = node
   }
 
@@ -107,5 +109,3 @@ export class UsageLog {
     }
   })
 }
-
-export const usageLogOf = oncePerNode((node) => new UsageLog(node))

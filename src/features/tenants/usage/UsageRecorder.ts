@@ -1,40 +1,35 @@
 // Books the traffic of tenants and what they hold to the present day, and adds the traffic up for the metrics.
 // It has no timer. It writes at most once a minute, and only the records that have changed.
-import { Effect, FiberSet, type Scope } from "effect"
+import { Effect, FiberSet } from "effect"
 import type { TenantKey } from "../../../config/tenantNames.ts"
 import { type Owner, tenantOfOwner, tenantOwner } from "../../../metrics/ledger/Owner.ts"
 import type { TrafficRecorder } from "../../../metrics/ledger/TenantTraffic.ts"
 import type { Family } from "../../../metrics/Family.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { getOrInsert, increment } from "../../../base/std/collections.ts"
-import type { Signal } from "../../../base/std/hooks.ts"
-import { monitorOf } from "../../../manage/health/AlertMonitor.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 import { type Holdings, TenantMetrics } from "./TenantMetrics.ts"
 import { UsageCalendar } from "./UsageCalendar.ts"
-import { randomId, type UsageLog, usageLogOf } from "./UsageLog.ts"
+import { randomId, type UsageLog } from "./UsageLog.ts"
 import { addTraffic, type Day, emptyRecord, type UsageRecord } from "./UsageRecord.ts"
+
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "monitor" | "services" | "sessions">
 
 /** The monitor's rounds come every 10 s while there is traffic, and can be a little early. */
 const saveMillis = 55_000
 /** A sample visits all tenants. So with 10,000 of them, requests cause one in a second at most. */
 const tenantsPerMillisecond = 10
 
-/** `onStop` comes before the clients are disconnected. */
-export const recordUsage = Effect.fnUntraced(function* (
-  node: ManagedNode,
-  onStop: Signal
-): Effect.fn.Return<void, never, Scope.Scope> {
+export const recordUsage = Effect.fnUntraced(function* (node: Needs, usageLog: UsageLog) {
   const { journal, ledger, log, scheduler } = node.services
-  const usageLog = usageLogOf(node)
   const warn = ({ message: reason }: { readonly message: string }) =>
     Effect.sync(() => log.warning("store: the usage of tenants cannot be read", { reason }, upkeepFailed))
   const store = yield* Effect.catch(usageLog.storeId, (failure) => Effect.as(warn(failure), randomId()))
-  const recorder = new UsageRecorder(node, store)
+  const recorder = new UsageRecorder(node, usageLog, store)
   const fork = yield* FiberSet.makeRuntime()
   let savedAt = scheduler.now
   let prunedOn = ""
-  monitorOf(node).afterRound.listen(() => {
+  node.monitor.afterRound.listen(() => {
     recorder.collect()
     if (scheduler.now - savedAt < saveMillis) return
     savedAt = scheduler.now
@@ -49,7 +44,6 @@ export const recordUsage = Effect.fnUntraced(function* (
     recorder.sample()
   })
   usageLog.beforeMove.listen(() => recorder.closeRecords())
-  onStop.listen(() => recorder.sample())
   journal.beforeBatch((needsAll) => {
     if (!needsAll) return false
     recorder.collect()
@@ -57,22 +51,23 @@ export const recordUsage = Effect.fnUntraced(function* (
     return false
   })
   ledger.traffic.recorder.set(recorder)
+  return recorder
 })
 
 class UsageRecorder implements TrafficRecorder {
   day: Day
   private run = randomId()
   private readonly open = new Map<TenantKey, UsageRecord>()
-  private readonly node: ManagedNode
+  private readonly node: Needs
   private readonly store: string
   private readonly log: UsageLog
   private readonly calendar: UsageCalendar
   private readonly totals: TenantMetrics
 
-  constructor(node: ManagedNode, store: string) {
+  constructor(node: Needs, log: UsageLog, store: string) {
     this.node = node
     this.store = store
-    this.log = usageLogOf(node)
+    this.log = log
     this.calendar = new UsageCalendar(node.services.scheduler.clock)
     this.day = this.calendar.today()
     this.totals = new TenantMetrics(node)

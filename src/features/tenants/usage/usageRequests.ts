@@ -1,9 +1,9 @@
 // Declares the requests about usage between nodes, and responds to them.
 import { Effect } from "effect"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
-import { usageLogOf } from "./UsageLog.ts"
+import type { Parts } from "../../../manage/server/ManagedNode.ts"
 import type { Day, UsageRecord } from "./UsageRecord.ts"
+import { UsageLogService } from "./UsageLogService.ts"
 
 export interface DayRange {
   readonly from: Day
@@ -17,16 +17,22 @@ export const usageRecords = requestKind<string, ReadonlyArray<UsageRecord>>("usa
 export const movedUsage = requestKind<ReadonlyArray<UsageRecord>, boolean>("moved usage")
 
 /** Records that move could be missed on both nodes. */
-const unlessLeaving = ({ clusteredNode }: ManagedNode) =>
+const unlessLeaving = ({ clusteredNode }: Parts<"clusteredNode">) =>
   Effect.suspend(() =>
     clusteredNode?.state === "leaving" ? Effect.fail({ message: "it leaves the cluster" }) : Effect.void
   )
 
-export const ownDays = Effect.fnUntraced(function* (node: ManagedNode, { from, until }: DayRange) {
-  yield* unlessLeaving(node)
-  usageLogOf(node).beforeRead.emit()
-  return yield* usageLogOf(node).days(from, until)
-})
+export const ownDays = Effect.fnUntraced(
+  function* (node: Parts<"clusteredNode" | "extensions">, { from, until }: DayRange) {
+    const usage = yield* node.extensions.load(UsageLogService)
+    yield* unlessLeaving(node)
+    usage.beforeRead.emit()
+    return yield* usage.days(from, until)
+  }
+)
 
-export const ownRecords = (node: ManagedNode, prefix: string) =>
-  Effect.tap(usageLogOf(node).read(prefix), unlessLeaving(node))
+export const ownRecords = (node: Parts<"clusteredNode" | "extensions">, prefix: string) =>
+  node.extensions.load(UsageLogService).pipe(
+    Effect.flatMap((usage) => usage.read(prefix)),
+    Effect.tap(unlessLeaving(node))
+  )

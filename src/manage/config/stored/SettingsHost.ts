@@ -1,5 +1,5 @@
-// The parts of the broker that the files of this folder use. app/Broker.ts has these fields.
-import type { Effect } from "effect"
+// The parts of the broker that the files of this folder use.
+import type { Context, Effect } from "effect"
 import type { Uploads } from "../../../access/uploads/Uploads.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
@@ -12,6 +12,7 @@ import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
 export interface SettingsHost {
   readonly services: ConnectionServices
   readonly sessions: Sessions
+  readonly extensions: { get<I, A>(service: Context.Key<I, A>): A | undefined }
   readonly listeners: Listeners
   readonly builtIn: { readonly uploads: Uploads }
   readonly clusteredNode: Pick<ClusteredNode, "guard"> | undefined

@@ -6,7 +6,6 @@ import type { ProcessMetrics } from "../../metrics/api.ts"
 import { closedToTenants } from "../../Principal.ts"
 import type { ManagedNode } from "../../server/ManagedNode.ts"
 import { askWorkers } from "../../server/OtherNodes.ts"
-import { recordersOf } from "../../server/recorders.ts"
 import { combineFamilies, type Family, gauge, type WorkerFamilies } from "../../../metrics/Family.ts"
 import { prometheusContentType, prometheusText } from "../../../metrics/prometheusText.ts"
 import { WorkerTotals } from "../../../metrics/WorkerTotals.ts"
@@ -61,7 +60,7 @@ const isOpenFor = ({ remote, request }: SiteRequest, http: HttpSettings): boolea
  * responds over HTTP.
  */
 export const nodeMetrics = (node: ManagedNode): () => Promise<ReadonlyArray<Family>> => {
-  const metrics = recordersOf(node).metrics.read
+  const metrics = node.recorders.metrics.read
   const nodes = node.clusteredNode?.otherNodes
   const others = nodes?.workers ?? []
   if (others.length === 0) return async () => [...workerGauges(1, 1), ...(await metrics()).families]

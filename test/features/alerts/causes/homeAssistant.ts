@@ -1,7 +1,7 @@
 import { Effect } from "effect"
 import { watchDefaults } from "../../../../src/features/devices/settings/watches.ts"
-import { sensorsLeftOut } from "../../../../src/features/devices/watches/alerts.ts"
 import type { Cause } from "../Cause.ts"
+import { sensorsLeftOut } from "../../../../src/features/homeAssistant/alerts.ts"
 
 export const causes: ReadonlyArray<Cause> = [{
   kind: sensorsLeftOut,

@@ -3,15 +3,10 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
-import {
-  backupFailing,
-  diskNearlyFull,
-  storeFailing,
-  storeFull,
-  storeNearlyFull
-} from "../../../../src/store/alerts.ts"
+import { diskNearlyFull, storeFailing, storeFull, storeNearlyFull } from "../../../../src/store/alerts.ts"
 import { canMount, SmallDisk } from "../../../support/SmallDisk.ts"
 import type { Cause, Scene } from "../Cause.ts"
+import { backupFailing } from "../../../../src/features/backups/alerts.ts"
 
 const mebibyte = 1024 * 1024
 

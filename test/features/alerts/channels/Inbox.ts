@@ -5,7 +5,6 @@ import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
 import { onTestFinished } from "vitest"
 import { channelDefaults, type ChannelSettings } from "../../../../src/features/alerts/settings/channels.ts"
-import { monitorOf } from "../../../../src/manage/health/AlertMonitor.ts"
 import type { Notification } from "../../../../src/features/alerts/channels/Channel.ts"
 import { eventually } from "../../../support/eventually.ts"
 import type { InnerBroker } from "../../../support/innerBroker.ts"
@@ -51,7 +50,7 @@ export const openInbox = async () => {
 export const skip = (millis: number, ...brokers: ReadonlyArray<InnerBroker>): void => {
   for (const { broker } of brokers) {
     jumpClock(broker, millis)
-    monitorOf(broker).round()
+    broker.monitor.round()
   }
 }
 

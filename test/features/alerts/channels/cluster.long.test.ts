@@ -5,7 +5,6 @@ import { renameSync } from "node:fs"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
 import type { Settings } from "../../../../src/config/Settings.ts"
-import { monitorOf } from "../../../../src/manage/health/AlertMonitor.ts"
 import { defect } from "../../../../src/metrics/generalAlerts.ts"
 import { queueFull } from "../../../../src/broker/session/alerts.ts"
 import { BrokerCluster } from "../../../cluster/BrokerCluster.ts"
@@ -13,6 +12,7 @@ import { onlyIf } from "../../../support/applicable.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { canMount, SmallDisk } from "../../../support/SmallDisk.ts"
 import { openInbox } from "./Inbox.ts"
+import { NotifierService } from "../../../../src/features/alerts/channels/NotifierService.ts"
 
 const kinds = ["defect", "queue_full", "member_down", "member_stopped"]
 
@@ -34,9 +34,9 @@ const startCluster = async (change = (same: Settings) => same) => {
   const skip = (millis: number) => {
     skipped += millis
     for (const { broker } of cluster.nodes.values()) {
-      const notifier = broker.notifier.current
+      const notifier = broker.extensions.get(NotifierService)
       if (notifier !== undefined) notifier.clock = () => broker.services.scheduler.clock.now() + skipped
-      monitorOf(broker).round()
+      broker.monitor.round()
     }
   }
   /** Skips less than the time after which a node takes over from a slow one. */
@@ -44,7 +44,8 @@ const startCluster = async (change = (same: Settings) => same) => {
     const end = skipped + mostMillis
     return eventually(what, () => holds() || (skip(skipped < end ? 500 : 0), false))
   }
-  const isQuiet = () => [...cluster.nodes.values()].every(({ broker }) => !broker.notifier.current?.list()[0]?.waiting)
+  const isQuiet = () =>
+    [...cluster.nodes.values()].every(({ broker }) => !broker.extensions.get(NotifierService)?.list()[0]?.waiting)
   const told = async (count: number) => {
     await hurry(`${count} notifications`, () => inbox.received.length >= count)
     await hurry("all nodes know it", isQuiet, 0)
@@ -58,7 +59,11 @@ const startCluster = async (change = (same: Settings) => same) => {
     await hurry("the last one", () => inbox.lines().join().includes("+defect last"))
     return inbox.lines().filter((line) => line !== "+defect last")
   }
-  await hurry("each has a notifier", () => ["a", "b", "c"].every((name) => brokerOf(name).notifier.current), 0)
+  await hurry(
+    "each has a notifier",
+    () => ["a", "b", "c"].every((name) => brokerOf(name).extensions.get(NotifierService)),
+    0
+  )
   skip(0)
   return { alertsOf, allLines, brokerOf, cluster, hurry, inbox, reports, skip, told }
 }
@@ -90,7 +95,7 @@ describe("the notifiers of a cluster", () => {
     const file = join(brokerOf("a").currentSettings.node.dataDir, "store.sqlite")
     renameSync(file, `${file}.moved`)
     brokerOf("a").services.journal.putRecord("probe", "key", new Uint8Array(1))
-    await Effect.runPromise(monitorOf(brokerOf("a")).look)
+    await Effect.runPromise(brokerOf("a").monitor.look)
     await reports("a", "store_failing")
     await told(1)
     assert.deepStrictEqual(await allLines("c"), ["+store_failing a"])

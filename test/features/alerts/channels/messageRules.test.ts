@@ -6,6 +6,8 @@ import { get, patch } from "../../../manage/config/calls.ts"
 import { fromToml } from "../../../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../../../support/innerBroker.ts"
 import { hurryUntil, openInbox } from "./Inbox.ts"
+import { MessageRulesService } from "../../../../src/features/messageRules/MessageRulesService.ts"
+import { NotifierService } from "../../../../src/features/alerts/channels/NotifierService.ts"
 
 const freezer = {
   sql: `SELECT payload.temp AS temp, topic FROM "freezers/#" WHERE payload.temp > -10`,
@@ -32,7 +34,7 @@ const publish = async (inner: InnerBroker, ...temperatures: ReadonlyArray<number
   for (const temp of temperatures) await client.publish("freezers/1", JSON.stringify({ temp }), { qos: 1 })
 }
 
-const statusOf = ({ broker }: InnerBroker) => broker.messageRules.current?.list()[0]
+const statusOf = ({ broker }: InnerBroker) => broker.extensions.get(MessageRulesService)?.list()[0]
 
 describe("a message rule with notify", () => {
   it("tells of its results, and says how many a notification stands for", async () => {
@@ -54,7 +56,11 @@ describe("a message rule with notify", () => {
     assert.match(statusOf(inner)?.reason ?? "", /^the channel ops fails: .*503/)
     await patch(inner, { set: { "message_rules.freezer.template": "${temp}" } })
     await publish(inner, 4)
-    await hurryUntil("each counts once", () => inner.broker.notifier.current?.list()[0]?.waiting === 4, inner)
+    await hurryUntil(
+      "each counts once",
+      () => inner.broker.extensions.get(NotifierService)?.list()[0]?.waiting === 4,
+      inner
+    )
     await inner.end()
     inbox.status = 200
     const again = await start({ "node.data_dir": inner.broker.currentSettings.node.dataDir })

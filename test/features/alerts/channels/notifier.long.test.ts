@@ -11,6 +11,7 @@ import { queueFull } from "../../../../src/broker/session/alerts.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../../support/innerBroker.ts"
 import { hurryUntil, openInbox, skip } from "./Inbox.ts"
+import { NotifierService } from "../../../../src/features/alerts/channels/NotifierService.ts"
 
 const start = async (channels: ReadonlyArray<ChannelSettings>, change = (same: Settings) => same) => {
   const inner = await startInnerBroker((settings) => change({ ...settings, channels }))
@@ -20,7 +21,7 @@ const start = async (channels: ReadonlyArray<ChannelSettings>, change = (same: S
 
 const alertsOf = ({ broker }: InnerBroker) => broker.services.log.alerts
 const statusOf = ({ broker }: InnerBroker, name = "ops") =>
-  broker.notifier.current?.list().find((one) => one.name === name)
+  broker.extensions.get(NotifierService)?.list().find((one) => one.name === name)
 
 const restart = async (inner: InnerBroker, channels: ReadonlyArray<ChannelSettings>) => {
   await Effect.runPromise(inner.broker.shutdown)
@@ -32,7 +33,7 @@ describe("the notifier", () => {
   it("is not loaded without a channel, and gives a new channel the active alerts", async () => {
     const [inbox, inner] = [await openInbox(), await start([])]
     alertsOf(inner).report(queueFull, "meter", "a limit")
-    assert.isUndefined(inner.broker.notifier.current)
+    assert.isUndefined(inner.broker.extensions.get(NotifierService))
     await Effect.runPromise(inner.broker.reload({ ...inner.broker.currentSettings, channels: [inbox.channel()] }))
     await hurryUntil("a notification", () => inbox.received.length > 0, inner)
     assert.deepStrictEqual(inbox.lines(), ["+queue_full meter"])
@@ -45,7 +46,7 @@ describe("the notifier", () => {
     await hurryUntil("a notification", () => statusOf(inner)?.sent === 1, inner)
     assert.strictEqual(inbox.received[0]?.began.reduce((sum, { count }) => sum + count, 0), 5_000)
     assert.strictEqual(statusOf(inner)?.waiting, 0)
-    assert.include(JSON.stringify(inner.broker.notifier.metrics()), `{"channel":"ops"},"value":1`)
+    assert.include(JSON.stringify(inner.broker.extensions.metrics()), `{"channel":"ops"},"value":1`)
   })
 
   it("tells of a store that cannot write, and of its repair", async () => {

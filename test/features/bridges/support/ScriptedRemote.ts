@@ -8,6 +8,7 @@ import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../../support/innerBroker.ts"
 import { type PacketOf, TestClient } from "../../../support/TestClient.ts"
+import { BridgesService } from "../../../../src/features/bridges/BridgesService.ts"
 
 export interface Played {
   readonly topics: ReadonlyArray<Partial<BridgeTopic>>
@@ -59,7 +60,7 @@ export class ScriptedRemote {
   }
 
   get status() {
-    return this.broker.broker.bridges.current?.list()[0]
+    return this.broker.broker.extensions.get(BridgesService)?.list()[0]
   }
 
   /** Starts the broker again with its data. */

@@ -16,6 +16,7 @@ import { acmeOrderKind } from "../../../../src/features/certificates/AcmeOrder.t
 import { eventually } from "../../../support/eventually.ts"
 import { freePort } from "../../../support/freePort.ts"
 import { startHttpBroker } from "../../../support/httpBroker.ts"
+import { RenewalStatus } from "../../../../src/features/certificates/renewal/RenewalStatus.ts"
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
 const ca = makeCa(Date.now())
@@ -101,10 +102,17 @@ const startOrder = async (test: TestContext, faults: Record<string, Array<Reply>
     change,
     ready: async () => (await fetch(`${inner.url}/readyz`)).text(),
     failure: async () => {
-      await eventually("the order fails", () => broker.acmeStatus()?.failure !== undefined)
-      return broker.acmeStatus()?.failure
+      await eventually(
+        "the order fails",
+        () => broker.extensions.get(RenewalStatus)?.acmeStatus()?.failure !== undefined
+      )
+      return broker.extensions.get(RenewalStatus)?.acmeStatus()?.failure
     },
-    served: () => eventually("the broker has the certificate", () => broker.acmeStatus()?.renewsAt !== undefined)
+    served: () =>
+      eventually(
+        "the broker has the certificate",
+        () => broker.extensions.get(RenewalStatus)?.acmeStatus()?.renewsAt !== undefined
+      )
   }
 }
 

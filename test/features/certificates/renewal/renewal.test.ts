@@ -38,6 +38,7 @@ import { adminCall } from "../../../support/adminCall.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { freePort } from "../../../support/freePort.ts"
 import { type InnerBroker, startInnerBroker } from "../../../support/innerBroker.ts"
+import { RenewalStatus } from "../../../../src/features/certificates/renewal/RenewalStatus.ts"
 
 const [hour, day] = [3_600_000, 86_400_000]
 const ca = makeCa(Date.now())
@@ -229,8 +230,11 @@ describe("the broker reports", () => {
       server.close()
       rmSync(folder, { recursive: true })
     })
-    await eventually("the order fails", () => inner.broker.acmeStatus()?.failure !== undefined)
-    return inner.broker.acmeStatus()!.failure!
+    await eventually(
+      "the order fails",
+      () => inner.broker.extensions.get(RenewalStatus)?.acmeStatus()?.failure !== undefined
+    )
+    return inner.broker.extensions.get(RenewalStatus)!.acmeStatus()!.failure!
   }
   const naming = (urlOf: (host: string) => string): RequestListener => ({ headers: { host = "" } }, response) =>
     response.end(JSON.stringify({ newNonce: urlOf(host), newAccount: urlOf(host), newOrder: urlOf(host) }))

@@ -5,9 +5,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import type { Broker } from "../../../../src/app/Broker.ts"
-import { monitorOf } from "../../../../src/manage/health/AlertMonitor.ts"
 import { activeRows } from "../../../../src/manage/health/alertRows.ts"
-import { watcherOf } from "../../../../src/features/devices/watches/checks.ts"
 import { awaitBatch } from "../../../../src/store/whenCommitted.ts"
 import { adminCall } from "../../../support/adminCall.ts"
 import { DurableBroker } from "../../../support/durableBroker.ts"
@@ -17,6 +15,8 @@ import { startInnerBroker } from "../../../support/innerBroker.ts"
 import { runInProcess } from "../../../cli/runInProcess.ts"
 import { addTenant, loginOf } from "../../tenants/support.ts"
 import { jumpClock } from "../../../support/jumpClock.ts"
+import { WatcherService } from "../../../../src/features/devices/watches/WatcherService.ts"
+import { devicesOn } from "../../../../src/features/devices/DevicesService.ts"
 
 interface Node {
   readonly broker: Broker
@@ -39,7 +39,7 @@ const jump = ({ broker }: Node, minutes: number) => {
 }
 
 const scan = async ({ broker }: Node) => {
-  const { findings } = watcherOf(broker).value ?? {}
+  const { findings } = broker.extensions.get(WatcherService) ?? {}
   if (findings !== undefined) await Effect.runPromise(findings)
 }
 
@@ -54,7 +54,7 @@ const pass = async (minutes: number, ...nodes: ReadonlyArray<Node>) => {
 
 const alerts = async (node: Node) => {
   await scan(node)
-  await Effect.runPromise(monitorOf(node.broker).look)
+  await Effect.runPromise(node.broker.monitor.look)
   return activeRows(node.broker).filter(({ kind }) => kind === "device_missing" || kind === "topic_silent")
 }
 
@@ -67,7 +67,7 @@ const connect = (node: Pick<DurableBroker, "connect">, clientId: string) => node
 
 const visit = async (node: Node & Pick<DurableBroker, "connect">, clientId: string) => {
   await (await connect(node, clientId)).disconnect()
-  await eventually("it is offline", () => node.broker.devices.find(clientId)?.isOnline === false)
+  await eventually("it is offline", () => devicesOn(node.broker).find(clientId)?.isOnline === false)
 }
 
 const committed = ({ broker: { services: { journal } } }: Node) =>
@@ -112,7 +112,7 @@ describe("one node", () => {
     expect(await late(node)).toEqual([])
     jump(node, 0.4)
     await eventually("the alert", () => {
-      monitorOf(node.broker).onTimer()
+      node.broker.monitor.onTimer()
       return log.alerts.active.some(({ subject }) => subject === "absent")
     })
   })
@@ -135,7 +135,7 @@ describe("one node", () => {
     const node = await start(pumps)
     for (const clientId of ["pump-1", "phone"]) await visit(node, clientId)
     jump(node, 48 * 60)
-    const devices = node.broker.devices
+    const devices = devicesOn(node.broker)
     Array.from(devices.expire())
     expect([devices.find("pump-1")?.clientId, devices.find("phone")]).toEqual(["pump-1", undefined])
   })
@@ -146,7 +146,7 @@ describe("one node", () => {
     const ctl = (words: string) => runInProcess(["ctl", "watches", ...words.split(" "), "--socket", socket])
     const gateway = await connect(node, "gateway")
     await gateway.publish("z/old", "1", { qos: 1, retain: true })
-    expect(watcherOf(node.broker).value).toBeUndefined()
+    expect(node.broker.extensions.get(WatcherService)).toBeUndefined()
     for (const words of ["add z --topic z/+", "add z --offline-for 1m", "add z.z --tag a --offline-for 1m"]) {
       expect((await ctl(words)).code, words).toBe(2)
     }
@@ -264,7 +264,7 @@ describe("two nodes", () => {
     const { a, b } = await startPair(short(pumps + zigbee))
     await (await connect(b, "boiler")).publish("z/door", "1", { qos: 1 })
     await adminCall(b, "PUT", "/api/v1/devices/boiler", { tags: ["cellar"] })
-    await eventually("a has the label", () => a.broker.devices.labels.find("boiler") !== undefined)
+    await eventually("a has the label", () => devicesOn(a.broker).labels.find("boiler") !== undefined)
     await pass(50, a, b)
     await b.end()
     await eventually("the link is down", () => a.broker.clusteredNode?.links.peers.size === 0)

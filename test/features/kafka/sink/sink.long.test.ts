@@ -18,6 +18,7 @@ import {
 } from "../../messageRules/sinks/withSink.ts"
 import { type ConsumedRecord, Kafka, kafkaStartMillis, kafkaUsers, missingKafka } from "../../../support/Kafka.ts"
 import { FaultyProxy } from "../client/FaultyProxy.ts"
+import { MessageRulesService } from "../../../../src/features/messageRules/MessageRulesService.ts"
 
 const binary = Buffer.from([0, 255, 128, 10])
 const patience = { timeout: 30_000, interval: 20 }
@@ -153,9 +154,11 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", () => {
       await withRulesFor(to(topic), [rule], async (broker, statuses) => {
         await publishAtOnce(broker, [["t/1", "old"]])
         await expect.poll(() => statuses()[0]?.reason, patience).toContain("does not exist")
-        const { messageRules, services: { settings } } = broker.broker
+        const { extensions, services: { settings } } = broker.broker
         const rules = settings.message_rules.map((one) => ({ ...one, sql: all }))
-        await Effect.runPromise(messageRules.current?.apply({ ...settings, message_rules: rules }) ?? Effect.void)
+        await Effect.runPromise(
+          extensions.get(MessageRulesService)?.apply({ ...settings, message_rules: rules }) ?? Effect.void
+        )
         await publishAtOnce(broker, [["t/1", "new"]])
         await kafka.createTopic({ name: topic })
         await expect.poll(() => statuses()[0]?.written, patience).toBe(2)
@@ -333,7 +336,7 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", () => {
         await kafka.configure(topic, { "max.message.bytes": 10_000 })
         await broker.restart()
         await expect.poll(() => {
-          broker.broker.messageRules.current?.retry("r")
+          broker.broker.extensions.get(MessageRulesService)?.retry("r")
           return statuses()[0]?.written
         }, patience).toBe(1)
       })

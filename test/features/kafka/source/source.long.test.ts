@@ -26,6 +26,8 @@ import {
   take,
   values
 } from "./sourceScene.ts"
+import { MessageRulesService } from "../../../../src/features/messageRules/MessageRulesService.ts"
+import { KafkaSourcesService } from "../../../../src/features/kafka/source/KafkaSourcesService.ts"
 
 describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
   let kafka: Kafka
@@ -210,14 +212,17 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
     assert.include((await take(reader, 1))[0], { topic: "in/good/set" })
     await isCommitted(topic, 4)
     await at.restart()
-    const letters = () => at.broker.kafkaSources.current?.get("s")?.letters.slice(0, 9) ?? []
+    const letters = () => at.broker.extensions.get(KafkaSourcesService)?.get("s")?.letters.slice(0, 9) ?? []
     assert.deepEqual(letters().map(({ offset, reason, record }) => [offset, reason, record !== undefined]), [
       [0, "its topic does not match in/+/set", true],
       [1, "it has 10020 bytes, more than connection.max_packet_size", false],
       [2, "${key} of its topic is missing or empty", true]
     ])
     await reload(at, { kafka_sources: [{ ...source, publishFilter: "in/#" }] })
-    assert.strictEqual(await Effect.runPromise(at.broker.kafkaSources.current?.get("s")?.retry ?? Effect.succeed(0)), 1)
+    assert.strictEqual(
+      await Effect.runPromise(at.broker.extensions.get(KafkaSourcesService)?.get("s")?.retry ?? Effect.succeed(0)),
+      1
+    )
     assert.deepInclude((await take(await at.durable(5, "reader"), 1))[0], { topic: "in/a/b/set", payload: binary })
     assert.deepEqual(letters().map(({ offset }) => offset), [1, 2])
   })
@@ -240,7 +245,10 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
     await kafka.produce(topic, sent.map(([key, value]) => ({ key, value })))
     assert.deepEqual(await payloads(reader, 3), ["1", "", "4"])
     await isCommitted(topic, sent.length)
-    assert.match(at.broker.kafkaSources.current?.get("s")?.letters.slice(0, 1)[0]?.reason ?? "", /retain.max_messages/)
+    assert.match(
+      at.broker.extensions.get(KafkaSourcesService)?.get("s")?.letters.slice(0, 1)[0]?.reason ?? "",
+      /retain.max_messages/
+    )
     assert.deepEqual(alertsOf(at), { kafka_records_missed: 1 })
   })
 
@@ -335,7 +343,7 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
     }))
     await reload(at, { kafka_sources: sources })
     const client = await at.connect(5)
-    const loops = () => at.broker.messageRules.current?.list()[0]?.dropped["loop"]
+    const loops = () => at.broker.extensions.get(MessageRulesService)?.list()[0]?.dropped["loop"]
     await client.publish("in/1", "x", { qos: 1 })
     assert.deepEqual((await take(reader, 3)).map(({ topic }) => topic), ["in/1", "back/in/1", "again"])
     await eventually("both sides skip it", () => loops() === 2 && statusOf(at).tally.loops === 1)
@@ -368,7 +376,7 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
       ]
     }))
     await kafka.produce(topic, values("x"))
-    const loops = () => at.broker.messageRules.current?.list()[0]?.dropped["loop"]
+    const loops = () => at.broker.extensions.get(MessageRulesService)?.list()[0]?.dropped["loop"]
     await eventually("it ends or goes on", () => loops() === 1 || statusOf(at).tally.published > 1)
     assert.deepEqual([loops(), statusOf(at).tally.published], [1, 1])
   })

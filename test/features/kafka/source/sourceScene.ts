@@ -11,6 +11,7 @@ import { DurableBroker } from "../../../support/durableBroker.ts"
 import { eventually } from "../../../support/eventually.ts"
 import type { Kafka } from "../../../support/Kafka.ts"
 import type { TestClient } from "../../../support/TestClient.ts"
+import { KafkaSourcesService } from "../../../../src/features/kafka/source/KafkaSourcesService.ts"
 
 /** Its group has the name of its topic. */
 export const sourceOf = (
@@ -28,7 +29,7 @@ export const sourceOf = (
 })
 
 export const statusOf = ({ broker }: { readonly broker: Broker }, index = 0) => {
-  const status = broker.kafkaSources.current?.list()[index]
+  const status = broker.extensions.get(KafkaSourcesService)?.list()[index]
   if (status === undefined) throw new Error("the broker has no such source")
   return status
 }

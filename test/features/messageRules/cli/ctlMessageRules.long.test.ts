@@ -4,16 +4,17 @@ import { messageRuleDefaults } from "../../../../src/features/messageRules/setti
 import { eventually } from "../../../support/eventually.ts"
 import { startInnerBroker } from "../../../support/innerBroker.ts"
 import { run } from "../../../cli/EmqttdProcess.ts"
+import { MessageRulesService } from "../../../../src/features/messageRules/MessageRulesService.ts"
 
 it("emqttd ctl message-rules exports, retries and discards all refused results", async () => {
   const rule = { ...messageRuleDefaults, name: "r", sql: `FOREACH payload.l FROM "t"`, publishTopic: "${missing}" }
   const inner = await startInnerBroker((settings) => ({ ...settings, message_rules: [rule] }))
-  const { messageRules, services: { settings } } = inner.broker
+  const { extensions, services: { settings } } = inner.broker
   const ctl = async (command: string) =>
     JSON.parse((await run(["ctl", "message-rules", command, "r", "--json", "--data", settings.node.dataDir])).stdout)
   const l = Array.from({ length: 1_200 }, (_, n) => n)
   const refused = () =>
-    eventually("all are dead-lettered", () => messageRules.current?.deadLetters.count("r") === l.length)
+    eventually("all are dead-lettered", () => extensions.get(MessageRulesService)?.deadLetters.count("r") === l.length)
   try {
     await (await inner.connect(5)).publish("t", JSON.stringify({ l }), { qos: 1 })
     await refused()

@@ -5,6 +5,7 @@ import { eventually } from "../../../support/eventually.ts"
 import { freePort } from "../../../support/freePort.ts"
 import { withService } from "../withService.ts"
 import { verdictOf, withRulesFor, writeOnce } from "./withSink.ts"
+import { MessageRulesService } from "../../../../src/features/messageRules/MessageRulesService.ts"
 
 const rule = { name: "r", sql: `SELECT payload AS v FROM "t"`, template: "${v}" }
 
@@ -66,7 +67,10 @@ describe("a rule with a web service", () => {
           await eventually("they are dead-lettered", () => statuses()[0]?.deadLetters === 10)
           assert.strictEqual(statuses()[0]?.state, "troubled")
           assert.notInclude(statuses()[0]?.reason, "private")
-          assert.include(at.broker.messageRules.current?.deadLettersOf("r")?.[0]?.reason, "status 400: bad: private")
+          assert.include(
+            at.broker.extensions.get(MessageRulesService)?.deadLettersOf("r")?.[0]?.reason,
+            "status 400: bad: private"
+          )
           await client.publish("t", "good", { qos: 1 })
           await eventually("it runs", () => statuses()[0]?.state === "running")
         })

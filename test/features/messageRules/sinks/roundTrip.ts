@@ -6,6 +6,7 @@ import { setTimeout as delay } from "node:timers/promises"
 import { Random } from "../../../mqtt/generators.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { type GivenSink, publishAtOnce, withRulesFor } from "./withSink.ts"
+import { MessageRulesService } from "../../../../src/features/messageRules/MessageRulesService.ts"
 
 const seed = Number(process.env["SINK_SEED"] ?? 1)
 
@@ -139,7 +140,7 @@ export const roundTrip = async (
     assert.isTrue(isSettled(), statuses().map(({ name, reason }) => reason && `${name}: ${reason}`).join(""))
     const found = await read()
     const errors = targets.flatMap(({ same, takes, template }, index) => {
-      const refused = at.broker.messageRules.current?.deadLettersOf(`r${index}`) ?? []
+      const refused = at.broker.extensions.get(MessageRulesService)?.deadLettersOf(`r${index}`) ?? []
       return values.flatMap((value, k) => {
         const stored = found[index]?.get(String(k))
         const reason = refused.find(({ result }) => result.fields["k"] === String(k))?.reason

@@ -13,6 +13,7 @@ import { fullReason, type SinkFailed } from "../../../../src/features/messageRul
 import type { ValueMap } from "../../../../src/features/messageRules/sql/Value.ts"
 import { DurableBroker } from "../../../support/durableBroker.ts"
 import { sinkDefaults } from "../../../support/sinkDefaults.ts"
+import { MessageRulesService } from "../../../../src/features/messageRules/MessageRulesService.ts"
 
 export type GivenSink = Partial<SinkSettings> & Pick<SinkSettings, "type">
 
@@ -74,7 +75,7 @@ export const withRulesFor = async (
     sinks: [sink]
   }))
   try {
-    await run(await broker.start(), () => broker.broker.messageRules.current?.list() ?? [])
+    await run(await broker.start(), () => broker.broker.extensions.get(MessageRulesService)?.list() ?? [])
   } finally {
     await broker.stop()
   }

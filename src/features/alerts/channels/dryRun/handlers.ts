@@ -9,6 +9,7 @@ import type { ChannelDraft } from "../../../../manage/trials/api.ts"
 import { tryChannel } from "../tryChannel.ts"
 import { bounded, hasChange, settingsOf } from "../../../../manage/trials/dryRun.ts"
 import type { ChannelTrialApi } from "./api.ts"
+import { NotifierService } from "../NotifierService.ts"
 
 export const dryRunChannel = Effect.fnUntraced(function* (node: ManagedNode, draft: ChannelDraft) {
   const settings = yield* settingsOf(node, draft)
@@ -21,7 +22,7 @@ export const dryRunChannel = Effect.fnUntraced(function* (node: ManagedNode, dra
   yield* logChange(node, "channel tested", { channel: channel.name })
   if (hasChange(draft)) return yield* tryChannel(node, settings, { ...channel, dialLimits: dialLimitsOf(settings) })
   const tested = yield* tryChannel(node, settings, channel)
-  if (tested.ok) node.notifier.current?.retryNow(channel.name)
+  if (tested.ok) node.extensions.get(NotifierService)?.retryNow(channel.name)
   return tested
 }, (dryRun, node) => bounded(node, dryRun))
 

@@ -16,6 +16,7 @@ import { eventually } from "../../../../support/eventually.ts"
 import { fromToml } from "../../../../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../../../../support/innerBroker.ts"
 import { hurryUntil, openInbox } from "../Inbox.ts"
+import { NotifierService } from "../../../../../src/features/alerts/channels/NotifierService.ts"
 
 const start = async (toml = "") => {
   const inner = await startInnerBroker(fromToml(toml, { "http.enabled": "false" }))
@@ -91,7 +92,7 @@ it("the API tests a draft without storing it, and lists and tests a stored chann
   inbox.status = 404
   assert.match((await test()).body.steps.at(-1).text, /status 404/)
   inner.broker.services.log.alerts.report(defect, "part", "a crash")
-  await hurryUntil("a failure", () => inner.broker.notifier.current?.list()[0]?.failed === 1, inner)
+  await hurryUntil("a failure", () => inner.broker.extensions.get(NotifierService)?.list()[0]?.failed === 1, inner)
   assert.include((await list())[0], { state: "failing", waiting: 1 })
 
   // A passed test ends the back-off.
@@ -130,7 +131,11 @@ describe("the MQTT channel", () => {
     renameSync(file, `${file}.moved`)
     try {
       await adminCall(inner, "GET", "/api/v1/alerts")
-      await hurryUntil("a notification", () => inner.broker.notifier.current?.list()[0]?.sent === 1, inner)
+      await hurryUntil(
+        "a notification",
+        () => inner.broker.extensions.get(NotifierService)?.list()[0]?.sent === 1,
+        inner
+      )
       const { payload } = await panel.receive("publish", { topic: "alerts", qos: 1 })
       assert.strictEqual(JSON.parse(String(payload)).began[0].kind, "store_failing")
     } finally {

@@ -1,16 +1,16 @@
 // Moves the alerts of a node that leaves to another member. Those about lost messages stay active there, and the others
 // join its history. They never keep a node from leaving.
-import { Effect } from "effect"
+import { Effect, Layer } from "effect"
 import { randomUUID } from "node:crypto"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { alertOfRecord, type AlertRecord, recordOfAlert } from "./alertRecord.ts"
-import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { type Alert, isLoss, thisNode } from "../../metrics/Alerts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
+import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
+import { parts } from "../../manage/feature/parts.ts"
 
 /** The response comes when the alerts are on disk. A repeated request has the same `move`. */
 const alertRecords = requestKind<{ readonly move: string; readonly records: ReadonlyArray<AlertRecord> }, boolean>(
@@ -20,10 +20,9 @@ const alertRecords = requestKind<{ readonly move: string; readonly records: Read
 const recordsAtOnce = 200
 const maxRemembered = 10_000
 
-type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
-
-/** Call this before the first link is up. */
-export const alertHandOver = ({ requests }: RestoredNode, services: Services) => {
+export const layer = Layer.effectDiscard(Effect.gen(function* () {
+  const { requests } = yield* ownCluster
+  const { services } = yield* parts("services")
   const { journal, log, log: { alerts }, scheduler: { clock }, settings: { node: { name } } } = services
   /** The counts of the alerts that have arrived, so that a repeated request adds only the difference. */
   const arrived = new BoundedMap<string, number>(maxRemembered)
@@ -55,7 +54,7 @@ export const alertHandOver = ({ requests }: RestoredNode, services: Services) =>
     log.warning("cluster: alerts not handed over", { reason }, raisedBeside)
   }
 
-  return Effect.fnUntraced(function* (receivers: () => ReadonlyArray<string>) {
+  const afterHandOvers = Effect.fnUntraced(function* (receivers: () => ReadonlyArray<string>) {
     const all = [...alerts.active.filter(isLoss), ...alerts.ended, ...alerts.active.filter((one) => !isLoss(one))]
     for (let at = 0; at < all.length; at += recordsAtOnce) {
       const some = all.slice(at, at + recordsAtOnce)
@@ -65,4 +64,5 @@ export const alertHandOver = ({ requests }: RestoredNode, services: Services) =>
       for (const [index, alert] of some.entries()) alerts.remove(alert, records[index]?.count)
     }
   }, Effect.catch(({ message }) => Effect.sync(() => warn(message))))
-}
+  yield* addHooks({ afterHandOvers })
+}))

@@ -1,0 +1,82 @@
+// The second phase of a start: makes access control, the core, and the parts that the first extensions get.
+import { features } from "../features.ts"
+import type { CoreParts } from "../../manage/server/ManagedNode.ts"
+import { EventFollowers } from "../../metrics/EventFollower.ts"
+import type { Opened } from "./openNode.ts"
+import { LiveSettings } from "../../manage/config/LiveSettings.ts"
+import { Shutdown } from "../Shutdown.ts"
+import { recordKinds } from "../recordKinds.ts"
+import { Effect } from "effect"
+import { type Core, startCore } from "../startCore.ts"
+import { isClustered } from "../../config/sections/cluster.ts"
+import { withParts } from "../../manage/feature/parts.ts"
+import { Supervisor } from "../../base/otp/Supervisor.ts"
+import { AlertMonitor } from "../../manage/health/AlertMonitor.ts"
+import { Extensions } from "../../manage/feature/Extensions.ts"
+import type { HostProgram } from "../../manage/feature/HostProgram.ts"
+import { RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
+import { startAccess } from "../access/startAccess.ts"
+import { streamsExtension } from "../../manage/streams/streamsExtension.ts"
+
+/** A single node pays neither start-up time nor memory for the code of the cluster. */
+export const loadCluster = Effect.promise(async () => ({
+  ...await import("../cluster/prepareNode.ts"),
+  ...await import("../cluster/bridgesOfCluster.ts"),
+  ...await import("../cluster/makeClusteredNode.ts")
+}))
+
+/** If a child of an extension crashes, such as the connection of a bridge, it ends and its owner starts another one. */
+const crashes = { times: 100_000, withinMillis: 10_000 }
+
+export type Made = Effect.Success<ReturnType<typeof makeCore>>
+
+export const makeCore = Effect.fnUntraced(function* (opened: Opened, program: HostProgram) {
+  const { foundation, foundation: { onCrash, settings }, http, keysInFile, rules, store, stored } = opened
+  const live = new LiveSettings(settings, foundation.log)
+  const access = yield* startAccess(foundation, live, rules, store)
+  foundation.log.explain.set((by) => access.builtIn.rules.texts.explain(by))
+  access.builtIn.keys.useFile(keysInFile)
+  http?.follow(live, access)
+  const replicated = { ...access.builtIn, revisions: stored.revisions }
+  const prepared = isClustered(settings.cluster)
+    ? yield* (yield* loadCluster).prepareNode(foundation, store, replicated, (): Core => core)
+    : undefined
+  const core = yield* startCore({ foundation, live, store, access, clusteredNode: prepared })
+  const { overload, root, ruleSessions, services, sessions } = core
+
+  const isRecovery = (yield* RecoveryDetails) !== undefined
+  const declared = [streamsExtension, ...features.flatMap(({ extensions = [] }) => extensions)]
+  const extensions = new Extensions(declared, isRecovery, yield* Effect.scope)
+  const shutdown = new Shutdown(core, extensions)
+  const unmonitored: Omit<CoreParts, "monitor"> = {
+    services,
+    sessions,
+    ruleSessions,
+    overload,
+    live,
+    features,
+    recordKinds,
+    extensions,
+    program,
+    builtIn: access.builtIn,
+    engine: store.engine,
+    losses: store.losses,
+    stoppedAt: store.clock.stoppedAt,
+    followers: new EventFollowers(services.counters),
+    streams: shutdown.streams,
+    supervise: (name) =>
+      Effect.tap(
+        Supervisor.make({ name, intensity: crashes, onCrash }),
+        (supervisor) => Effect.sync(() => root.startChild(supervisor.asChild))
+      ),
+    tree: (limit = Infinity) => root.tree(limit),
+    get currentSettings() {
+      return live.current
+    },
+    get isClosing() {
+      return shutdown.hasBegun
+    }
+  }
+  const node: CoreParts = withParts(unmonitored, { monitor: new AlertMonitor(unmonitored) })
+  return { ...opened, access, core, isRecovery, node, prepared, replicated, shutdown }
+})

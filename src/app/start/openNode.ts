@@ -1,0 +1,54 @@
+// The first phase of a start: claims the data directory, serves health checks, opens the store, and adds its settings.
+import { Effect } from "effect"
+import { loadStoredSettings } from "../settings/loadStoredSettings.ts"
+import { nodeNameOf } from "../../config/nodeAddresses.ts"
+import { openStore } from "../store/openStore.ts"
+import { checkSsoFiles } from "../../features/sso/readSsoFiles.ts"
+import { makeFoundation, withSettings } from "../makeFoundation.ts"
+import { adminSocketPath, claimAdminSocket } from "../../manage/server/socket.ts"
+import { readAccessRules } from "../access/startAccess.ts"
+import { HttpListeners } from "../http/HttpListeners.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { hasHadStored, readDeferredHttp } from "../../manage/config/stored/appliedFile.ts"
+import type { OpenEngine } from "../../store/Engine.ts"
+import { NodeHealth } from "../http/NodeHealth.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { loadKeysFile } from "../http/loadKeysFile.ts"
+
+/** If a cluster node has no name, its name is made from its address. */
+export const withNodeName = (settings: Settings): Settings => ({
+  ...settings,
+  node: { ...settings.node, name: nodeNameOf(settings) }
+})
+
+export type Opened = Effect.Success<ReturnType<typeof openNode>>
+
+export const openNode = Effect.fnUntraced(function* (base: LoadedSettings, openEngine: OpenEngine | undefined) {
+  const ofFile = withNodeName(base.settings)
+  // A second broker on the same data directory fails here.
+  const adminSocket = adminSocketPath(ofFile)
+  if (adminSocket !== undefined) yield* claimAdminSocket(adminSocket, ofFile.node.dataDir)
+  const early = yield* makeFoundation(ofFile)
+  // Errors in the files of access rules end the start before it touches the store. But a source of the file
+  // may have its address among the stored settings.
+  const earlyRules = (yield* hasHadStored(ofFile.node)) ? undefined : yield* readAccessRules(early)
+  // Workers of one node share the ports of MQTT. The first one responds over HTTP for all.
+  const hasHttp = ofFile.node.worker <= 1
+  const keysInFile = hasHttp ? yield* loadKeysFile(ofFile) : []
+  yield* checkSsoFiles(ofFile.sso)
+  // Health checks are served from here on, because the recovery can take minutes.
+  const health = new NodeHealth(early.clock.now)
+  const deferred = yield* readDeferredHttp(ofFile.node.dataDir)
+  const http = hasHttp ? yield* HttpListeners.open(early, health, deferred) : undefined
+
+  const store = yield* openStore(early, openEngine)
+  const stored = yield* loadStoredSettings(early, store, base, http)
+  const hasStored = stored.usable.loaded !== base
+  const foundation = hasStored ? withSettings(early, withNodeName(stored.usable.loaded.settings)) : early
+  const { settings } = foundation
+  const rules = earlyRules ?? (yield* readAccessRules(foundation))
+  if (hasStored && rules === earlyRules) rules.inForce.authorization = yield* rules.read(settings)
+  if ((hasStored || deferred.length > 0) && http !== undefined) yield* http.apply(settings)
+  health.finished("store")
+  return { adminSocket, foundation, health, http, keysInFile, rules, store, stored }
+})

@@ -1,0 +1,68 @@
+// The third and the fourth phase of a start: reads the state back from the store, and then joins the other nodes.
+import { Effect } from "effect"
+import { loadCluster, type Made } from "./makeCore.ts"
+import { withParts } from "../../manage/feature/parts.ts"
+import { type NodeState, recordState, stateKinds } from "../../store/StoredState.ts"
+import { restoreFromStore } from "../store/restoreFromStore.ts"
+import { startSystemTopics } from "../startSystemTopics.ts"
+import { CatchUp } from "../settings/CatchUp.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
+import { reportDisplacedFiles } from "../store/reportDisplacedFiles.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { AwaitWorkers } from "../cluster/meetWorkers.ts"
+
+type Restored = Effect.Success<ReturnType<typeof restoreNode>>
+export type Joined = Effect.Success<ReturnType<typeof joinCluster>>
+
+export const restoreNode = Effect.fnUntraced(function* (made: Made) {
+  const { core, isRecovery, node: { extensions }, prepared, replicated, store } = made
+  const recovery = yield* restoreFromStore(core, store)
+  const sys = startSystemTopics(core, prepared)
+  const started = new SetOnce<ManagedNode>()
+  const needs = { store, replicated, extensions, started: () => started.value }
+  const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
+  const node = withParts(made.node, {
+    clusteredNode,
+    placement: prepared && (yield* loadCluster).placementInCluster(prepared, !isRecovery),
+    identity: core.identity,
+    sys,
+    catchUp: new CatchUp(clusteredNode, store)
+  })
+  return { ...made, node, recovery, started }
+})
+
+export const joinCluster = Effect.fnUntraced(function* (
+  restored: Restored,
+  offerShutdown: ((shutdown: Effect.Effect<void>) => void) | undefined
+) {
+  const { foundation: { settings }, health, node: { builtIn, clusteredNode, services }, recovery, store } = restored
+  health.finished("recovery")
+  if (settings.node.worker > 0) yield* (yield* AwaitWorkers)(settings)
+  if (clusteredNode !== undefined) yield* clusteredNode.connect
+  const state = stateOf(restored)
+  offerShutdown?.(restored.shutdown.run(clusteredNode))
+  yield* recovery.beginSessions
+  // Nothing may give way for the space of expired sessions. Their ends are urgent tasks, so this one follows them.
+  const spaceUsers = Object.values(state).flatMap(({ expendable }) => expendable ?? [])
+  services.scheduler.enqueue({ run: () => store.budget.users.push(...spaceUsers) })
+  health.joined(clusteredNode)
+  yield* Effect.forkScoped(reportDisplacedFiles(store))
+  health.watchStores(store, clusteredNode, settings)
+  // This may record a change, which then has to reach the other nodes.
+  builtIn.change(settings)
+  return { ...restored, state }
+})
+
+/** A kind of state that no part of this node has is empty. */
+const stateOf = ({ node: { builtIn, clusteredNode, extensions }, recovery, store, stored }: Restored): NodeState => {
+  const ofCore = {
+    ...recovery.state,
+    settings: stored.state,
+    access: builtIn.state,
+    ...clusteredNode && { outboxes: clusteredNode.outboxes }
+  }
+  const all: ReadonlyArray<Partial<NodeState>> = [ofCore, ...extensions.hooks.flatMap(({ state }) => state ?? [])]
+  return Object.fromEntries(
+    stateKinds.map((kind) => [kind, all.find((one) => kind in one)?.[kind] ?? recordState(store, {})])
+  ) as NodeState
+}

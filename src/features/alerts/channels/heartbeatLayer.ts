@@ -1,0 +1,27 @@
+// Runs the heartbeat while the settings have one.
+import { Effect, FiberHandle, Layer } from "effect"
+import { parts } from "../../../manage/feature/parts.ts"
+import { addHooks } from "../../../manage/feature/Extension.ts"
+import { runHeartbeat } from "./types/heartbeat.ts"
+import { heartbeatFailing } from "./alerts.ts"
+import { isDeepStrictEqual } from "node:util"
+
+/** A broker that crashes soon after each start must not look alive. */
+const provingMillis = 30_000
+
+export const layer = Layer.effectDiscard(Effect.gen(function* () {
+  const { program, services } = yield* parts("program", "services")
+  const running = yield* FiberHandle.make<void, never>()
+  yield* addHooks({
+    apply: Effect.fnUntraced(function* ({ alerts }, change) {
+      if (isDeepStrictEqual(change?.former.alerts, alerts)) return
+      yield* FiberHandle.clear(running)
+      if (alerts.heartbeatUrl === "") return services.log.alerts.update([heartbeatFailing], [])
+      const delayMillis = change === undefined ? Math.min(alerts.heartbeatMillis / 2, provingMillis) : 0
+      yield* FiberHandle.run(
+        running,
+        Effect.delay(runHeartbeat(alerts, services, program.isWorkerFailing), delayMillis)
+      )
+    })
+  })
+}))

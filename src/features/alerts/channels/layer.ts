@@ -1,0 +1,48 @@
+// Runs the notifier of a node. It sends nothing before the node is ready.
+import { Effect, Layer } from "effect"
+import { addHooks, type ExtensionFailed } from "../../../manage/feature/Extension.ts"
+import { alertRow } from "../../../manage/health/alertRows.ts"
+import { type ClusteredNode, isOutOfCluster } from "../../../manage/cluster/ClusteredNode.ts"
+import { channelFamilies } from "./ChannelStatus.ts"
+import { Notifier } from "./Notifier.ts"
+import type { Peers } from "./PeerViews.ts"
+import { parts } from "../../../manage/feature/parts.ts"
+import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
+import { NotifierService } from "./NotifierService.ts"
+
+const peersOf = (clusteredNode: ClusteredNode): Peers => {
+  const { links, membership, requests, routes } = clusteredNode
+  return {
+    requests,
+    links: links.peers,
+    isMember: (node) =>
+      node !== membership.self && (membership.status(node) !== undefined || routes.others().has(node)),
+    isOut: () => isOutOfCluster(clusteredNode)
+  }
+}
+
+export const layer = Layer.effect(NotifierService)(Effect.gen(function* () {
+  const node = yield* parts("builtIn", "clusteredNode", "engine", "monitor", "services", "supervise")
+  const { clusteredNode, services: { log } } = node
+  const notifier = yield* Notifier.prepare(node)
+  const supervisor = yield* node.supervise("notifications")
+  const report = ({ errors }: ExtensionFailed) =>
+    Effect.sync(() => errors.forEach((fault) => log.error("channel not loaded", { fault }, upkeepFailed)))
+  yield* addHooks({
+    // A channel with an error does not end the start. It is an alert.
+    apply: (settings, change) =>
+      change === undefined ? Effect.catch(notifier.apply(settings), report) : notifier.apply(settings),
+    onReady: (startedAt) =>
+      Effect.sync(() =>
+        notifier.start(supervisor, {
+          startedAt,
+          rowOf: (alert) => alertRow(node, alert),
+          afterChecks: node.monitor.afterRound,
+          peers: clusteredNode && peersOf(clusteredNode)
+        })
+      ),
+    metrics: () => channelFamilies(notifier.list()),
+    flush: notifier.stop
+  })
+  return notifier
+}))

@@ -1,0 +1,11 @@
+// Restores the alerts of a node, and stores their changes.
+import { Effect, Layer } from "effect"
+import { StoredAlerts } from "./StoredAlerts.ts"
+import { parts } from "../../manage/feature/parts.ts"
+
+export const layer = Layer.effectDiscard(Effect.gen(function* () {
+  const { engine, losses, monitor, services } = yield* parts("engine", "losses", "monitor", "services")
+  const { journal, log, scheduler } = services
+  const stored = yield* StoredAlerts.restore(log.alerts, { engine, losses, journal }, scheduler.clock)
+  monitor.afterRound.listen(stored.saveDue)
+}))

@@ -1,0 +1,22 @@
+// Finds that the scheduled backup fails.
+import type { ScheduledBackups } from "./schedule/BackupStatus.ts"
+import { nodeName, type Parts } from "../../manage/server/ManagedNode.ts"
+import { backupFailing } from "./alerts.ts"
+import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+
+export const checks: ReadonlyArray<AlertCheck<Parts<"services"> & ScheduledBackups["Service"]>> = [{
+  kinds: [backupFailing],
+  *find(node) {
+    const { failure, lastAt } = node.status() ?? {}
+    if (failure === undefined) return
+    const last = lastAt === undefined
+      ? "There is no backup yet."
+      : `The last one is of ${new Date(lastAt).toISOString()}.`
+    yield {
+      kind: backupFailing,
+      subject: `backup of ${nodeName(node)}`,
+      message: `The scheduled backup fails: ${failure.reason}. ${last}`,
+      since: node.services.scheduler.clock.fromSystemTime(failure.since)
+    }
+  }
+}]

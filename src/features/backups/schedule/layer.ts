@@ -1,0 +1,34 @@
+// The loop of the scheduled backups. It sleeps until one is due or the settings change.
+import { checks } from "../checks.ts"
+import { Effect, Latch, Layer } from "effect"
+import { ScheduledBackups } from "./BackupStatus.ts"
+import { backupGauges } from "../metrics.ts"
+import { BackupSchedule } from "./BackupSchedule.ts"
+import { addHooks } from "../../../manage/feature/Extension.ts"
+import { parts } from "../../../manage/feature/parts.ts"
+
+/** A timer cannot wait for more than 24 days. */
+const maxSleepMillis = 86_400_000
+
+export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
+  const { engine, live, monitor, services } = yield* parts("engine", "live", "monitor", "services")
+  const { journal, log, scheduler: { clock }, settings } = services
+  const schedule = new BackupSchedule({ clock, log, settings }, { engine, journal })
+  const changed = Latch.makeUnsafe()
+  live.onChange((_, { isReload }) => {
+    if (!isReload) return
+    schedule.retryNow()
+    changed.openUnsafe()
+  })
+  const isOn = () => live.current.backup.directory !== ""
+  yield* Effect.forkScoped(Effect.forever(Effect.gen(function* () {
+    yield* changed.close
+    if (!isOn()) return yield* changed.await
+    const waitMillis = yield* schedule.step(live.current.backup)
+    yield* Effect.timeoutOption(changed.await, Math.min(waitMillis, maxSleepMillis))
+  })))
+  const status = () => isOn() ? schedule.status(live.current.backup) : undefined
+  monitor.add({ services, status }, checks)
+  yield* addHooks({ metrics: () => backupGauges(status()) })
+  return { status }
+}))

@@ -1,0 +1,25 @@
+// Runs the bridges of a node.
+import { checks } from "./checks.ts"
+import { addHooks } from "../../manage/feature/Extension.ts"
+import { Bridges } from "./Bridges.ts"
+import { Effect, Layer } from "effect"
+import { parts } from "../../manage/feature/parts.ts"
+import { bridgeFamilies, bridgeSample } from "./metrics.ts"
+import { BridgesService } from "./BridgesService.ts"
+
+export const layer = Layer.effect(BridgesService)(Effect.gen(function* () {
+  const node = yield* parts("identity", "monitor", "placement", "services", "sessions", "supervise", "sys")
+  const bridges = yield* Bridges.prepare(node, {
+    identity: node.identity,
+    placement: node.placement?.("bridges"),
+    onState: node.sys.bridgeChanged
+  })
+  node.monitor.add(bridges, checks)
+  yield* addHooks({
+    apply: (settings) => bridges.apply(settings),
+    beforeMetrics: Effect.suspend(() => bridges.readWaiting),
+    samples: () => bridges.list().map(bridgeSample),
+    metrics: () => bridgeFamilies(bridges.list())
+  })
+  return bridges
+}))

@@ -1,0 +1,32 @@
+// Restores the devices of a node, and follows their connections.
+import { deviceLabelKind } from "./DeviceLabel.ts"
+import { KnownDevices } from "../../manage/clients/KnownDevices.ts"
+import { recordState, watchedTopicsKind, watchStateKind } from "../../store/StoredState.ts"
+import { Context, Effect, Layer } from "effect"
+import { Devices } from "./Devices.ts"
+import { parts } from "../../manage/feature/parts.ts"
+import { addHooks } from "../../manage/feature/Extension.ts"
+import { DevicesService } from "./DevicesService.ts"
+import { StoredDevices } from "./StoredDevices.ts"
+
+const sweepCode = Effect.promise(() => import("./removal/sweepDevices.ts"))
+
+export const layer = Layer.effectContext(Effect.gen(function* () {
+  const node = yield* parts("builtIn", "engine", "live", "losses", "monitor", "services", "sessions", "stoppedAt")
+  const devices = new Devices(node, node.builtIn.records.of(deviceLabelKind))
+  node.services.clientHooks.observer = devices
+  const stored = new StoredDevices(devices, node.services, node, node.stoppedAt)
+  yield* stored.state.restore
+  node.monitor.afterRound.listen(yield* stored.start)
+  yield* addHooks({
+    state: {
+      devices: stored.state,
+      // The watcher reads these records when it is loaded.
+      watches: recordState(node, { [watchStateKind]: () => true, [watchedTopicsKind]: () => true })
+    },
+    beforeSweep: (sweep) => Effect.flatMap(sweepCode, ({ noteClientIds }) => noteClientIds(devices, sweep)),
+    sweep: (sweep) => Effect.flatMap(sweepCode, ({ sweepDevices }) => sweepDevices(devices, sweep)),
+    onStop: stored.onStop
+  })
+  return Context.make(DevicesService, devices).pipe(Context.add(KnownDevices, devices))
+}))

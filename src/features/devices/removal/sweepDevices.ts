@@ -1,0 +1,33 @@
+// Counts or deletes the devices of a removed tenant or user, with their labels.
+import type { Device } from "../Device.ts"
+import { userOf } from "./takeStep.ts"
+import { Effect } from "effect"
+import { atMost } from "../../../manage/server/pageResponse.ts"
+import type { Sweeping } from "../../../manage/removal/Sweeping.ts"
+import type { Devices } from "../Devices.ts"
+
+const isOfTarget = ({ target }: Sweeping) => (one: Device): boolean =>
+  target.hasOwn(one.clientId, userOf(one), () => one.connectedAt)
+
+/** The target remembers each client id that it recognizes. */
+export const noteClientIds = (devices: Devices, sweep: Sweeping) => {
+  const note = isOfTarget(sweep)
+  return sweep.each(devices.all(), (one) => {
+    note(one)
+    return false
+  }, () => {})
+}
+
+export const sweepDevices = Effect.fnUntraced(function* (devices: Devices, sweep: Sweeping) {
+  const [{ labels }, { deletes, target }] = [devices, sweep]
+  const isLabelOfTarget = ({ name }: { readonly name: string }) =>
+    target.hasClient(name) && target.isOlder(name, devices.find(name)?.connectedAt)
+  yield* sweep.each(atMost(labels.size, labels.all()), isLabelOfTarget, ({ name }) => {
+    sweep.count("device_labels")
+    if (deletes) labels.remove(name)
+  })
+  yield* sweep.each(devices.all(), isOfTarget(sweep), ({ clientId }) => {
+    sweep.count("devices")
+    if (deletes) devices.forget(clientId)
+  })
+})

@@ -1,0 +1,31 @@
+// Runs the watches of a node.
+import { checks } from "./checks.ts"
+import { tenantMountpoint } from "../../../config/tenantNames.ts"
+import { Context, Effect, Layer } from "effect"
+import { topicSelector } from "./selection.ts"
+import { WatcherService } from "./WatcherService.ts"
+import { Watcher } from "./Watcher.ts"
+import { devicesOn } from "../DevicesService.ts"
+import { parts } from "../../../manage/feature/parts.ts"
+import { WatchedDevices } from "../../../manage/clients/KnownDevices.ts"
+import { addHooks } from "../../../manage/feature/Extension.ts"
+import { storeTrouble } from "../../../store/alerts.ts"
+
+export const layer = Layer.effectContext(Effect.gen(function* () {
+  const node = yield* parts("clusteredNode", "currentSettings", "engine", "extensions", "losses", "monitor", "services")
+  const watcher = yield* Watcher.restore(
+    node,
+    (reason) => node.services.log.warning("the store does not say what the watches have seen", { reason }, storeTrouble)
+  )
+  devicesOn(node).watcher.set(watcher)
+  node.monitor.add({ node, watcher }, checks)
+  yield* addHooks({
+    apply: ({ watches }) => Effect.sync(() => watcher.configure(watches)),
+    sweep: ({ deletes, target: { tenants: { recent } } }) =>
+      !deletes || recent.size === 0 ? Effect.void : Effect.asVoid(
+        watcher.forgetTopics(topicSelector(Array.from(recent, (name) => `${tenantMountpoint(name)}#`)))
+      ),
+    onStop: () => node.clusteredNode?.state !== "left" && watcher.saveAtStop()
+  })
+  return Context.make(WatcherService, watcher).pipe(Context.add(WatchedDevices, watcher))
+}))

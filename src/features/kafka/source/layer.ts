@@ -1,0 +1,49 @@
+// Runs the Kafka sources of a node, while it serves clients. Their dead letters are among those of the message rules.
+import { checks } from "../checks.ts"
+import { Effect, Layer } from "effect"
+import { lockReason } from "../../../store/Losses.ts"
+import { checkpointKind } from "./Checkpoint.ts"
+import { addHooks } from "../../../manage/feature/Extension.ts"
+import { MessageRulesService } from "../../messageRules/MessageRulesService.ts"
+import { kafkaSourceFamilies } from "../metrics.ts"
+import { parts } from "../../../manage/feature/parts.ts"
+import { KafkaSourcesService } from "./KafkaSourcesService.ts"
+import { KafkaSources } from "./KafkaSources.ts"
+
+export const layer = Layer.effect(KafkaSourcesService)(Effect.gen(function* () {
+  const node = yield* parts(
+    "builtIn",
+    "catchUp",
+    "extensions",
+    "losses",
+    "monitor",
+    "overload",
+    "placement",
+    "services"
+  )
+  const { deadLetters } = yield* node.extensions.load(MessageRulesService)
+  let isServing = false
+  const sources = yield* KafkaSources.prepare({
+    services: node.services,
+    placement: node.placement?.("kafka sources"),
+    deadLetters,
+    checkpoints: node.builtIn.records.of(checkpointKind),
+    isMemoryHigh: () => node.overload.isMemoryHigh,
+    isServing: () => isServing,
+    closedBecause: () => node.losses.isLocked ? lockReason : isServing ? node.catchUp.closedBecause : undefined
+  })
+  const serve = (isOn: boolean) =>
+    Effect.suspend(() => {
+      isServing = isOn
+      return sources.place
+    })
+  node.monitor.add(sources, checks)
+  yield* addHooks({
+    apply: (settings) => sources.apply(settings),
+    onReady: () => serve(true),
+    metrics: () => kafkaSourceFamilies(sources.list()),
+    // The sources commit their offsets while subscribers can still get their messages.
+    stopPublishing: serve(false)
+  })
+  return sources
+}))

@@ -1,0 +1,32 @@
+// Runs the message rules of a node.
+import { checks } from "./checks.ts"
+import { addHooks } from "../../manage/feature/Extension.ts"
+import { NotifierService } from "../alerts/channels/NotifierService.ts"
+import { Effect, Layer } from "effect"
+import { MessageRulesService } from "./MessageRulesService.ts"
+import { MessageRules } from "./MessageRules.ts"
+import { messageRuleFamilies, messageRuleSample } from "./metrics.ts"
+import { parts } from "../../manage/feature/parts.ts"
+
+export const layer = Layer.effect(MessageRulesService)(Effect.gen(function* () {
+  const node = yield* parts(
+    "engine",
+    "extensions",
+    "followers",
+    "monitor",
+    "ruleSessions",
+    "services",
+    "sessions",
+    "supervise"
+  )
+  const rules = yield* MessageRules.prepare(node, () => node.extensions.get(NotifierService))
+  node.monitor.add(rules, checks)
+  yield* addHooks({
+    apply: (settings) => rules.apply(settings),
+    readsAlerts: (subject) => rules.readsAlarms(subject),
+    beforeMetrics: Effect.suspend(() => rules.readWaiting),
+    samples: () => rules.list().map(messageRuleSample),
+    metrics: () => messageRuleFamilies(rules.list())
+  })
+  return rules
+}))

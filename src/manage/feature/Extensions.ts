@@ -1,0 +1,129 @@
+// The extensions of one node. The start enters one phase after the other, and all later events loop over `hooks`.
+// Within a phase and within an event, the extensions follow the order of their list.
+import type { Extension, Hooks, PartsOfPhase, Phase } from "./Extension.ts"
+import type { CoreParts } from "../server/ManagedNode.ts"
+import { reloadFailed } from "../config/alerts.ts"
+import { Context, Effect, Scope } from "effect"
+import { LazyExtension, type Surroundings } from "./LazyExtension.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import type { Family } from "../../metrics/Family.ts"
+import type { AlertKind } from "../../metrics/AlertKind.ts"
+import { contextOfParts } from "./parts.ts"
+
+/** These take their first settings together. They end after the listeners and the links, whose messages pass them. */
+const earlyPhases: ReadonlyArray<Phase> = ["core", "restored", "joined"]
+
+export class Extensions {
+  /** Those of the loaded extensions. */
+  hooks: ReadonlyArray<Hooks> = []
+  private readonly declared: ReadonlyArray<Extension>
+  private readonly isRecovery: boolean
+  private readonly earlyScopes: ReadonlyMap<Extension, Scope.Scope>
+  private readonly entered = new Map<Extension, LazyExtension>()
+  private services = Context.empty()
+  private readyAt: number | undefined
+
+  constructor(declared: ReadonlyArray<Extension>, isRecovery: boolean, scope: Scope.Scope) {
+    this.declared = declared.filter(({ inRecovery }) => !isRecovery || inRecovery === true)
+    this.isRecovery = isRecovery
+    const early = this.declared.filter(({ phase }) => earlyPhases.includes(phase))
+    this.earlyScopes = new Map(early.map((one) => [one, Scope.forkUnsafe(scope)]))
+  }
+
+  /** Returns undefined while no loaded extension provides the service. */
+  get<I, A>(service: Context.Key<I, A>): A | undefined {
+    return Context.getOrUndefined(this.services, service)
+  }
+
+  /** The extension that declares this service in `provides`. Its phase must have begun. */
+  of({ key }: { readonly key: string }): LazyExtension {
+    const found = this.all.find(({ declaration }) => declaration.provides?.key === key)
+    invariant(found !== undefined, `an extension provides ${key}`)
+    return found
+  }
+
+  /** Loads that extension even if it is not needed. */
+  load<I, A>(service: Context.Key<I, A>): Effect.Effect<A, StoreFailure> {
+    return Effect.map(Effect.suspend(() => this.of(service).load), () => Context.getUnsafe(this.services, service))
+  }
+
+  /** Runs one hook of each extension. */
+  run<E>(hookOf: (hooks: Hooks) => Effect.Effect<void, E> | undefined): Effect.Effect<void, E> {
+    return Effect.suspend(() => Effect.forEach(this.hooks, (hooks) => hookOf(hooks) ?? Effect.void, { discard: true }))
+  }
+
+  metrics(): ReadonlyArray<Family> {
+    return this.all.toReversed().flatMap(({ declaration, hooks }) =>
+      hooks?.flatMap((one) => one.metrics?.() ?? []) ?? declaration.whileOff?.metrics?.() ?? []
+    )
+  }
+
+  /** The kinds of alerts whose checks are not loaded. */
+  get uncheckedKinds(): ReadonlyArray<AlertKind> {
+    return this.declared.flatMap((one) => this.entered.get(one)?.hooks === undefined ? one.whileOff?.ends ?? [] : [])
+  }
+
+  enter<P extends Phase>(phase: P, node: PartsOfPhase[P]) {
+    return Effect.gen({ self: this }, function* () {
+      const context = Context.merge(yield* Effect.context<never>(), contextOfParts(node))
+      for (const one of this.declared.filter((one) => one.phase === phase)) {
+        const scope = this.earlyScopes.get(one) ?? (yield* Scope.fork(yield* Effect.scope))
+        this.entered.set(one, new LazyExtension(one, { node, context, scope, onLoaded: this.onLoaded }))
+      }
+      if (phase === "ready" && !this.isRecovery) {
+        this.readyAt = node.services.scheduler.clock.now()
+        yield* tellReady(this.hooks, this.readyAt)
+      }
+      for (const extension of this.all) {
+        if (phase !== "joined" && extension.declaration.phase !== phase) continue
+        yield* phase === "core" || phase === "restored"
+          ? extension.prepare(node.currentSettings)
+          : configure(extension, node)
+      }
+    })
+  }
+
+  /** An extension that is loaded after this does not begin its work. */
+  readonly stopPublishing: Effect.Effect<void> = Effect.suspend(() => {
+    this.readyAt = undefined
+    return this.run(({ stopPublishing }) => stopPublishing)
+  })
+
+  private get all(): ReadonlyArray<LazyExtension> {
+    return this.declared.flatMap((one) => this.entered.get(one) ?? [])
+  }
+
+  private readonly onLoaded: Surroundings["onLoaded"] = (services, hooks) => {
+    this.services = Context.merge(this.services, services)
+    this.hooks = this.all.flatMap((one) => one.hooks ?? [])
+    return this.readyAt === undefined ? Effect.void : tellReady(hooks, this.readyAt)
+  }
+}
+
+const tellReady = (all: ReadonlyArray<Hooks>, since: number): Effect.Effect<void> =>
+  Effect.forEach(all, (hooks) => hooks.onReady?.(since) ?? Effect.void, { discard: true })
+
+/** The first error ends the start. After a later one, the extension keeps its former settings. */
+const configure = (extension: LazyExtension, { live, services: { log } }: CoreParts) => {
+  live.afterChange((change) =>
+    Effect.catch(extension.apply(live.current, change), (failure) =>
+      Effect.sync(() => {
+        for (const error of failure._tag === "ExtensionFailed" ? failure.errors : [failure.message]) {
+          log.error(`${extension.declaration.noun} not changed`, { fault: error }, reloadFailed)
+          change.errors.push(error)
+        }
+      }))
+  )
+  return Effect.catchTag(
+    extension.apply(live.current),
+    "ExtensionFailed",
+    ({ errors }) => Effect.fail({ message: errors[0] ?? "", exitCode: 78 })
+  )
+}
+
+declare module "../server/ManagedNode.ts" {
+  interface CoreParts {
+    readonly extensions: Extensions
+  }
+}

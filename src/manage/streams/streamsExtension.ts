@@ -1,0 +1,20 @@
+// Sessions need the streams, so the core makes them. They take settings as the first extension.
+import { addHooks, type Extension } from "../feature/Extension.ts"
+import { Effect, Layer } from "effect"
+import { streamFamilies } from "./metrics.ts"
+import { parts } from "../feature/parts.ts"
+
+const layer = Layer.effectDiscard(
+  Effect.flatMap(parts("services"), ({ services: { streams } }) =>
+    addHooks({
+      apply: (settings) => streams.apply(settings),
+      metrics: () => streamFamilies(streams)
+    }))
+)
+
+export const streamsExtension: Extension = {
+  noun: "stream",
+  phase: "joined",
+  inRecovery: true,
+  load: () => Promise.resolve({ layer })
+}
