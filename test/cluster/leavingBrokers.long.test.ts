@@ -1,7 +1,7 @@
 // A leave that cannot move everything. test/product/state/ has the leave that can.
 import { Effect } from "effect"
 import { afterEach, expect, it, vi } from "vitest"
-import { kafkaSourceDefaults } from "../../src/features/kafka/settings/extensions.of(KafkaSourcesService).ts"
+import { kafkaSourceDefaults } from "../../src/features/kafka/settings/kafkaSources.ts"
 import { messageRuleDefaults } from "../../src/features/messageRules/settings/messageRules.ts"
 import { OwnPublisher } from "../../src/library/OwnPublisher.ts"
 import { handlers } from "../../src/manage/cluster/handlers.ts"
