@@ -1,22 +1,30 @@
-// Holds the sources to the floors of docs/internals/architecture.md and to the rules that a compiler cannot see.
+// Holds the sources to the order of docs/internals/architecture.md and to the rules that a compiler cannot see.
 import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { authenticatorModules } from "../src/access/authenticators/authenticatorModules.ts"
 import { texts } from "../src/dashboard/texts.ts"
 import { sinkModules } from "../src/features/messageRules/openSink.ts"
+import { features } from "../src/app/features.ts"
 
-const floors: ReadonlyArray<ReadonlyArray<string>> = [
-  ["mqtt", "std"],
-  ["store", "config", "ledger", "metrics", "otp", "platform"],
-  ["router", "retain", "stream", "access", "publish", "hooks", "http"],
-  ["session", "cluster"],
-  ["listener", "connection", "consumer", "extension"],
-  ["bridge", "messageRules", "notify", "plugin", "sys", "trace"],
-  ["app", "manage", "web"],
-  ["cli", "dashboard", "library", "terminal"]
+/** Each folder imports only itself and those before it. */
+const topFolders = [
+  "base",
+  "mqtt",
+  "config",
+  "metrics",
+  "store",
+  "access",
+  "broker",
+  "cluster",
+  "manage",
+  "dashboard",
+  "features",
+  "app",
+  "cli",
+  "library",
+  "main.ts"
 ]
-const entryPoint = "main.ts" // stands above all floors
 
 const root = path.resolve(import.meta.dirname, "../src")
 const files = fs.readdirSync(root, { recursive: true, encoding: "utf8" })
@@ -24,20 +32,12 @@ const files = fs.readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => /\.tsx?$/.test(file))
   .sort()
 const textOf = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
-/** The subcommands of `emqttd ctl` and their client stand in manage/, and belong to the command line. */
-const isSubcommand = (file: string): boolean => /^manage\/(?:\w+\/)?ctl/.test(file)
-/** The declaration of a sink or an authenticator stands in its folder, and belongs to the settings. */
-const isDeclaration = (file: string): boolean =>
-  /^(?:messageRules\/sinks|access\/authenticators)\/\w+\/declaration\.ts$/.test(file)
-/** The page and the settings of a resource stand in its folder too. */
-const isPage = (file: string): boolean => /^(?:dashboard\/|manage\/.*\.tsx$)/.test(file)
-const isSettings = (file: string): boolean => /^manage\/\w+\/settings\.ts$/.test(file)
-const topFolderOf = (file: string): string =>
-  isDeclaration(file) || isSettings(file) ? "config" : isPage(file) ? "dashboard" : file.split("/")[0] ?? ""
-const floorOf = (file: string): number => {
-  const folder = isSubcommand(file) ? "cli" : topFolderOf(file)
-  return file === entryPoint ? floors.length : floors.findIndex((folders) => folders.includes(folder))
-}
+const floorOf = (file: string): number => topFolders.indexOf(file.split("/")[0] ?? "")
+const featureOf = (file: string): string | undefined => /^features\/(\w+)\//.exec(file)?.[1]
+/** Three top folders only group others. */
+const folderOf = (file: string): string => /^(?:(?:base|broker|features)\/)?[^/]+/.exec(file)?.[0] ?? ""
+const isPage = (file: string): boolean => /^(?:features\/\w+\/)?dashboard\//.test(file)
+const isSubcommand = (file: string): boolean => /\/ctl(?:\/|(?:[A-Z]\w*)?\.ts$)/.test(file) && !file.endsWith("Part.ts")
 
 /** The code without comments and without the contents of strings and templates, so that words in them count for nothing. */
 const codeOf = (text: string): string =>
@@ -46,10 +46,10 @@ const codeOf = (text: string): string =>
     (found) => found.replace(/[^\n]/g, " ")
   )
 
-/** Relative imports, also `export … from`, `import type`, bare and dynamic ones. */
+/** Relative imports, also `export … from`, `import type`, `declare module`, bare and dynamic ones. */
 /** Names with `${` stand in the text of a file that the program writes, and not in an import. */
 const importsOf = (file: string, text: string = textOf(file)): ReadonlyArray<string> =>
-  [...text.matchAll(/(?:\bfrom\s*|\bimport\s*\(?\s*)["'](\.(?:(?!\$\{)[^"'])+)["']/g)]
+  [...text.matchAll(/(?:\bfrom\s*|\bimport\s*\(?\s*|\bdeclare module )["'](\.(?:(?!\$\{)[^"'])+)["']/g)]
     .map((match) => path.posix.join(path.posix.dirname(file), match[1] ?? ""))
 
 /** The files and packages that are loaded with this file. Types and dynamic imports load nothing. */
@@ -74,7 +74,7 @@ const unboundedJson = /\bJSON\.parse\b|\.json\(\)|\b(?:fromJsonString|UnknownFro
 
 /** These read only JSON that this program has written, or its operator. All others use platform/json/readJson.ts. */
 const readsOwnJson = [
-  "platform/json/",
+  "base/platform/json/",
   // Records of the store, and its export.
   "access/accounts/",
   "access/bans/Ban.ts",
@@ -85,8 +85,8 @@ const readsOwnJson = [
   "store/Loss.ts",
   "store/postgres/MemberStores.ts",
   "store/postgres/cluster/PgSharedDatabase.ts",
-  "messageRules/Envelope.ts",
-  "publish/storedSubject.ts",
+  "features/messageRules/Envelope.ts",
+  "broker/publish/storedSubject.ts",
   "store/records/rows.ts",
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
@@ -138,14 +138,22 @@ const circleIn = (graph: ReadonlyMap<string, ReadonlyArray<string>>): ReadonlyAr
   return undefined
 }
 
-/** Names each pair of top folders that import each other, with one import of each direction. */
-const mutualFolders = (imports: ReadonlyArray<readonly [from: string, to: string]>): ReadonlyArray<string> => {
-  const foldersOf = (...both: ReadonlyArray<string>) => both.map(topFolderOf).join(" ")
-  const examples = new Map(imports.map(([from, to]) => [foldersOf(from, to), [from, to] as const]))
-  return [...examples.values()].flatMap(([from, to]) => {
-    const back = examples.get(foldersOf(to, from))
-    return back !== undefined && foldersOf(from) < foldersOf(to) ? [`${from} -> ${to}, ${back.join(" -> ")}`] : []
-  })
+type Import = readonly [from: string, to: string]
+
+const allImports: ReadonlyArray<Import> = files.flatMap((file) => importsOf(file).map((to) => [file, to] as const))
+const importsWhere = (isWrong: (from: string, to: string) => boolean): ReadonlyArray<string> =>
+  allImports.filter(([from, to]) => isWrong(from, to)).map((one) => one.join(" -> "))
+const loaded = (start: string, pattern: RegExp) => {
+  assert.include(files, start)
+  return [...loadedWith(start)].filter((file) => pattern.test(file))
+}
+
+const circleOfFolders = (imports: ReadonlyArray<Import>): string | undefined => {
+  const graph = new Map<string, Array<string>>()
+  for (const [from, to] of imports.map((both) => both.map(folderOf))) {
+    if (from !== to && !graph.get(from)?.includes(to)) graph.set(from, [...graph.get(from) ?? [], to])
+  }
+  return circleIn(graph)?.join(" -> ")
 }
 
 describe("the building", () => {
@@ -154,10 +162,7 @@ describe("the building", () => {
   })
 
   it("imports never go up", () => {
-    const up = files.flatMap((file) =>
-      importsOf(file).filter((to) => floorOf(to) > floorOf(file)).map((to) => `${file} -> ${to}`)
-    )
-    assert.deepStrictEqual(up, [])
+    assert.deepStrictEqual(importsWhere((from, to) => floorOf(to) > floorOf(from)), [])
   })
 
   it("every relative import names a file that is there, and none leaves src except for package.json and generated files", () => {
@@ -174,8 +179,8 @@ describe("the building", () => {
     assert.deepStrictEqual(astray, [])
   })
 
-  it("no two top folders import each other, not even types or lazily", () => {
-    assert.deepStrictEqual(mutualFolders(files.flatMap((file) => importsOf(file).map((to) => [file, to] as const))), [])
+  it("no folders import each other in a circle, not even types or lazily", () => {
+    assert.isUndefined(circleOfFolders(allImports))
   })
 
   it("no import goes in a circle", () => {
@@ -192,9 +197,9 @@ describe("the building", () => {
 
   it("only platform/ names Bun or Deno", () => {
     const runtime = /\b(?:Bun|Deno)\s*(?:\.|\?\.|\[)|\btypeof\s+(?:Bun|Deno)\b|\bglobalThis\.(?:Bun|Deno)\b/
-    assert.deepStrictEqual(linesWith(runtime, (file) => !file.startsWith("platform/")), [])
+    assert.deepStrictEqual(linesWith(runtime, (file) => !file.startsWith("base/platform/")), [])
     const modules = files.filter((file) =>
-      !file.startsWith("platform/") && /(?:from|import)\s*\(?\s*["']bun(?::[a-z]+)?["']/.test(textOf(file))
+      !file.startsWith("base/platform/") && /(?:from|import)\s*\(?\s*["']bun(?::[a-z]+)?["']/.test(textOf(file))
     )
     assert.deepStrictEqual(modules, [])
   })
@@ -208,7 +213,7 @@ describe("the building", () => {
   })
 
   it("mqtt/ and std/ are pure: no Effect, no sockets, no files, no clock", () => {
-    const pure = files.filter((file) => floorOf(file) === 0)
+    const pure = files.filter((file) => /^(?:mqtt|base\/std)\//.test(file))
     const impure = pure.filter((file) =>
       /(?:from|import)\s*\(?\s*["'](?:effect|@effect\/|node:(?!buffer["']))/.test(textOf(file))
     )
@@ -260,63 +265,118 @@ describe("the building", () => {
   })
 })
 
-describe("management", () => {
-  const inResources = files.filter((file) => /^manage\/(?!server\/|ctl\/)\w+\//.test(file))
-  const resources = [...new Set(inResources.map((file) => file.split("/")[1]))]
-  const loaded = (start: string, pattern: RegExp) => [...loadedWith(start)].filter((file) => pattern.test(file))
+describe("features", () => {
+  const names = features.map(({ name }) => name)
+  const between = allImports.filter(([from, to]) =>
+    featureOf(from) && featureOf(to) && featureOf(from) !== featureOf(to)
+  )
 
-  it("each resource has its api.ts and handlers.ts, and stands in the list", () => {
-    const wanted = resources.flatMap((name) => [`manage/${name}/api.ts`, `manage/${name}/handlers.ts`])
-    assert.includeMembers([...importsOf("manage/resources.ts")], wanted)
+  it("the list has each folder", () => {
+    assert.sameMembers(names, [...new Set(files.flatMap((file) => featureOf(file) ?? []))])
+  })
+
+  it("a feature imports another only through an index.ts", () => {
+    assert.isNotEmpty(between)
+    assert.deepStrictEqual(between.filter(([, to]) => !to.endsWith("/index.ts")), [])
+  })
+
+  it("a feature declares the features that it imports, and follows them in the list", () => {
+    for (const [index, { name, uses = [] }] of features.entries()) {
+      const imported = new Set(between.filter(([from]) => featureOf(from) === name).map(([, to]) => featureOf(to)))
+      assert.sameMembers([...uses], [...imported], name)
+      assert.includeMembers(names.slice(0, index), [...uses], name)
+    }
+  })
+
+  it("only the list imports the features that a build can leave out", () => {
+    const optional = ["backups", "devices", "homeAssistant", "kafka", "sso", "telemetry"]
+    assert.deepStrictEqual(
+      importsWhere((from, to) => optional.includes(featureOf(to)) && featureOf(from) !== featureOf(to)),
+      optional.map((name) => `app/features.ts -> features/${name}/feature.ts`)
+    )
+  })
+
+  it("the start loads only declarations of features", () => {
+    const declaration = /\/(?:feature|management|alerts|metrics|settings|declaration|\w+Service)\.ts$|\/settings\//
+    const ofStart = new Set(
+      ["cli/Emqttd.ts", "cli/start.ts", "app/startNode.ts"].flatMap((file) => loaded(file, /^features\//))
+    )
+    assert.sameMembers([...ofStart].filter((file) => !declaration.test(file)), [
+      // Kinds of records, which every node replicates.
+      "features/certificates/AcmeOrder.ts",
+      "features/devices/DeviceLabel.ts",
+      "features/kafka/source/Checkpoint.ts",
+      // Conditions of extensions.
+      "features/homeAssistant/announced.ts",
+      "features/plugins/ProgramPlugin.ts"
+    ])
+  })
+
+  it("no function of the start has more than 70 lines", () => {
+    const ofStart = files.filter((file) => /^app\/|^cli\/(?:start|runNode)\.ts$|[lL]ayer\.ts$/.test(file))
+    // A declaration at the top of a file or of a class ends where the next line has as little indentation.
+    const declarations =
+      /^(?:export )?(?:const|function)\b.*\n(?:(?:[ )\]}].*)?\n)*|^ {2}\w.*[({]\n(?:(?: {2}[ )\]}].*)?\n)*/gm
+    const long = ofStart.flatMap((file) =>
+      (textOf(file).match(declarations) ?? []).map((one) => one.trim().split("\n"))
+        .filter(({ length }) => length > 70).map((lines) => `${file}: ${lines[0]} (${lines.length})`)
+    )
+    assert.deepStrictEqual(long, [])
+  })
+})
+
+describe("management", () => {
+  const subcommands = files.filter((file) => file.endsWith("/ctl.ts"))
+  const apis = files.filter((file) => file.endsWith("/api.ts") && !isPage(file))
+
+  it("each api.ts has its handlers.ts, and both stand in a list", () => {
+    const lists = [
+      "manage/resources.ts",
+      ...files.filter((file) => /^features\/\w+\/(?:feature|management)\.ts$/.test(file))
+    ]
+    const wanted = apis.flatMap((file) => [file, file.replace(/api\.ts$/, "handlers.ts")])
+    assert.includeMembers(lists.flatMap((file) => importsOf(file)), wanted)
   })
 
   it("the definition of the API loads no server code", () => {
     const server =
-      /^(?:manage\/(?:server|ctl|config\/stored)|app|web|cli|terminal|listener|connection|session|cluster|store)\/|\/(?:handlers|ctl\w*)\.ts$/
-    const definition = ["manage/Api.ts", ...resources.map((name) => `manage/${name}/api.ts`)]
+      /^(?:manage\/(?:server|ctl|config\/stored|web)|app|cli|base\/terminal|broker\/(?:listener|connection|session)|cluster|store)\/|\/(?:handlers|ctl\w*)\.ts$/
+    const definition = ["manage/Api.ts", ...apis]
     assert.deepStrictEqual(definition.flatMap((file) => loaded(file, server)), [])
   })
 
   it("the start of the broker loads neither the API nor its handlers", () => {
-    const api = /^effect\/http|^manage\/Api\.ts$|^manage\/\w+\/(?:api|handlers)\.ts$/
+    const api = /^effect\/http|^manage\/Api\.ts$|\/(?:api|handlers)\.ts$/
     assert.deepStrictEqual(loaded("app/startNode.ts", api), [])
-    assert.isNotEmpty(loaded("web/site.ts", api))
+    assert.isNotEmpty(loaded("manage/web/site.ts", api))
   })
 
   it("neither the start nor the dashboard loads the code that verifies tokens", () => {
     const ofTokens = /^(?:jose|openid-client)$|^access\/tokens\/(?:Token|KeySet|RemoteKeys)/
-    assert.deepStrictEqual(["app/startNode.ts", "web/site.ts"].flatMap((file) => loaded(file, ofTokens)), [])
+    assert.deepStrictEqual(["app/startNode.ts", "manage/web/site.ts"].flatMap((file) => loaded(file, ofTokens)), [])
     assert.isNotEmpty(loaded("features/sso/SsoClient.ts", ofTokens))
   })
 
   it("only a Kafka sink or source loads the Kafka client, and one file imports its library", () => {
-    const ofKafka = /^@platformatic\/|^platform\/kafka\//
-    const starts = ["cli/Emqttd.ts", "app/startNode.ts", "web/site.ts", "cli/ctl/subcommands.ts"]
+    const ofKafka = /^@platformatic\/|^features\/kafka\/client\//
+    const starts = ["cli/Emqttd.ts", "app/startNode.ts", "manage/web/site.ts", ...subcommands]
     assert.deepStrictEqual(starts.flatMap((file) => loaded(file, ofKafka)), [])
     assert.include(loaded("features/kafka/client/KafkaClient.ts", ofKafka), "@platformatic/kafka")
     assert.deepStrictEqual(linesWith(/"@platformatic\//, (file) => file !== "features/kafka/client/wire.ts"), [])
   })
 
-  it("the start of the broker does not load its entities in Home Assistant", () => {
-    assert.sameMembers(loaded("app/startNode.ts", /^app\/homeAssistant\//), [
-      "features/homeAssistant/layer.ts",
-      "features/homeAssistant/announced.ts"
-    ])
-  })
-
   it("the broker loads no subcommand of ctl, and these load neither the API nor its client", () => {
-    const api =
-      /^effect\/http|^manage\/(?:Api|\w+\/api|\w+\/handlers)\.ts$|^manage\/ctl\/(?:NodeClient|askWorkers|remoteNode)/
+    const api = /^effect\/http|\/(?:Api|api|handlers)\.ts$|^manage\/ctl\/(?:NodeClient|askWorkers|remoteNode)/
     assert.deepStrictEqual(loaded("cli/Emqttd.ts", api), [])
-    assert.deepStrictEqual(loaded("cli/Emqttd.ts", /^manage\/\w+\/ctl\.ts$/), [])
-    assert.deepStrictEqual(loaded("cli/ctl/subcommands.ts", api), [])
-    assert.isNotEmpty(loaded("cli/ctl/subcommands.ts", /^manage\/plugins\/ctl\.ts$/))
+    assert.deepStrictEqual(loaded("cli/Emqttd.ts", /\/ctl\.ts$/), [])
+    assert.deepStrictEqual(subcommands.flatMap((file) => loaded(file, api)), [])
+    assert.include(subcommands, "features/plugins/ctl.ts")
   })
 
   it("ctl loads neither the handlers nor the broker", () => {
-    const starts = files.filter((file) => isSubcommand(file) || file.startsWith("cli/ctl/"))
+    const starts = files.filter((file) => isSubcommand(file))
     assert.deepStrictEqual(
-      starts.flatMap((file) => loaded(file, /^app\/|^manage\/config\/stored\/|\/handlers\.ts$/)),
+      starts.flatMap((file) => loaded(file, /^app\/(?:Broker|start)|^manage\/config\/stored\/|\/handlers\.ts$/)),
       []
     )
   })
@@ -333,7 +393,7 @@ describe("sinks and authenticators", () => {
       return { type, folder: `${parent}/${name}/` }
     })
   const all = [
-    ...foldersOf("messageRules/sinks", sinkModules),
+    ...foldersOf("features/messageRules/sinks", sinkModules),
     ...foldersOf("access/authenticators", authenticatorModules)
   ]
   const isWithin = (file: string) => all.some(({ folder }) => file.startsWith(folder))
@@ -396,14 +456,14 @@ describe("sinks and authenticators", () => {
 
   it("each folder is in its list, and the start loads only its declaration", () => {
     assert.sameMembers(files.filter(isDeclaration), all.map(({ folder }) => `${folder}declaration.ts`))
-    for (const start of ["app/startNode.ts", "messageRules/MessageRules.ts"]) {
+    for (const start of ["app/startNode.ts", "features/messageRules/MessageRules.ts"]) {
       assert.sameMembers([...loadedWith(start)].filter(isWithin), files.filter(isDeclaration))
     }
   })
 })
 
 describe("outbound connections", () => {
-  const outside = files.filter((file) => !/^(?:platform\/outbound|dashboard)\//.test(file))
+  const outside = files.filter((file) => !file.startsWith("base/platform/outbound/") && !isPage(file))
   const having = (pattern: RegExp) => outside.filter((file) => pattern.test(textOf(file)))
 
   it("only platform/outbound/ opens sockets", () => {
@@ -413,9 +473,9 @@ describe("outbound connections", () => {
       // The MQTT client of the commands, whose address is the user's own. It starts quickly, without Effect.
       "manage/mqttClient/BrokerAccess.ts",
       // This program's own socket files and pipes.
-      "http/requestHttpSocket.ts",
-      "platform/unixSocket.ts",
-      "platform/windows/pipeFile.ts"
+      "broker/http/requestHttpSocket.ts",
+      "base/platform/unixSocket.ts",
+      "base/platform/windows/pipeFile.ts"
     ])
   })
 
@@ -467,8 +527,9 @@ describe("the rules can see", () => {
 
   it("folders that import each other", () => {
     const oneWay = [["a/x.ts", "b/x.ts"], ["a/x.ts", "a/y.ts"], ["b/x.ts", "c/x.ts"]] as const
-    assert.deepStrictEqual(mutualFolders(oneWay), [])
-    assert.deepStrictEqual(mutualFolders([...oneWay, ["b/y.ts", "a/y.ts"]]), ["a/x.ts -> b/x.ts, b/y.ts -> a/y.ts"])
+    assert.isUndefined(circleOfFolders(oneWay))
+    assert.strictEqual(circleOfFolders([...oneWay, ["c/y.ts", "a/y.ts"]]), "a -> b -> c -> a")
+    assert.isString(circleOfFolders([["broker/a/x.ts", "broker/b/x.ts"], ["broker/b/y.ts", "broker/a/y.ts"]]))
   })
 
   it("circles", () => {
@@ -482,6 +543,6 @@ describe("the rules can see", () => {
 
   it("all the files", () => {
     assert.isAbove(files.length, 0)
-    assert.deepStrictEqual(["mqtt/x.ts", "app/x.ts", "main.ts", "elsewhere/x.ts"].map(floorOf), [0, 6, 8, -1])
+    assert.deepStrictEqual(["mqtt/x.ts", "app/x.ts", "main.ts", "elsewhere/x.ts"].map(floorOf), [1, 11, 14, -1])
   })
 })

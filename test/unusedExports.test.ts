@@ -18,7 +18,7 @@ const unusedExports = (sources: ReadonlyMap<string, string>): ReadonlyArray<stri
       importers.set(imported, [...importers.get(imported) ?? [], file])
     }
   }
-  // manage/health/alertKinds.ts takes all declarations of a file `alerts.ts`.
+  // app/alertKinds.ts takes all declarations of a file `alerts.ts`.
   const isChecked = (file: string) =>
     file.startsWith("src/") && !publicFiles.includes(file) && !/\/(?:alerts|generalAlerts)\.ts$/.test(file)
   return [...sources].filter(([file]) => isChecked(file)).flatMap((

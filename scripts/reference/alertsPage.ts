@@ -1,5 +1,5 @@
 // Makes the lists in docs/reference/alerts.md from the declarations in the files `alerts.ts`.
-import { alertDeclarations, alertKinds } from "../../src/manage/health/alertKinds.ts"
+import { alertDeclarations, alertKinds } from "../../src/app/alertKinds.ts"
 import { type AlertKind, isAlertKind, severities } from "../../src/metrics/AlertKind.ts"
 import { counted } from "../../src/base/std/text.ts"
 import { code, type Lines, prose, table } from "./markdown.ts"

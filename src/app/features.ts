@@ -1,4 +1,5 @@
-// The list of all features.
+// The list of all features. Within each phase and event of a node, they take their turns in this order. A bridge brings
+// messages in at once, so it follows the plugins and the message rules, which these messages must pass.
 import { alerts } from "../features/alerts/feature.ts"
 import { backups } from "../features/backups/feature.ts"
 import { bridges } from "../features/bridges/feature.ts"
@@ -21,10 +22,10 @@ export const features: ReadonlyArray<Feature> = [
   messageRules,
   bridges,
   kafka,
+  certificates,
   devices,
   tenants,
   sso,
-  certificates,
   backups,
   homeAssistant,
   telemetry,

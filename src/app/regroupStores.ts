@@ -24,6 +24,7 @@ import { emptyStore } from "../store/transfer/emptyStore.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
 import { readStoredMember, storedMemberRecord } from "../store/workers/storedMember.ts"
 import { Broker, BrokerStartFailed } from "./Broker.ts"
+import { noProgram } from "../manage/feature/HostProgram.ts"
 
 export interface StoreOwner {
   readonly worker: number
@@ -192,8 +193,8 @@ const startMember = Effect.fnUntraced(function* (settings: Settings, owner: Stor
     try: () => createDataFolder(settings.node.dataDir),
     catch: (error) => new BrokerStartFailed({ message: errorMessage(error), exitCode: 74 })
   })
-  const withoutBackups = { ...settings, backup: { ...settings.backup, directory: "" } }
-  const broker = yield* Effect.annotateLogs(Broker.start(withoutBackups), { worker: owner.worker })
+  const program = { ...noProgram, isRegrouping: true }
+  const broker = yield* Effect.annotateLogs(Broker.start(settings, undefined, { program }), { worker: owner.worker })
   const stop = yield* Effect.cached(broker.shutdown)
   yield* Effect.addFinalizer(() => stop)
   invariant(broker.clusteredNode !== undefined, "a worker is in a cluster")

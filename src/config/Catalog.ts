@@ -25,9 +25,12 @@ export class Catalog {
   /** In the order of `emqttd config dump`. */
   readonly sections: { readonly [Name in TableName]: ListedSection }
   readonly defaults: Settings
+  /** The names of all kinds of alerts, which settings can refer to. */
+  readonly alertNames: ReadonlyArray<string>
   private keys: Catalog["knownKeys"] | undefined = undefined
 
-  constructor(declarations: ReadonlyArray<SettingsDeclaration>) {
+  constructor(declarations: ReadonlyArray<SettingsDeclaration>, alertNames: ReadonlyArray<string> = []) {
+    this.alertNames = alertNames
     this.declarations = declarations
     // Each declaration has the tables that its feature adds to `Settings`.
     this.sections = Object.fromEntries(inOrder(declarations)) as Catalog["sections"]

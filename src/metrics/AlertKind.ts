@@ -1,5 +1,5 @@
 // The declaration of a kind of alert. Each part of the broker declares its kinds in a file `alerts.ts`, and
-// manage/health/alertKinds.ts lists these files. The API, health, metrics and the manual follow from that list.
+// app/alertKinds.ts lists these files. The API, health, metrics and the manual follow from that list.
 // Such a file imports nothing else, because each broker loads it.
 import type { Counters } from "./Counters.ts"
 

@@ -83,7 +83,7 @@ export const startTakeover = Effect.fnUntraced(function* (
         clusteredNode.lifecycle.state !== "member" ||
         // The default limit only keeps new sessions out. Those of a node that leaves or has died must find a place.
         sessions.clientCount >= (services.settings.session.maxSessions || Infinity) ||
-        (journal.enabled ? journal.failing !== null || journal.isReserveLow : services.memory.isFull)
+        (journal.enabled ? !journal.takesReserveWrites : services.memory.isFull)
     },
     // With a table of owners, a node still begins with gossip, unless its cluster has gone over to the table before.
     (made) => owners && hasChangedOver(stages) ? makeDatabase(needs, made, owners) : makeGossip(needs, made)

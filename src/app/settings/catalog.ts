@@ -3,8 +3,9 @@ import { Catalog } from "../../config/Catalog.ts"
 import { decodeSettings as decodeWith } from "../../config/decodeSettings.ts"
 import { loadSettings as loadWith } from "../../config/loadSettings.ts"
 import { features } from "../features.ts"
+import { alertKinds } from "../alertKinds.ts"
 
-export const catalog = new Catalog(features.flatMap(({ settings }) => settings ?? []))
+export const catalog = new Catalog(features.flatMap(({ settings }) => settings ?? []), [...alertKinds.keys()])
 
 export const defaultSettings = catalog.defaults
 export const decodeSettings = decodeWith.bind(undefined, catalog)

@@ -17,6 +17,7 @@ import type { HostProgram } from "../../manage/feature/HostProgram.ts"
 import { RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { startAccess } from "../access/startAccess.ts"
 import { streamsExtension } from "../../manage/streams/streamsExtension.ts"
+import { alertKinds } from "../alertKinds.ts"
 
 /** A single node pays neither start-up time nor memory for the code of the cluster. */
 export const loadCluster = Effect.promise(async () => ({
@@ -55,6 +56,7 @@ export const makeCore = Effect.fnUntraced(function* (opened: Opened, program: Ho
     overload,
     live,
     features,
+    alertKinds,
     recordKinds,
     extensions,
     program,

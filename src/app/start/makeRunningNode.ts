@@ -23,6 +23,7 @@ import type { SettingsHost } from "../../manage/config/stored/SettingsHost.ts"
 import type { Refused } from "../../manage/errors.ts"
 import { SettingsPeers } from "../../manage/config/stored/SettingsPeers.ts"
 import { AuditLog } from "../../manage/support/AuditLog.ts"
+import { RequestLimits } from "../../manage/server/RequestLimits.ts"
 
 export interface RunningNode extends ManagedNode, Pick<SettingsHost, "change" | "countRevoked" | "reload"> {
   readonly counters: Counters
@@ -53,6 +54,7 @@ export const makeRunningNode = Effect.fnUntraced(
       nodeSettings,
       settingsPeers: new SettingsPeers(nodeSettings, clusteredNode),
       loginLinks: new LoginLinks(),
+      requestLimits: new RequestLimits(services),
       auditLog: new AuditLog(node),
       trafficWatch: new TrafficWatch(services, () => live.current.http.topicTreeMemory),
       recorders: makeRecorders(node),

@@ -52,7 +52,7 @@ const startDelayedPublisher = (
 
 export const startMonitor = (broker: RunningNode): Effect.Effect<void, never, Scope.Scope> => {
   broker.monitor.afterRound.listen(announceAlerts(broker))
-  broker.monitor.add(broker, alertChecks)
+  broker.monitor.add(broker, alertChecks())
   return broker.monitor.start()
 }
 

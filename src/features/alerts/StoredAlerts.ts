@@ -8,7 +8,9 @@ import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { alertRecordKind, loader, type RecordSource, recordState } from "../../store/StoredState.ts"
-import { alertCodec, alertOfRecord, type AlertRecord, recordOfAlert, systemTimesOf } from "./alertRecord.ts"
+import { alertCodec, alertOfRecord, type AlertRecord, recordOfAlert } from "./alertRecord.ts"
+import type { AlertKind } from "../../metrics/AlertKind.ts"
+import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 
 /** The starts and ends of other alerts make this many writes at once, and then one in each period. */
 const spareWrites = 10
@@ -65,7 +67,8 @@ export class StoredAlerts {
   static readonly restore = Effect.fnUntraced(function* (
     alerts: Alerts,
     store: RecordSource & { readonly journal: Journal },
-    clock: SteadyClock
+    clock: SteadyClock,
+    alertKinds: ReadonlyMap<string, AlertKind>
   ): Effect.fn.Return<StoredAlerts, StoreFailure> {
     const stored = new StoredAlerts(alerts, store.journal, clock)
     if (store.engine === undefined) return stored
@@ -75,7 +78,7 @@ export class StoredAlerts {
     for (const early of alerts.active) early.startedAt = early.lastAt = clock.now()
     for (const record of records.sort((one, other) => (one.ended_at ?? 0) - (other.ended_at ?? 0))) {
       stored.noteSaved(record)
-      alerts.take(alertOfRecord(record, clock))
+      alerts.take(alertOfRecord(record, clock, alertKinds))
     }
     stored.follow()
     return stored

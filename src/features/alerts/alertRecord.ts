@@ -2,11 +2,11 @@
 // another node, and after a downtime that the broker's clock has not counted.
 import { Schema } from "effect"
 import { type AlertKind, fiveMinutes, severities } from "../../metrics/AlertKind.ts"
-import type { Alert, SystemTimes } from "../../metrics/Alerts.ts"
+import type { Alert } from "../../metrics/Alerts.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { jsonCodec } from "../../store/RecordKind.ts"
-import { alertKinds } from "../../manage/health/alertKinds.ts"
+import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 
 const AlertRecord = Schema.Struct({
   id: Schema.String,
@@ -31,18 +31,6 @@ export const alertCodec = jsonCodec(AlertRecord)
 
 type Clock = Pick<SteadyClock, "fromSystemTime" | "isSystemSet" | "now" | "toSystemTime">
 
-/** While the system clock is not set, the broker's clock is the better estimate. */
-export const systemTimesOf = ({ endedAt, lastAt, restored, startedAt }: Alert, clock: Clock): SystemTimes => {
-  const timeOf = (time: number, known: number | null | undefined): number =>
-    restored !== undefined && time < restored.at && typeof known === "number"
-      ? known
-      : Math.round(clock.isSystemSet ? clock.toSystemTime(time) : time)
-  const started_at = timeOf(startedAt, restored?.started_at)
-  const last_at = Math.max(started_at, timeOf(lastAt, restored?.last_at))
-  const ended_at = endedAt === undefined ? null : Math.max(last_at, timeOf(endedAt, restored?.ended_at))
-  return { started_at, last_at, ended_at }
-}
-
 export const recordOfAlert = (alert: Alert, clock: Clock): AlertRecord => {
   const { acknowledgedBy, clientId, count, detail, id, kind, node, subject } = alert
   return {
@@ -61,7 +49,7 @@ export const recordOfAlert = (alert: Alert, clock: Clock): AlertRecord => {
   }
 }
 
-export const alertOfRecord = (record: AlertRecord, clock: Clock): Alert => {
+export const alertOfRecord = (record: AlertRecord, clock: Clock, alertKinds: ReadonlyMap<string, AlertKind>): Alert => {
   const { count, detail, ended_at, id, last_at, node, started_at, subject } = record
   const at = clock.now()
   const past = (time: number) => Math.min(at - 1, clock.fromSystemTime(time))

@@ -22,7 +22,7 @@ const maxRemembered = 10_000
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const { requests } = yield* ownCluster
-  const { services } = yield* parts("services")
+  const { alertKinds, services } = yield* parts("alertKinds", "services")
   const { journal, log, log: { alerts }, scheduler: { clock }, settings: { node: { name } } } = services
   /** The counts of the alerts that have arrived, so that a repeated request adds only the difference. */
   const arrived = new BoundedMap<string, number>(maxRemembered)
@@ -32,7 +32,7 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
       const count = record.count - (arrived.get(key) ?? 0)
       if (count <= 0 && arrived.has(key)) continue
       arrived.set(key, record.count)
-      alerts.take(alertOfRecord({ ...record, count }, clock))
+      alerts.take(alertOfRecord({ ...record, count }, clock, alertKinds))
     }
     return Effect.runPromise(Effect.as(awaitBatch(journal, journal.barrier()), true))
   })

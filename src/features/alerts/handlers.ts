@@ -21,7 +21,6 @@ import {
 } from "../../manage/server/Handlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { checkCursor, makePage } from "../../manage/server/pageResponse.ts"
-import { alertKinds } from "../../manage/health/alertKinds.ts"
 import { alertRow, rowsIn, systemNow } from "../../manage/health/alertRows.ts"
 import type { Acknowledgement, AlertsApi, NewSilence } from "./api.ts"
 import { combinedActive, maxListed } from "./combineAlerts.ts"
@@ -58,7 +57,7 @@ export const handlers: Handlers<typeof AlertsApi> = (node) => ({
   }),
   kinds: () =>
     Effect.succeed({
-      kinds: Array.from(alertKinds.values(), ({ advice, concern, ends, manual, name, severity, title }) => (
+      kinds: Array.from(node.alertKinds.values(), ({ advice, concern, ends, manual, name, severity, title }) => (
         { name, severity, title, advice, manual, needs_acknowledgement: ends === "acknowledgement", concern }
       ))
     }),
@@ -80,7 +79,7 @@ export const handlers: Handlers<typeof AlertsApi> = (node) => ({
 const invalid = (message: string) => new Invalid({ message })
 
 /** After a downgrade, the node may have alerts of a kind that only a later release declares. */
-const checkKind = ({ services: { log } }: ManagedNode, name: string | null | undefined) =>
+const checkKind = ({ alertKinds, services: { log } }: ManagedNode, name: string | null | undefined) =>
   typeof name !== "string" || alertKinds.has(name) || log.alerts.active.some(({ kind }) => kind.name === name)
     ? Effect.void
     : Effect.fail(invalid(`kind: there is no kind ${JSON.stringify(name.slice(0, 100))}. See emqttd ctl alerts kinds.`))

@@ -4,8 +4,14 @@ import { StoredAlerts } from "./StoredAlerts.ts"
 import { parts } from "../../manage/feature/parts.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
-  const { engine, losses, monitor, services } = yield* parts("engine", "losses", "monitor", "services")
+  const { alertKinds, engine, losses, monitor, services } = yield* parts(
+    "alertKinds",
+    "engine",
+    "losses",
+    "monitor",
+    "services"
+  )
   const { journal, log, scheduler } = services
-  const stored = yield* StoredAlerts.restore(log.alerts, { engine, losses, journal }, scheduler.clock)
+  const stored = yield* StoredAlerts.restore(log.alerts, { engine, losses, journal }, scheduler.clock, alertKinds)
   monitor.afterRound.listen(stored.saveDue)
 }))

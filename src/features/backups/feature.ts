@@ -13,7 +13,8 @@ export const backups: Feature = {
   extensions: [{
     noun: "backup",
     phase: "listening",
-    isNeeded: ({ backup, node }) => backup.directory !== "" && node.worker <= 1,
+    isNeeded: ({ backup, node }, { program }) =>
+      backup.directory !== "" && node.worker <= 1 && program.isRegrouping !== true,
     whileOff: { ends: [alerts.backupFailing], metrics: backupGauges },
     load: () => import("./schedule/layer.ts")
   }]

@@ -14,14 +14,13 @@ import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import { asRefused, NotFound, refuse, type Refused } from "../../manage/errors.ts"
 import { Author, ctlPrincipal } from "../../manage/Principal.ts"
 import { type Handlers, logChange } from "../../manage/server/Handlers.ts"
-import { type ManagedNode, nodeName, oncePerNode } from "../../manage/server/ManagedNode.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import { jsonOf, type OtherNodes, requestOf, whyRefused } from "../../manage/server/OtherNodes.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
 import { redactionOf } from "./Redaction.ts"
 
-const ownPartOf = oncePerNode((node) => new MemberBackup(node))
-
 export const handlers: Handlers<typeof BackupsApi> = (node) => {
+  const own = new MemberBackup(node)
   const cluster = node.clusteredNode === undefined
     ? Effect.fail(noCluster)
     : Effect.succeed(node.clusteredNode.otherNodes)
@@ -29,7 +28,7 @@ export const handlers: Handlers<typeof BackupsApi> = (node) => {
     begin: Effect.fnUntraced(function* () {
       const nodes = yield* cluster
       const id = randomUUID()
-      const taken = yield* Effect.onError(takeSnapshots(node, nodes, id), () => end(node, nodes, id))
+      const taken = yield* Effect.onError(takeSnapshots(own, nodes, id), () => end(own, nodes, id))
       yield* logChange(node, "cluster: backup begun", { members: taken.length })
       const stores = taken.map(({ member, node, worker }) => ({ member, node, worker }))
       const left_out = (yield* getsSecrets) ? [] : secretsOf(node)
@@ -37,12 +36,12 @@ export const handlers: Handlers<typeof BackupsApi> = (node) => {
     }),
     read: Effect.fnUntraced(function* ({ params: { id, member }, query: { position = 0 } }) {
       const nodes = yield* cluster
-      if (member === nodes.self) return yield* ownPartOf(node).read(id, position)
+      if (member === nodes.self) return yield* own.read(id, position)
       const path = `${pathOf(id)}/stores/${encodeURIComponent(member)}?position=${position}`
       return yield* Effect.mapError(ask(nodes, member, path, undefined, BackupPiece), (reason) => failed([reason]))
     }),
-    end: ({ params: { id } }) => Effect.flatMap(cluster, (nodes) => end(node, nodes, id)),
-    step: ({ params: { id }, payload: { step } }) => Effect.andThen(cluster, ownPartOf(node).take(id, step))
+    end: ({ params: { id } }) => Effect.flatMap(cluster, (nodes) => end(own, nodes, id)),
+    step: ({ params: { id }, payload: { step } }) => Effect.andThen(cluster, own.take(id, step))
   }
 }
 
@@ -63,10 +62,10 @@ const allMembers = ({ members, self, workers }: OtherNodes): ReadonlyArray<strin
   ...new Set([self, ...workers, ...members()])
 ]
 
-const takeSnapshots = Effect.fnUntraced(function* (node: ManagedNode, nodes: OtherNodes, id: string) {
+const takeSnapshots = Effect.fnUntraced(function* (own: MemberBackup, nodes: OtherNodes, id: string) {
   const members = allMembers(nodes)
   const onAll = Effect.fnUntraced(function* (step: BackupStep) {
-    const [taken, reasons] = yield* Effect.partition(members, (member) => takeStep(node, nodes, member, id, step), {
+    const [taken, reasons] = yield* Effect.partition(members, (member) => takeStep(own, nodes, member, id, step), {
       concurrency: "unbounded"
     })
     if (reasons.length > 0) return yield* failed(reasons)
@@ -81,16 +80,16 @@ const takeSnapshots = Effect.fnUntraced(function* (node: ManagedNode, nodes: Oth
 })
 
 /** A member that does not get this request ends its part by itself. */
-const end = (node: ManagedNode, nodes: OtherNodes, id: string): Effect.Effect<void> =>
-  Effect.forEach(allMembers(nodes), (member) => Effect.ignore(takeStep(node, nodes, member, id, "end")), {
+const end = (own: MemberBackup, nodes: OtherNodes, id: string): Effect.Effect<void> =>
+  Effect.forEach(allMembers(nodes), (member) => Effect.ignore(takeStep(own, nodes, member, id, "end")), {
     concurrency: "unbounded",
     discard: true
   })
 
 /** Fails with the member's name and its reason. */
-const takeStep = (node: ManagedNode, nodes: OtherNodes, member: string, id: string, step: BackupStep) =>
+const takeStep = (own: MemberBackup, nodes: OtherNodes, member: string, id: string, step: BackupStep) =>
   member === nodes.self
-    ? Effect.mapError(ownPartOf(node).take(id, step), ({ message }) => `${member}: ${message}`)
+    ? Effect.mapError(own.take(id, step), ({ message }) => `${member}: ${message}`)
     : ask(nodes, member, `${pathOf(id)}/steps`, { step }, StepTaken)
 
 /** Sends a POST if there is a payload, and else a GET. */

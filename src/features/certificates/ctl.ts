@@ -80,7 +80,7 @@ const client = Command.make("client", {
   tenant: textFlag("tenant", "TENANT", "Issue it for a client of this tenant. Its name in lists is TENANT/NAME")
 }, ({ days, keyType, name, tenant }) =>
   Effect.gen(function* () {
-    const { saveClientFiles } = yield* Effect.promise(() => import("./ctlClientFiles.ts"))
+    const { saveClientFiles } = yield* Effect.promise(() => import("./cli/clientFiles.ts"))
     // A node that is down has issued nothing, so its error needs no warning about a lost key.
     yield* ask((api) => api.certificates.listClients({ query: { limit: 0 } }))
     yield* requireTenant(tenant)

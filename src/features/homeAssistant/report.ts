@@ -3,9 +3,9 @@ import { type AlertRow, healthOf } from "../../metrics/AlertRow.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { freeBytesAt } from "../../store/Space.ts"
 import { alertRow } from "../../manage/health/alertRows.ts"
-import { combinedActive } from "../alerts/combineAlerts.ts"
 import { nodeName, type Parts } from "../../manage/server/ManagedNode.ts"
 import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
+import { combinedActive } from "../alerts/index.ts"
 
 type Needs = Parts<"builtIn" | "currentSettings" | "extensions" | "services">
 

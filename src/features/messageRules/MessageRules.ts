@@ -13,7 +13,6 @@ import { failIfAny } from "../../manage/feature/Extension.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { birthFiltersOf } from "../../mqtt/sparkplug/sparkplugTopic.ts"
-import type { Notifier } from "../alerts/channels/Notifier.ts"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { type MessageLimits, messageLimitsOf } from "../../broker/publish/messageLimits.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
@@ -43,6 +42,7 @@ import type { Template } from "./template.ts"
 import type { Parts } from "../../manage/server/ManagedNode.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { deadLetterKind } from "../../store/StoredState.ts"
+import type { Notifier } from "../alerts/channels/index.ts"
 
 interface MessageRulesParts extends Parts<"followers" | "services" | "sessions"> {
   readonly ruleSessions: RuleSessions

@@ -1,7 +1,5 @@
 // Brings the results of a message rule with `notify` to the notifier, which groups, throttles and retries them.
 // Invariant: while the channel fails, no result leaves the rule's queue.
-import type { Notifier } from "../alerts/channels/Notifier.ts"
-import { RuleResults } from "../alerts/channels/RuleResults.ts"
 import { truncated } from "../../base/std/text.ts"
 import { templateFields } from "./Envelope.ts"
 import type { Taken } from "./RuleReaders.ts"
@@ -9,6 +7,7 @@ import type { RuleTally } from "./RunningRule.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { jsonOf } from "./sql/Value.ts"
 import { filledText, type Template } from "./template.ts"
+import { type Notifier, RuleResults } from "../alerts/channels/index.ts"
 
 interface NoticeParts {
   readonly notifier: Notifier

@@ -37,3 +37,4 @@ export {
   type Template,
   valueAt
 } from "./template.ts"
+export { MessageRulesService } from "./MessageRulesService.ts"

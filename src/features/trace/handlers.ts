@@ -6,41 +6,45 @@ import { Tracer } from "./Tracer.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
 import { CurrentPrincipal, Forbidden } from "../../manage/Principal.ts"
 import { type Handlers, logRequest } from "../../manage/server/Handlers.ts"
-import { oncePerNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
+import { showsPayloads } from "../../manage/server/ManagedNode.ts"
 import type { TraceApi, TraceQuery } from "./api.ts"
 
 const defaultSeconds = 600
 const maxSeconds = 3_600
 
-const tracerOf = oncePerNode((node) => {
+export const handlers: Handlers<typeof TraceApi> = (node) => {
   const { arena, scheduler, wheel } = node.services
-  return new Tracer({ arena, history: node.recorders.traced, ruleTexts: node.builtIn.rules.texts, wheel, scheduler })
-})
-
-export const handlers: Handlers<typeof TraceApi> = (node) => ({
-  follow: Effect.fnUntraced(function* ({ query }) {
-    const { payload = "size", seconds = defaultSeconds } = query
-    const principal = yield* CurrentPrincipal
-    if (payload !== "size" && !showsPayloads(node, principal.role)) {
-      const message =
-        `${principal.name} has the role ${principal.role}, and only administrators may see payloads (http.viewer_payloads). Leave out payload=${payload}.`
-      return yield* new Forbidden({ message })
-    }
-    const filter = yield* filterOf(query)
-    if (seconds <= 0 || seconds > maxSeconds) {
-      return yield* new Invalid({ message: `seconds: ${seconds} is not between 1 and ${maxSeconds}` })
-    }
-    const tracer = tracerOf(node)
-    const stream = tracer.start({ principal, filter, payload, millis: 1_000 * seconds })
-    if (stream === undefined) {
-      const message =
-        `there are ${tracer.size} traces on this node already, and ${principal.name} has no further share. End one of them first.`
-      return yield* refuse(message)
-    }
-    yield* logRequest(node, "trace started", { subject: filter.subject, value: filter.value, payload })
-    return HttpServerResponse.raw(stream, { headers })
+  const tracer = new Tracer({
+    arena,
+    history: node.recorders.traced,
+    ruleTexts: node.builtIn.rules.texts,
+    wheel,
+    scheduler
   })
-})
+  return {
+    follow: Effect.fnUntraced(function* ({ query }) {
+      const { payload = "size", seconds = defaultSeconds } = query
+      const principal = yield* CurrentPrincipal
+      if (payload !== "size" && !showsPayloads(node, principal.role)) {
+        const message =
+          `${principal.name} has the role ${principal.role}, and only administrators may see payloads (http.viewer_payloads). Leave out payload=${payload}.`
+        return yield* new Forbidden({ message })
+      }
+      const filter = yield* filterOf(query)
+      if (seconds <= 0 || seconds > maxSeconds) {
+        return yield* new Invalid({ message: `seconds: ${seconds} is not between 1 and ${maxSeconds}` })
+      }
+      const stream = tracer.start({ principal, filter, payload, millis: 1_000 * seconds })
+      if (stream === undefined) {
+        const message =
+          `there are ${tracer.size} traces on this node already, and ${principal.name} has no further share. End one of them first.`
+        return yield* refuse(message)
+      }
+      yield* logRequest(node, "trace started", { subject: filter.subject, value: filter.value, payload })
+      return HttpServerResponse.raw(stream, { headers })
+    })
+  }
+}
 
 /** `transfer-encoding` tells the HTTP server to send the stream in parts, without waiting for its end. */
 const headers = {

@@ -1,5 +1,5 @@
 // Lists, adds, changes and removes the accounts of operators and tenants.
-import { Effect, Semaphore } from "effect"
+import { Effect } from "effect"
 import {
   type Account,
   accountLimits,
@@ -22,14 +22,10 @@ import {
   orNotFound,
   requireWritable
 } from "../server/Handlers.ts"
-import { oncePerNode } from "../server/ManagedNode.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import { verifyAccount } from "../server/verifyAccount.ts"
 import { withinShare } from "../server/withinShare.ts"
 import type { AccountsApi } from "./api.ts"
-
-/** Hashing a password takes CPU time, so requests wait for each other. The operator does not wait for tenants. */
-const hashingOf = oncePerNode(() => ({ operator: Semaphore.makeUnsafe(1), tenants: Semaphore.makeUnsafe(1) }))
 
 const noAccount = (name: string): string => `there is no account ${name}`
 
@@ -45,7 +41,7 @@ export const handlers: Handlers<typeof AccountsApi> = (node) => {
   const hashed = Effect.fnUntraced(function* (password: string) {
     const error = accountPasswordError(password)
     if (error !== undefined) return yield* refuse(error)
-    const turns = hashingOf(node)[(yield* ownScope).isConfined ? "tenants" : "operator"]
+    const turns = node.requestLimits.hashingAccounts[(yield* ownScope).isConfined ? "tenants" : "operator"]
     return yield* hashAccountPassword(password).pipe(Effect.mapError(asRefused), turns.withPermits(1))
   })
   /** The next request may reach another node. */

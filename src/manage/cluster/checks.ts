@@ -10,7 +10,7 @@ import {
 import { thisNode } from "../../metrics/Alerts.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { type ManagedNode, nodeName, oncePerNode, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/ManagedNode.ts"
 
 const dayMillis = 86_400_000
 
@@ -82,21 +82,21 @@ const bounds = [
   ["cluster_receipts_dropped_total", clusterTrouble, "cluster.max_receipt_blocks is reached. Messages can come twice."]
 ] as const
 
-const reportedOf = oncePerNode(() => new Map<string, number>())
-
 /** Turns the growth of these counters into events, so it finds no lasting condition. */
-const ofBounds: AlertCheck<ManagedNode> = {
+const ofBounds = (reported: Map<string, number>): AlertCheck<Parts<"services">> => ({
   kinds: [],
   find(node) {
     const { counters, log } = node.services
     for (const [counter, kind, message] of bounds) {
-      const count = counters[counter] - (reportedOf(node).get(counter) ?? 0)
+      const count = counters[counter] - (reported.get(counter) ?? 0)
       if (count === 0) continue
-      reportedOf(node).set(counter, counters[counter])
+      reported.set(counter, counters[counter])
       log.alerts.report(kind, thisNode, message, count)
     }
     return []
   }
-}
+})
 
-export const checks: ReadonlyArray<AlertCheck<ManagedNode>> = [ofMembers, ofClocks, ofBounds]
+export const makeChecks = (): ReadonlyArray<
+  AlertCheck<Parts<"clusteredNode" | "services">>
+> => [ofMembers, ofClocks, ofBounds(new Map())]

@@ -24,7 +24,7 @@ import { isLoopback } from "../../base/platform/addresses.ts"
 import { hostPort, unixPath } from "../../base/platform/Tcp.ts"
 import { refuse } from "../errors.ts"
 import { auditChange } from "../server/Handlers.ts"
-import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
+import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
 
@@ -33,8 +33,6 @@ const longestMillis = 7 * 24 * 3_600_000
 const maxAddresses = 4
 /** The response leaves in this time, before the restart closes the socket. */
 const responseMillis = 100
-
-const stateOf = oncePerNode(() => ({ isOpening: false }))
 
 /** Only `emqttd ctl` can invite, so the log line names no author. */
 const record = (node: ManagedNode, message: string, fields: LogFields): Effect.Effect<void> => {
@@ -56,7 +54,7 @@ type Outcome = Effect.fn.Return<InviteResponse, { readonly message: string }>
 
 const invite = Effect.fnUntraced(function* (node: ManagedNode, request: InviteRequest): Outcome {
   const { clusteredNode, currentSettings: settings, program } = node
-  const state = stateOf(node)
+  const state = node.requestLimits.invitation
   if (request.lifetime_millis > longestMillis) return yield* refuse("--for: an invitation lasts 7d at most")
   for (const flag of ["listen", "advertise"] as const) {
     if (request[flag] !== "" && !nodeAddressOf(request[flag])?.port) {

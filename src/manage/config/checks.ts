@@ -5,12 +5,11 @@ import { fixedAt } from "../../config/stored/withStored.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
 import { someOf } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { unknownKinds } from "../../features/alerts/channels/unknownKinds.ts"
 import { nodeName, type Parts } from "../server/ManagedNode.ts"
 import { reloadFailed, settingsDiffer, settingsNotApplied, settingsNotInForce, settingsWarning } from "./alerts.ts"
 import { insteadOfLatest } from "./stored/usableSettings.ts"
 
-type Needs = Parts<"clusteredNode" | "currentSettings" | "nodeSettings" | "services">
+type Needs = Parts<"extensions" | "clusteredNode" | "currentSettings" | "nodeSettings" | "services">
 
 function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): Iterable<Finding> {
   const { errors, inForce, mode, revisions } = node.nodeSettings
@@ -55,9 +54,8 @@ function* ofNotInForce(node: Parts<"nodeSettings" | "services">): Iterable<Findi
   }
 }
 
-/** A start does not end for such an error in the file, and the channel would never hear of the kind that was meant. */
-function* ofChannels({ currentSettings }: Parts<"currentSettings">): Iterable<Finding> {
-  for (const { key, message } of currentSettings.channels.flatMap(unknownKinds)) {
+function* ofExtensions({ currentSettings, extensions }: Needs): Iterable<Finding> {
+  for (const { key, message } of extensions.hooks.flatMap((hooks) => hooks.notInForce?.(currentSettings) ?? [])) {
     yield { kind: settingsNotInForce, subject: key, message: `${key}: ${message}` }
   }
 }
@@ -78,7 +76,7 @@ function* ofWarnings(node: Parts<"nodeSettings" | "services">): Iterable<Finding
 
 export const checks: ReadonlyArray<AlertCheck<Needs>> = [
   { kinds: [settingsNotApplied, settingsDiffer], find: ofStored },
-  { kinds: [settingsNotInForce], find: (node) => [...ofNotInForce(node), ...ofChannels(node)] },
+  { kinds: [settingsNotInForce], find: (node) => [...ofNotInForce(node), ...ofExtensions(node)] },
   { kinds: [reloadFailed], find: ofReload },
   { kinds: [settingsWarning], find: ofWarnings }
 ]

@@ -2,7 +2,6 @@
 // applies nothing. A change begins with this, and so does the test of a draft.
 import { Effect } from "effect"
 import { createHmac, randomBytes } from "node:crypto"
-import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import type { Catalog } from "../../config/Catalog.ts"
 import { changeErrors } from "../../config/guard/changeErrors.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
@@ -14,8 +13,9 @@ import { errorLine, fixedAt, withStored } from "../../config/stored/withStored.t
 import { clientLimit } from "../../metrics/generalAlerts.ts"
 import { Invalid, type KeyError, refuse, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
-import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
+import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 import { usableSettings } from "./stored/usableSettings.ts"
+import { guessMinutes } from "../server/RequestLimits.ts"
 
 export interface Draft extends ChangedValues {
   /** The revision that the change begins with. */
@@ -95,22 +95,7 @@ const keptSecrets = (
     .filter(([key, value]) => hasHiddenPart(shownValue(catalog, key, value)))
     .map(([key]) => ({ key, message: "its table had an error, so write this secret again" }))
 
-/** Different values for one key. The dashboard sends a dry run at each pause in typing. */
-const maxGuesses = 100
-const minutes = 10
-
 const salt = randomBytes(32)
-
-/** The keys of settings take the place of client ids, so a further API key or address brings no further guess. */
-const guardOf = oncePerNode(() =>
-  new FailureGuard({
-    failuresPerAddress: 0,
-    failuresPerClientId: maxGuesses,
-    failureWindowMillis: minutes * 60_000,
-    failurePauseMillis: minutes * 60_000,
-    failuresRemembered: 10_000
-  })
-)
 
 /**
  * The response to a change shows whether a value equals the stored one, also in a dry run or a test. So each value for
@@ -120,7 +105,7 @@ const limitGuesses = Effect.fnUntraced(function* (node: ManagedNode, { setKeys, 
   const principal = yield* CurrentPrincipal
   if (principal === ctlPrincipal) return
   const { log, scheduler: { now } } = node.services
-  const guard = guardOf(node)
+  const guard = node.requestLimits.secretGuesses
   const { catalog, latest } = node.nodeSettings.revisions
   for (const key of setKeys) {
     const stored = latest.values.get(key)
@@ -128,7 +113,7 @@ const limitGuesses = Effect.fnUntraced(function* (node: ManagedNode, { setKeys, 
     const guesser = { address: "", clientId: key }
     if (guard.pauseOf(guesser, now) !== undefined) {
       const message =
-        `${key}: too many different values for this secret. Wait ${minutes} minutes, or use emqttd ctl on the node.`
+        `${key}: too many different values for this secret. Wait ${guessMinutes} minutes, or use emqttd ctl on the node.`
       return yield* refuse(message)
     }
     const fields = { key, by: principal.name, address: principal.subject.address }

@@ -12,6 +12,7 @@ import type { Settings } from "../../config/Settings.ts"
 import type { SettingsChange } from "../config/LiveSettings.ts"
 import type { Family } from "../../metrics/Family.ts"
 import type { Sample } from "../overview/Curves.ts"
+import type { KeyError } from "../../config/SettingsDeclaration.ts"
 
 /** The phases of a start in their order, each with the parts that exist by then. */
 export interface PartsOfPhase {
@@ -71,6 +72,8 @@ export type Change = Pick<SettingsChange, "former" | "isReload">
 export interface Hooks {
   /** Takes settings. `change` is undefined at the start and for `renew`. An error ends the start. */
   apply?(settings: Settings, change: Change | undefined): Effect.Effect<void, ExtensionFailed>
+  /** The settings that it has taken, but that have no effect. Each one is an alert. */
+  notInForce?(settings: Settings): ReadonlyArray<KeyError>
   /** Runs in the phase "ready", or at a later load. `since` is when that phase began. A recovery broker skips it. */
   onReady?(since: number): Effect.Effect<void>
   /** Why the node is not ready although its listeners are open. */

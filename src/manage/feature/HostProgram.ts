@@ -16,6 +16,8 @@ export interface HostProgram {
   readonly hasAllWorkers: () => boolean
   /** True while another worker of this node fails. */
   readonly isWorkerFailing: () => boolean
+  /** True if the broker runs only for a moment, to take over the stores of former workers. */
+  readonly isRegrouping?: boolean
   /** Stops the broker in order and starts it again, with all workers. Only the command `emqttd` can do that. */
   readonly restart?: () => void
 }

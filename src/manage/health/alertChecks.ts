@@ -1,6 +1,6 @@
 // The checks of the core.
 import { checks as ofClients } from "../clients/checks.ts"
-import { checks as ofCluster } from "../cluster/checks.ts"
+import { makeChecks as ofCluster } from "../cluster/checks.ts"
 import { checks as ofSettings } from "../config/checks.ts"
 import { checks as ofListeners } from "../listeners/checks.ts"
 import { checks as ofNode } from "../node/checks.ts"
@@ -9,12 +9,12 @@ import { checks as ofStore } from "../store/checks.ts"
 import type { AlertCheck } from "./AlertCheck.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 
-export const alertChecks: ReadonlyArray<AlertCheck<ManagedNode>> = [
+export const alertChecks = (): ReadonlyArray<AlertCheck<ManagedNode>> => [
   ...ofStore,
   ...ofNode,
   ...ofClients, // The next checks read its result.
   ...ofListeners,
-  ...ofCluster,
+  ...ofCluster(),
   ...ofSettings,
   ...ofSessions
 ]

@@ -5,8 +5,8 @@ import { type AlertRow, othersInRow } from "../../metrics/AlertRow.ts"
 import { type Alert, otherSubjects, thisNode } from "../../metrics/Alerts.ts"
 import type { Scope } from "../Scope.ts"
 import { nodeName, type Parts } from "../server/ManagedNode.ts"
-import { systemTimesOf } from "../../features/alerts/alertRecord.ts"
 import { isInForce, silenceKind, silenceName } from "./Silence.ts"
+import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 
 const subjectOf = (node: Parts<"services">, { subject }: Alert): string =>
   subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : subject

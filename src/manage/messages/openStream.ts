@@ -9,7 +9,6 @@ import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import { admitsPrincipal, shareOf } from "../../broker/http/principalLimits.ts"
 import { quotaAlertOr } from "../../metrics/ledger/limitAlertOf.ts"
 import { ownerOf, shownOwner } from "../../metrics/ledger/Owner.ts"
-import { Tally } from "../../metrics/ledger/Tally.ts"
 import { callerIsTold, harmlessLimit } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
@@ -23,7 +22,7 @@ import { validateSubscription } from "../../broker/session/subscriptions/subscri
 import { subscriptionCost } from "../../broker/session/subscriptions/Subscriptions.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import type { Principal } from "../Principal.ts"
-import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
+import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 import { MessageStream } from "./MessageStream.ts"
 import { type MessageError, mountOf, sessionIdOfPrincipal, settingsFor } from "./publishMessages.ts"
 
@@ -53,8 +52,6 @@ const refused = (reasonCode: number, message: string): { readonly error: Message
   error: { reasonCode, message }
 })
 
-const openStreamsOf = oncePerNode(() => new Tally<string>())
-
 /** With `retained`, the retained messages come first. */
 export const openStream = async (
   node: ManagedNode,
@@ -62,7 +59,7 @@ export const openStream = async (
   principal: Principal
 ): Promise<StreamReader | { readonly error: MessageError }> => {
   const { counters, log } = node.services
-  const open = openStreamsOf(node)
+  const open = node.requestLimits.openStreams
   const { maxStreams } = node.builtIn.settings().http
   const share = shareOf(principal)
   if (!admitsPrincipal(open, share, maxStreams)) {

@@ -2,15 +2,12 @@
 // that reads the packets of clients, so the same checks and limits hold. Token buckets limit the rate of each
 // principal. A principal waits only for its own messages: a slow access rule holds up one request.
 import { Permissions } from "../../access/rules/Permissions.ts"
-import type { Subject } from "../../access/rules/Rule.ts"
 import { sessionIdOfClaim } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { publishLimitsOf } from "../../broker/connection/ConnectionServices.ts"
 import { rateQuota } from "../../broker/connection/publish/PublishRate.ts"
 import { ownerOf } from "../../metrics/ledger/Owner.ts"
-import type { Counters } from "../../metrics/Counters.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
-import { callerIsTold, clientLimit } from "../../metrics/generalAlerts.ts"
+import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
 import { type Identity, Message } from "../../mqtt/Message.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
@@ -21,14 +18,13 @@ import type { Task } from "../../base/otp/Scheduler.ts"
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { AckMode, originOf } from "../../broker/publish/Source.ts"
 import { listenerMount, type Mount, mountedMessage, tenantMount } from "../../broker/session/mountpoint.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
-import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { sumOf } from "../../base/std/collections.ts"
-import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import { isOutOfCluster, leavingReason } from "../cluster/ClusteredNode.ts"
 import type { Principal } from "../Principal.ts"
-import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
+import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 import type { RequestedMessage } from "./readMessages.ts"
+import type { Excess } from "./PrincipalRates.ts"
+import type { RequestLimits } from "../server/RequestLimits.ts"
 
 /** The reason why a message was not published. `message` is written for people. */
 export interface MessageError {
@@ -48,12 +44,6 @@ type Outcome = { readonly results: ReadonlyArray<PublishedResult> } | {
   readonly error: MessageError
   readonly index: number
 }
-
-const partsOf = oncePerNode(({ services }) => ({
-  services,
-  permissions: new PrincipalPermissions(services),
-  rates: new PrincipalRates(services)
-}))
 
 /**
  * Publishes the messages in their order, with the rights of the principal. Completes when an MQTT client would have
@@ -102,7 +92,7 @@ interface PublishRequest {
 
 /** The messages of one request. Long lists take several turns. */
 class Publishing implements Task {
-  private readonly parts: ReturnType<typeof partsOf>
+  private readonly parts: Parts<"services"> & RequestLimits["publishers"]
   private readonly request: PublishRequest
   private readonly origin: Identity
   private readonly mount: Mount
@@ -116,7 +106,7 @@ class Publishing implements Task {
 
   constructor(node: ManagedNode, request: PublishRequest) {
     const { principal, requested, settings } = this.request = request
-    this.parts = partsOf(node)
+    this.parts = { services: node.services, ...node.requestLimits.publishers }
     this.origin = originOf(principal.subject, sessionIdOfPrincipal(principal))
     this.mount = mountOf(node, principal)
     this.waiting = requested.length
@@ -281,133 +271,3 @@ const checkTexts = (properties: PublishProperties | null): void => {
 
 const tooLong = () =>
   new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-1.5.4", "a property of more than 65,535 bytes")
-
-const keptAtMost = 1_000
-
-/**
- * Keeps the permissions of principals of the HTTP API between their requests. Permissions hold results of the access
- * rules, which would otherwise be fetched for every request.
- * Invariants: two requests at the same time never share permissions. The number of kept permissions is limited.
- */
-export class PrincipalPermissions {
-  private readonly services: Pick<SessionServices, "rules" | "settings">
-  private readonly idle = new BoundedMap<string, Permissions>(keptAtMost)
-
-  constructor(services: Pick<SessionServices, "rules" | "settings">) {
-    this.services = services
-  }
-
-  take(subject: Subject): Permissions {
-    const key = keyOf(subject)
-    const kept = key === undefined ? undefined : this.idle.get(key)
-    if (key !== undefined && kept !== undefined) {
-      this.idle.delete(key)
-      return kept
-    }
-    const { rules, settings } = this.services
-    return new Permissions(rules, subject, settings.authorization.cacheSize)
-  }
-
-  giveBack(subject: Subject, permissions: Permissions): void {
-    const key = keyOf(subject)
-    if (key !== undefined) this.idle.set(key, permissions)
-  }
-}
-
-/** Undefined if making the permissions again costs nothing, or if the principal has rules of its own. */
-const keyOf = (
-  { address, by, claims, clientId, listener, rules, superuser, tenant, userName }: Subject
-): string | undefined =>
-  superuser || rules !== undefined
-    ? undefined
-    : JSON.stringify([clientId, userName, address, listener, by, claims, tenant])
-
-const rememberedAtMost = 10_000
-
-/** A limit that a principal has exceeded. */
-interface Excess {
-  readonly setting: string
-  /** The time until the principal may publish again. */
-  readonly waitMillis: number
-}
-
-interface Buckets {
-  readonly messages: TokenBucket
-  readonly bytes: TokenBucket
-}
-
-interface RateParts {
-  readonly counters: Pick<Counters, "messages_rate_refused_total" | "messages_refused_total" | "quota_exceeded_total">
-  readonly log: Pick<EventLog, "about">
-}
-
-/** 0 means no limit. */
-type Rates = Pick<Settings["limits"], "messageRate" | "messageBurst" | "byteRate" | "byteBurst">
-
-const ratesOf = ({ keyName, role }: Principal, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
-  role === "user"
-    ? limits
-    : { messageRate: keyName !== undefined ? http.maxPublishRate : 0, messageBurst: 0, byteRate: 0, byteBurst: 0 }
-
-/**
- * Limits how fast principals publish over HTTP. An MQTT user has the rates of `[limits]`. All its requests together
- * count as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
- * The number of principals whose rate is remembered is limited.
- */
-export class PrincipalRates {
-  private readonly parts: RateParts
-  private readonly byPrincipal = new BoundedMap<string, Buckets>(rememberedAtMost)
-
-  constructor(parts: RateParts) {
-    this.parts = parts
-  }
-
-  /** Returns undefined if the principal may publish these messages. They then count towards its rate. */
-  excessOf(
-    principal: Principal,
-    settings: Pick<Settings, "http" | "limits">,
-    messages: number,
-    bytes: number,
-    now: number
-  ): Excess | undefined {
-    const rates = ratesOf(principal, settings)
-    if (rates.messageRate === 0 && rates.byteRate === 0) return undefined
-    const buckets = this.bucketsOf(principal, rates, now)
-    const messagesWait = buckets.messages.waitMillis(now)
-    const waitMillis = Math.max(messagesWait, buckets.bytes.waitMillis(now))
-    if (waitMillis === 0) {
-      buckets.messages.take(messages, now)
-      buckets.bytes.take(bytes, now)
-      return undefined
-    }
-    const { counters, log } = this.parts
-    counters.messages_rate_refused_total += messages
-    counters.messages_refused_total += messages
-    counters.quota_exceeded_total += messages
-    const setting = principal.role !== "user"
-      ? "http.max_publish_rate"
-      : waitMillis === messagesWait
-      ? "limits.message_rate"
-      : "limits.byte_rate"
-    log.about(principal.name, "warning", "messages over HTTP refused: too fast", {
-      caller: principal.name,
-      limit: setting
-    }, clientLimit)
-    return { setting, waitMillis }
-  }
-
-  private bucketsOf(principal: Principal, rates: Rates, now: number): Buckets {
-    const messageRate = rates.messageRate || Infinity
-    const byteRate = rates.byteRate || Infinity
-    const key = `${principal.keyName !== undefined ? "key" : "user"} ${sessionIdOfPrincipal(principal)}`
-    const known = this.byPrincipal.get(key)
-    const isValid = known?.messages.sets(messageRate, rates.messageBurst) === true &&
-      known.bytes.sets(byteRate, rates.byteBurst)
-    const buckets = isValid ? known : {
-      messages: new TokenBucket(messageRate, rates.messageBurst, now),
-      bytes: new TokenBucket(byteRate, rates.byteBurst, now)
-    }
-    this.byPrincipal.set(key, buckets)
-    return buckets
-  }
-}

@@ -11,13 +11,13 @@ import { openFileLimit } from "../../base/platform/openFileLimit.ts"
 import { runtimeName } from "../../base/platform/runtimeName.ts"
 import { usedMemory } from "../../base/platform/usedMemory.ts"
 import { watermarkShare } from "../../broker/session/memoryGuard.ts"
-import { alertKinds } from "../health/alertKinds.ts"
 import { activeRows } from "../health/alertRows.ts"
 import { expiriesOf } from "../listeners/examinedInForce.ts"
 import type { Parts } from "../server/ManagedNode.ts"
 import type { ProcessMetrics } from "./api.ts"
 
 type Needs = Parts<
+  | "alertKinds"
   | "builtIn"
   | "clusteredNode"
   | "currentSettings"
@@ -81,7 +81,7 @@ export const processMetrics = (broker: Needs) => {
 /** A limit that does not exist has no sample. */
 const finite = (value: number): number | ReadonlyArray<readonly [Labels, number]> => Number.isFinite(value) ? value : []
 
-const alertGauges = (broker: Parts<"builtIn" | "services">): ReadonlyArray<Family> => {
+const alertGauges = (broker: Needs): ReadonlyArray<Family> => {
   const rows = activeRows(broker)
   const byKind = Map.groupBy(rows.filter(({ silenced }) => !silenced), ({ kind }) => kind)
   return [
@@ -94,7 +94,10 @@ const alertGauges = (broker: Parts<"builtIn" | "services">): ReadonlyArray<Famil
     gauge(
       "alerts_active",
       "Active alerts that are not silenced.",
-      Array.from(alertKinds.values(), ({ name, severity }) => [{ kind: name, severity }, byKind.get(name)?.length ?? 0])
+      Array.from(
+        broker.alertKinds.values(),
+        ({ name, severity }) => [{ kind: name, severity }, byKind.get(name)?.length ?? 0]
+      )
     )
   ]
 }

@@ -17,7 +17,7 @@ import { propertyFields, shownPayload } from "../messages/messageFields.ts"
 import { Author } from "../Principal.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { awaitDisk, changedNothing, type Handlers, logRequest } from "../server/Handlers.ts"
-import { type ManagedNode, oncePerNode, runInSlices } from "../server/ManagedNode.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { QueueDeletionQuery, QueuedMessage, QueueQuery, QueuesApi } from "./api.ts"
 import {
@@ -45,7 +45,11 @@ interface NamedQueue extends Queue {
   readonly scope: Scope
 }
 
+/** The audit entries of deletions that a further request may continue. */
+type Deletions = BoundedMap<string, { readonly key: string; readonly messages: number }>
+
 export const handlers: Handlers<typeof QueuesApi> = (node) => {
+  const deletions: Deletions = new BoundedMap(100)
   const ofSession = (clientId: string, query: QueueQuery) =>
     Effect.map(scopeOf(node, query), (scope) => sessionQueue(node, scope, scope.idOf(clientId)))
   const ofGroup = (group: string, query: QueueQuery) =>
@@ -54,10 +58,10 @@ export const handlers: Handlers<typeof QueuesApi> = (node) => {
     ofSession: ({ params, query }) =>
       Effect.flatMap(ofSession(params.clientId, query), (one) => show(node, one, query)),
     deleteOfSession: ({ params, query }) =>
-      Effect.flatMap(ofSession(params.clientId, query), (one) => remove(node, one, query)),
+      Effect.flatMap(ofSession(params.clientId, query), (one) => remove(node, one, query, deletions)),
     ofGroup: ({ params, query }) => Effect.flatMap(ofGroup(params.group, query), (one) => show(node, one, query)),
     deleteOfGroup: ({ params, query }) =>
-      Effect.flatMap(ofGroup(params.group, query), (one) => remove(node, one, query))
+      Effect.flatMap(ofGroup(params.group, query), (one) => remove(node, one, query, deletions))
   }
 }
 
@@ -135,59 +139,57 @@ const show = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, 
   return { total, messages, next: cursorText(node, next) }
 })
 
-/** The audit entries of deletions that a further request may continue. */
-const deletionsOf = oncePerNode(() => new BoundedMap<string, { readonly key: string; readonly messages: number }>(100))
-
 /** All requests of a deletion share one audit entry. Each updates it, so one that ends halfway is audited too. */
-const remove = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, query: QueueDeletionQuery) {
-  const { after, all, dry_run, filter, id } = query
-  if ([all, filter, id].filter((one) => one !== undefined).length !== 1) {
-    return yield* new Invalid({ message: "expected exactly one of id, filter and all=true" })
-  }
-  const isMatch = yield* matching(queue.scope, filter)
-  // Only the holder of a session may judge the cursor.
-  yield* sizeOf(queue)
-  const from = id === undefined || after !== undefined ? yield* cursorOf(node, queue, after) : cursorBefore(id)
-  const isChange = dry_run === "false"
-  const counts = { messages: 0, in_flight: 0 }
-  let hasLooked = false
-  const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
-    const selected = found.filter(id === undefined ? isMatch : (one) => idOf(subQueue, one) === id)
-    const deleted = selected.filter((one) => isDeletable(subQueue, one))
-    counts.messages += deleted.length
-    counts.in_flight += selected.length - deleted.length
-    if (isChange && deleted.length > 0) {
-      deleteWaiting(subQueue, deleted)
-      const event = { event: "messages_dropped", reason: "deleted by the administrator" } as const
-      if (queue.isWhole) node.services.log.history.record(subQueue.session.clientId, event, deleted.length)
+const remove = Effect.fnUntraced(
+  function* (node: ManagedNode, queue: NamedQueue, query: QueueDeletionQuery, deletions: Deletions) {
+    const { after, all, dry_run, filter, id } = query
+    if ([all, filter, id].filter((one) => one !== undefined).length !== 1) {
+      return yield* new Invalid({ message: "expected exactly one of id, filter and all=true" })
     }
-    // The message with the id is in the first step, or nowhere.
-    hasLooked = id !== undefined
-    return hasLooked ? found.length : undefined
+    const isMatch = yield* matching(queue.scope, filter)
+    // Only the holder of a session may judge the cursor.
+    yield* sizeOf(queue)
+    const from = id === undefined || after !== undefined ? yield* cursorOf(node, queue, after) : cursorBefore(id)
+    const isChange = dry_run === "false"
+    const counts = { messages: 0, in_flight: 0 }
+    let hasLooked = false
+    const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
+      const selected = found.filter(id === undefined ? isMatch : (one) => idOf(subQueue, one) === id)
+      const deleted = selected.filter((one) => isDeletable(subQueue, one))
+      counts.messages += deleted.length
+      counts.in_flight += selected.length - deleted.length
+      if (isChange && deleted.length > 0) {
+        deleteWaiting(subQueue, deleted)
+        const event = { event: "messages_dropped", reason: "deleted by the administrator" } as const
+        if (queue.isWhole) node.services.log.history.record(subQueue.session.clientId, event, deleted.length)
+      }
+      // The message with the id is in the first step, or nowhere.
+      hasLooked = id !== undefined
+      return hasLooked ? found.length : undefined
+    }
+    const hasChanged = () => isChange && counts.messages > 0
+    const chosen = { ...queue.fields, ...id === undefined ? filter === undefined ? { all: true } : { filter } : { id } }
+    const by = yield* Author
+    const nameAt = (cursor: Cursor | null) => JSON.stringify([by, chosen, cursorText(node, cursor)])
+    let deletion = isChange ? deletions.get(nameAt(from)) : undefined
+    if (isChange) deletions.delete(nameAt(from))
+    const audit = Effect.gen(function* () {
+      yield* changedNothing
+      if (!hasChanged()) return
+      const messages = (deletion?.messages ?? 0) + counts.messages
+      const action = "queued messages deleted by the administrator"
+      yield* logRequest(node, action, { ...chosen, messages: counts.messages })
+      deletion = { key: yield* node.auditLog.add(by, action, { ...chosen, messages }, deletion?.key), messages }
+    })
+    const walk = from === null
+      ? Effect.succeed(null)
+      : walkQueue(node, queue, { from, pageSize: id === undefined ? searchedAtOnce : 1, isChange, take })
+    const next = yield* Effect.onExit(walk, () => audit)
+    if (next !== null && deletion !== undefined) deletions.set(nameAt(next), deletion)
+    if (hasChanged()) yield* awaitDisk(node)
+    return { dry_run: !isChange, ...counts, next: hasLooked ? null : cursorText(node, next) }
   }
-  const hasChanged = () => isChange && counts.messages > 0
-  const chosen = { ...queue.fields, ...id === undefined ? filter === undefined ? { all: true } : { filter } : { id } }
-  const by = yield* Author
-  const nameAt = (cursor: Cursor | null) => JSON.stringify([by, chosen, cursorText(node, cursor)])
-  const deletions = deletionsOf(node)
-  let deletion = isChange ? deletions.get(nameAt(from)) : undefined
-  if (isChange) deletions.delete(nameAt(from))
-  const audit = Effect.gen(function* () {
-    yield* changedNothing
-    if (!hasChanged()) return
-    const messages = (deletion?.messages ?? 0) + counts.messages
-    const action = "queued messages deleted by the administrator"
-    yield* logRequest(node, action, { ...chosen, messages: counts.messages })
-    deletion = { key: yield* node.auditLog.add(by, action, { ...chosen, messages }, deletion?.key), messages }
-  })
-  const walk = from === null
-    ? Effect.succeed(null)
-    : walkQueue(node, queue, { from, pageSize: id === undefined ? searchedAtOnce : 1, isChange, take })
-  const next = yield* Effect.onExit(walk, () => audit)
-  if (next !== null && deletion !== undefined) deletions.set(nameAt(next), deletion)
-  if (hasChanged()) yield* awaitDisk(node)
-  return { dry_run: !isChange, ...counts, next: hasLooked ? null : cursorText(node, next) }
-})
+)
 
 const rowOf = ({ services }: ManagedNode, scope: Scope, subQueue: Outgoing, one: WaitingMessage): QueuedMessage => {
   const { expiresAt, payload, payloadLength, properties, publisher, receivedAt, topic } = one.message

@@ -12,7 +12,6 @@ import type { Session } from "../../broker/session/Session.ts"
 import { increment, sumOf } from "../../base/std/collections.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
-import { endSession } from "../../features/devices/removal/takeStep.ts"
 import { type Parts, runInSlices } from "../server/ManagedNode.ts"
 import { atMost } from "../server/pageResponse.ts"
 import { SessionSteps } from "../sessions/SessionSteps.ts"
@@ -21,6 +20,7 @@ import { recordsOfTenants, tenantIn } from "./recordsOfTenants.ts"
 import type { Target } from "./Target.ts"
 import { KnownDevices } from "../clients/KnownDevices.ts"
 import type { Sweeping } from "./Sweeping.ts"
+import { endSession } from "../sessions/endSession.ts"
 
 type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services" | "sessions" | "trafficWatch">
 

@@ -12,7 +12,7 @@ import { refuse } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { Scope } from "../Scope.ts"
 import { auditInBulk, commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { RemovalApi } from "./api.ts"
 import { type NamedChange, namingTenant, namingUser } from "./named.ts"
 import { removalProgress } from "./purge.ts"
@@ -74,10 +74,9 @@ export const handlers: Handlers<typeof RemovalApi> = (node) => ({
 
 /** Each removal makes all nodes search their data. */
 const removalsPerMinute = 30
-const minuteOf = oncePerNode(() => ({ endsAt: -Infinity, removals: new Map<TenantKey, number>() }))
 
 const takeRemoval = (node: ManagedNode, tenant: TenantKey): boolean => {
-  const [minute, { now }] = [minuteOf(node), node.services.scheduler]
+  const [minute, { now }] = [node.requestLimits.removalMinute, node.services.scheduler]
   if (now >= minute.endsAt) Object.assign(minute, { endsAt: now + 60_000, removals: new Map() })
   increment(minute.removals, tenant)
   return (minute.removals.get(tenant) ?? 0) <= removalsPerMinute

@@ -44,6 +44,8 @@ import type { RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import type { LiveSettings } from "../config/LiveSettings.ts"
 import type { AlertMonitor } from "../health/AlertMonitor.ts"
 import type { NodeApi } from "./NodeApi.ts"
+import type { AlertKind } from "../../metrics/AlertKind.ts"
+import type { RequestLimits } from "./RequestLimits.ts"
 
 export interface BuiltInAccess {
   readonly tenants: Tenants
@@ -80,6 +82,8 @@ export interface CoreParts {
   readonly builtIn: BuiltInAccess
   /** Undefined if nothing survives a restart. */
   readonly engine: Engine | undefined
+  /** By their names. */
+  readonly alertKinds: ReadonlyMap<string, AlertKind>
   readonly recordKinds: ReadonlyArray<RecordKind>
   readonly losses: Losses
   /** When the last run ended, by the broker's clock. */
@@ -122,6 +126,7 @@ export interface ManagedNode extends RestoredParts {
   readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
   readonly state: NodeState
   readonly api: NodeApi
+  readonly requestLimits: RequestLimits
   readonly trafficWatch: TrafficWatch
   /** One-time links that log browsers in. `emqttd ctl dashboard` makes them. */
   readonly loginLinks: LoginLinks

@@ -9,6 +9,7 @@ import type { Parts } from "./ManagedNode.ts"
 import { KnownDevices } from "../clients/KnownDevices.ts"
 
 type Needs = Parts<
+  | "alertKinds"
   | "builtIn"
   | "clusteredNode"
   | "currentSettings"

@@ -1,9 +1,9 @@
 // Divides the limit of a kind of record between the operator and the tenants, so that none of them can use it up.
-import { Effect, Semaphore } from "effect"
+import { Effect } from "effect"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { refuse, type Refused } from "../errors.ts"
-import { type ManagedNode, oncePerNode, runInSlices } from "./ManagedNode.ts"
+import { type ManagedNode, runInSlices } from "./ManagedNode.ts"
 import { atMost } from "./pageResponse.ts"
 
 interface Shared<A> {
@@ -14,8 +14,6 @@ interface Shared<A> {
   /** `tenants` is for all of them together. */
   readonly limits: { readonly operator: number; readonly tenant: number; readonly tenants: number }
 }
-
-const turnsOf = oncePerNode(() => Semaphore.makeUnsafe(1))
 
 function* refusalOf<A>(
   { limits, noun, records, tenantOf }: Shared<A>,
@@ -46,5 +44,5 @@ export const withinShare = <A, B, E>(
 ): Effect.Effect<B, E | Refused> =>
   runInSlices(node, () => refusalOf(shared, tenant)).pipe(
     Effect.flatMap((refusal): Effect.Effect<B, E | Refused> => refusal === undefined ? add : refuse(refusal)),
-    turnsOf(node).withPermits(1)
+    node.requestLimits.addingRecords.withPermits(1)
   )

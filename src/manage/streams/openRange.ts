@@ -4,7 +4,6 @@ import { Effect } from "effect"
 import { tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
 import { admitsPrincipal, shareOf } from "../../broker/http/principalLimits.ts"
 import { parseOwner } from "../../metrics/ledger/Owner.ts"
-import { Tally } from "../../metrics/ledger/Tally.ts"
 import { harmlessLimit } from "../../metrics/generalAlerts.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { allTopics } from "../../broker/stream/log/items.ts"
@@ -15,10 +14,8 @@ import { tenantStreamName } from "../../broker/stream/tenantStreamNames.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
-import { type ManagedNode, oncePerNode, type Parts } from "../server/ManagedNode.ts"
+import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 import type { MessagesQuery } from "./api.ts"
-
-const openRangesOf = oncePerNode(() => new Tally<string>())
 
 /** A tenant finds only its own part of a stream. */
 export const findStream = Effect.fnUntraced(function* ({ services: { streams } }: Parts<"services">, name: string) {
@@ -75,7 +72,7 @@ const rangeOf = Effect.fnUntraced(
 
 const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, principal: Principal) {
   const { totals } = yield* findStream(node, name)
-  const open = openRangesOf(node)
+  const open = node.requestLimits.openRanges
   const share = shareOf(principal)
   if (admitsPrincipal(open, share, node.currentSettings.http.maxStreams)) return open.add(share.name, 1)
   totals.readersRefused++
@@ -105,7 +102,7 @@ export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: s
   const principal = yield* CurrentPrincipal
   yield* Effect.acquireRelease(
     takeShare(node, name, principal),
-    () => Effect.sync(() => openRangesOf(node).add(shareOf(principal).name, -1))
+    () => Effect.sync(() => node.requestLimits.openRanges.add(shareOf(principal).name, -1))
   )
   return yield* openCursor(node, { ...located, ...range, principal: principal.name })
 })

@@ -1,5 +1,5 @@
 // Lists, adds, changes and removes the built-in users, which the node keeps itself.
-import { Effect, Option, Semaphore } from "effect"
+import { Effect, Option } from "effect"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import { makeUser, type NewPassword, userError } from "../../access/users/makeUser.ts"
 import { nameError } from "../../access/users/nameError.ts"
@@ -23,7 +23,7 @@ import {
   logChange,
   requireWritable
 } from "../server/Handlers.ts"
-import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
@@ -270,9 +270,6 @@ export const removeUser = Effect.fnUntraced(
   }
 )
 
-/** Hashing a chosen password takes CPU time, so requests wait for each other. */
-const hashingOf = oncePerNode(() => Semaphore.makeUnsafe(1))
-
 export const hashed = (
   node: ManagedNode,
   name: string,
@@ -281,7 +278,7 @@ export const hashed = (
 ): Effect.Effect<User, Refused> =>
   makeUser(name, password, superuser, node.builtIn.scram.settings).pipe(
     Effect.mapError(asRefused),
-    (making) => typeof password === "string" ? hashingOf(node).withPermit(making) : making
+    (making) => typeof password === "string" ? node.requestLimits.hashingUsers.withPermit(making) : making
   )
 
 /** Returns how many clients were disconnected. */

@@ -3,7 +3,7 @@
 import { assert, it } from "@effect/vitest"
 import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
-import { alertDeclarations } from "../../../src/manage/health/alertKinds.ts"
+import { alertDeclarations } from "../../../src/app/alertKinds.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { projectRoot } from "../../support/brokerCommand.ts"
 

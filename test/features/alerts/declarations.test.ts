@@ -3,7 +3,7 @@ import { assert, it } from "@effect/vitest"
 import { readdirSync } from "node:fs"
 import { join } from "node:path"
 import { alertChecks } from "../../../src/manage/health/alertChecks.ts"
-import { alertDeclarations, alertKinds } from "../../../src/manage/health/alertKinds.ts"
+import { alertDeclarations, alertKinds } from "../../../src/app/alertKinds.ts"
 import { type AlertKind, isAlertKind } from "../../../src/metrics/AlertKind.ts"
 import { channelFailing, heartbeatFailing, mailRefused } from "../../../src/features/alerts/channels/alerts.ts"
 import { projectRoot } from "../../support/brokerCommand.ts"
@@ -46,7 +46,7 @@ it("a kind that a check finds has one check, and no other kind has one", async (
     whileOff?.ends ?? []
   )
   assert.sameMembers(endedWhileOff, ofFeatures)
-  const checked = [...alertChecks.flatMap((check) => check.kinds), ...ofFeatures, channelFailing, mailRefused]
+  const checked = [...alertChecks().flatMap((check) => check.kinds), ...ofFeatures, channelFailing, mailRefused]
   assert.sameMembers(
     checked.map(({ name }) => name),
     kinds.filter(({ ends }) => ends === "check").map(({ name }) => name)

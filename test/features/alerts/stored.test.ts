@@ -20,6 +20,7 @@ import { engineWith } from "../../support/engineWith.ts"
 import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
+import { alertKinds } from "../../../src/app/alertKinds.ts"
 
 it("a regrouping keeps a loss that no member has taken", async () => {
   const first = await startInnerBroker()
@@ -184,7 +185,9 @@ describe("the records", () => {
       Effect.succeed(after === "" ? Array.from(records, ([key, value]) => ({ kind, key, value })) : [])
     const alerts = new Alerts(clock.now)
     early(alerts)
-    const stored = await Effect.runPromise(StoredAlerts.restore(alerts, { engine: { readRecords }, journal }, clock))
+    const stored = await Effect.runPromise(
+      StoredAlerts.restore(alerts, { engine: { readRecords }, journal }, clock, alertKinds)
+    )
     const commit = () => {
       isAnnounced = false
       beforeBatch(false)

@@ -3,7 +3,6 @@
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { MessageStream } from "../../../src/manage/messages/MessageStream.ts"
-import { PrincipalPermissions, PrincipalRates } from "../../../src/manage/messages/publishMessages.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { WorkerTotals } from "../../../src/metrics/WorkerTotals.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
@@ -13,6 +12,8 @@ import { SpaceBudget } from "../../../src/store/SpaceBudget.ts"
 import { fakePublish, SlowRules, sourceOf } from "../../broker/publish/fakes.ts"
 import { rule, same, sum } from "../../support/invariants/rule.ts"
 import { history, takeOne } from "./histories.ts"
+import { PrincipalRates } from "../../../src/manage/messages/PrincipalRates.ts"
+import { PrincipalPermissions } from "../../../src/manage/messages/PrincipalPermissions.ts"
 
 const messageOn = (topic, size = 1) =>
   Message.make({ topic, payload: Buffer.alloc(size), qos: 1, retain: false, publisher: "p", properties: null, now: 0 })

@@ -20,5 +20,5 @@ export const checkChannels = Effect.fnUntraced(function* (settings: Settings) {
     ...alerts.heartbeatUrl === "" ? [] : [readHeartbeatUrl(alerts, node)]
   ]
   const [, failures] = yield* Effect.partition(checks, (check) => check)
-  return [...failures.map(keyErrorOf), ...channels.flatMap(unknownKinds)]
+  return [...failures.map(keyErrorOf), ...unknownKinds(settings)]
 })

@@ -9,6 +9,7 @@ import type { Peers } from "./PeerViews.ts"
 import { parts } from "../../../manage/feature/parts.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { NotifierService } from "./NotifierService.ts"
+import { unknownKinds } from "./unknownKinds.ts"
 
 const peersOf = (clusteredNode: ClusteredNode): Peers => {
   const { links, membership, requests, routes } = clusteredNode
@@ -32,6 +33,8 @@ export const layer = Layer.effect(NotifierService)(Effect.gen(function* () {
     // A channel with an error does not end the start. It is an alert.
     apply: (settings, change) =>
       change === undefined ? Effect.catch(notifier.apply(settings), report) : notifier.apply(settings),
+    // The channel would never hear of the kind that was meant.
+    notInForce: unknownKinds,
     onReady: (startedAt) =>
       Effect.sync(() =>
         notifier.start(supervisor, {

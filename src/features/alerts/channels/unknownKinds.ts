@@ -1,12 +1,18 @@
 // Finds the names in the setting `kinds` of a channel that no part of the broker declares.
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { nearest } from "../../../config/suggest.ts"
-import { alertKinds } from "../../../manage/health/alertKinds.ts"
 import type { ChannelSettings } from "../settings/channels.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import { catalogOf } from "../../../config/Catalog.ts"
 
-export const unknownKinds = ({ kinds, name }: ChannelSettings): ReadonlyArray<KeyError> =>
-  kinds.filter((kind) => !alertKinds.has(kind)).map((kind) => {
-    const near = nearest(kind, [...alertKinds.keys()])
+export const unknownKinds = (
+  settings: Settings,
+  channels: ReadonlyArray<ChannelSettings> = settings.channels
+): ReadonlyArray<KeyError> => channels.flatMap((channel) => unknownIn(channel, catalogOf(settings).alertNames))
+
+const unknownIn = ({ kinds, name }: ChannelSettings, known: ReadonlyArray<string>) =>
+  kinds.filter((kind) => !known.includes(kind)).map((kind) => {
+    const near = nearest(kind, known)
     const advice = near === undefined ? "emqttd ctl alerts kinds lists them" : `did you mean ${near}?`
     return { key: `channels.${name}.kinds`, message: `there is no kind of alert "${kind}"; ${advice}` }
   })

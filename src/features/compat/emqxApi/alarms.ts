@@ -1,7 +1,6 @@
 // EMQX's endpoints for alarms, which are the alerts here.
 import { Effect } from "effect"
 import { systemNow } from "../../../manage/health/alertRows.ts"
-import type { ActiveAlerts } from "../../alerts/api.ts"
 import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import { alarmOf } from "../../../metrics/alarmOf.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
@@ -10,6 +9,7 @@ import { type EmqxRoutes, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
 import { invalidParameter, textParameter } from "./parameters.ts"
+import type { ActiveAlerts } from "../../alerts/index.ts"
 
 const asEmqx = (node: ManagedNode) => (row: AlertRow) => ({
   node: nodeNames(node)(row.node),

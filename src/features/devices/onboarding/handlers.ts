@@ -14,7 +14,6 @@ import { validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { inTimeSlices, type Steps } from "../../../base/otp/inSlices.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { counted } from "../../../base/std/text.ts"
-import { clientNameRule, isClientName } from "../../certificates/clientHandlers.ts"
 import { awaitReplicas } from "../../../manage/cluster/awaitReplicas.ts"
 import type { DeviceLabel } from "../DeviceLabel.ts"
 import { labelError } from "../labelError.ts"
@@ -34,6 +33,7 @@ import type { ImportPlan, ImportRequest, NewDevice, OnboardingApi, PlannedRow, P
 import { batchesOf } from "./importFiles.ts"
 import { readDevices } from "./readDevices.ts"
 import { devicesOn } from "../DevicesService.ts"
+import { clientNameRule, isClientName } from "../../certificates/index.ts"
 
 export const handlers: Handlers<typeof OnboardingApi> = (node) => ({
   plan: ({ payload }) => Effect.andThen(changedNothing, inTimeSlices(planImport(node, payload))),

@@ -2,10 +2,8 @@
 import { Effect } from "effect"
 import { clientKeyOf, shownId, tenantOfSession } from "../../../config/sessionIds.ts"
 import type { Connection } from "../../../broker/connection/Connection.ts"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { Work } from "../../../base/otp/inSlices.ts"
 import type { DelayedMessage } from "../../../broker/publish/delayed/DelayedMessage.ts"
-import type { Session } from "../../../broker/session/Session.ts"
 import { disconnectClients } from "../../../manage/clients/handlers.ts"
 import type { Scope } from "../../../manage/Scope.ts"
 import { type ManagedNode, type Parts, runInSlices } from "../../../manage/server/ManagedNode.ts"
@@ -14,6 +12,7 @@ import { askSession } from "../../../manage/sessions/handlers.ts"
 import type { Device } from "../Device.ts"
 import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 import { devicesOn } from "../DevicesService.ts"
+import { dropWill, endSession } from "../../../manage/sessions/endSession.ts"
 
 type Needs = Parts<"extensions" | "listeners" | "services" | "sessions">
 
@@ -53,19 +52,6 @@ export const takeStep = Effect.fnUntraced(
     return traces
   }
 )
-
-const dropWill = (session: Session): void => {
-  if (session.lastWill === null) return
-  session.inCluster?.willChanges()
-  session.lastWill = null
-  session.save()
-}
-
-export const endSession = (session: Session): void => {
-  dropWill(session)
-  session.forget()
-  session.terminate(ReasonCode.AdministrativeAction, "removed by the administrator")
-}
 
 /** Yields undefined for each message of another client. */
 function* delayedOf(

@@ -4,11 +4,11 @@ import { Effect, Layer } from "effect"
 import { lockReason } from "../../../store/Losses.ts"
 import { checkpointKind } from "./Checkpoint.ts"
 import { addHooks } from "../../../manage/feature/Extension.ts"
-import { MessageRulesService } from "../../messageRules/MessageRulesService.ts"
 import { kafkaSourceFamilies } from "../metrics.ts"
 import { parts } from "../../../manage/feature/parts.ts"
 import { KafkaSourcesService } from "./KafkaSourcesService.ts"
 import { KafkaSources } from "./KafkaSources.ts"
+import { MessageRulesService } from "../../messageRules/index.ts"
 
 export const layer = Layer.effect(KafkaSourcesService)(Effect.gen(function* () {
   const node = yield* parts(

@@ -17,7 +17,7 @@ export const dryRunChannel = Effect.fnUntraced(function* (node: ManagedNode, dra
     settings.channels.find(({ name }) => name === draft.name),
     `there is no channel ${draft.name.slice(0, 64)}`
   )
-  const unknown = unknownKinds(channel)
+  const unknown = unknownKinds(node.currentSettings, [channel])
   if (unknown.length > 0) return yield* invalid(unknown)
   yield* logChange(node, "channel tested", { channel: channel.name })
   if (hasChange(draft)) return yield* tryChannel(node, settings, { ...channel, dialLimits: dialLimitsOf(settings) })
