@@ -25,7 +25,6 @@ const setUp = () => {
   const logins = new Logins(journal, {
     accounts: { find: (name) => accounts.get(name) },
     keys: { find: (name) => keys.get(name) },
-    people: { holderOf: () => undefined, end: () => {} },
     allowsLocal: () => true
   }, clock)
   const open = (holder, now = 0): string => {

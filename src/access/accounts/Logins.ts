@@ -5,7 +5,6 @@
 // The key of a record is one of a fixed number of slots. So the tombstones of a cluster are bounded too.
 import { Schema } from "effect"
 import { createHmac, randomBytes, randomInt } from "node:crypto"
-import type { TenantKey } from "../../config/tenantNames.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { increment } from "../../base/std/collections.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
@@ -15,21 +14,14 @@ import { type ApiKey, keyRoles, makeSecret } from "../keys/ApiKey.ts"
 import type { ApiKeys } from "../keys/ApiKeys.ts"
 import { hashOf } from "../keys/LoginLinks.ts"
 import type { Account } from "./Account.ts"
-import type { AccountRole } from "./accountRoles.ts"
+import type { LoginProvider, PersonHolder } from "./LoginProvider.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 
 /** The account, API key or link with which a browser has logged in. */
 export type LocalHolder =
   | { readonly by: "link"; readonly name: ""; readonly role: "administrator"; readonly tenant?: undefined }
   | { readonly by: "key" } & ApiKey
   | { readonly by: "account" } & Account
-
-/** Somebody who has logged in by single sign-on. PersonLogins.ts keeps these logins. */
-export interface PersonHolder {
-  readonly by: "person"
-  readonly name: string
-  readonly role: AccountRole
-  readonly tenant?: TenantKey | undefined
-}
 
 export type LoginHolder = LocalHolder | PersonHolder
 
@@ -142,13 +134,13 @@ export const chooseSlot = (
 interface Holders {
   readonly accounts: Pick<NamedRecords<Account>, "find">
   readonly keys: Pick<ApiKeys, "find">
-  readonly people: { holderOf(secret: string): PersonHolder | undefined; end(secret: string): void }
   /** False if only links and single sign-on count. */
   readonly allowsLocal: () => boolean
 }
 
 /** Each `secret` is the value of a cookie. */
 export class Logins extends ReplicatedRecords<Login> {
+  readonly provider = new SetOnce<LoginProvider>()
   private readonly holders: Holders
   private readonly clock: Pick<SteadyClock, "fromSystemTime" | "now" | "toSystemTime">
 
@@ -182,7 +174,7 @@ export class Logins extends ReplicatedRecords<Login> {
   holderOf(secret: string): LoginHolder | undefined {
     const now = this.clock.now()
     const [, login] = this.entryOf(secret) ?? []
-    if (login === undefined) return this.holders.people.holderOf(secret)
+    if (login === undefined) return this.provider.value?.holderOf(secret)
     if (!isCurrent(login, now)) return undefined
     const holder = this.findHolder(login, this.clock.toSystemTime(now))
     return holder !== undefined && proofOf(secret, holder) === login.proof ? holder : undefined
@@ -191,7 +183,7 @@ export class Logins extends ReplicatedRecords<Login> {
   end(secret: string): void {
     const [slot] = this.entryOf(secret) ?? []
     if (slot !== undefined) this.erase(slot)
-    else this.holders.people.end(secret)
+    else this.provider.value?.end(secret)
   }
 
   protected override accept(slot: string, login: Login, value: Uint8Array): boolean {

@@ -4,7 +4,6 @@ import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
 import { accountKind } from "../../access/accounts/Account.ts"
 import { Logins } from "../../access/accounts/Logins.ts"
-import { PersonLogins } from "../../features/sso/PersonLogins.ts"
 import { Bans } from "../../access/bans/Bans.ts"
 import { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import { rotationsIn } from "../../access/certificates/rotations.ts"
@@ -34,6 +33,8 @@ import { ProgramParts } from "../ProgramParts.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { startAuthentication } from "./startAuthentication.ts"
 import { recordKinds } from "../recordKinds.ts"
+import { features } from "../features.ts"
+import { whyNoLocalLogins } from "../../manage/feature/LoginMethod.ts"
 
 type AccessRules = Effect.Success<ReturnType<typeof readAccessRules>>
 export type AccessControl = Readonly<Effect.Success<ReturnType<typeof startAccess>>>
@@ -115,9 +116,8 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const users = new UserDatabase(journal, () => userKind.limit(inUse))
   const keys = new ApiKeys(journal)
   const accounts = new NamedRecords(journal, accountKind, accountKind.limit)
-  const people = new PersonLogins(journal, () => inUse.sso, scheduler.clock)
-  const allowsLocal = () => inUse.sso.localLogins
-  const logins = new Logins(journal, { accounts, keys, people, allowsLocal }, scheduler.clock)
+  const allowsLocal = () => whyNoLocalLogins(features, inUse) === undefined
+  const logins = new Logins(journal, { accounts, keys, allowsLocal }, scheduler.clock)
   const uploads = new Uploads(settings.node, journal, log)
   const clientCertificates = new ClientCertificates(journal)
   const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
@@ -130,7 +130,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     keys,
     accounts,
     logins,
-    people,
+    ...features.flatMap(({ login }) => login?.makeRecords(journal, scheduler.clock) ?? []),
     scram,
     uploads,
     clientCertificates,
@@ -154,7 +154,6 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     keys,
     accounts,
     logins,
-    people,
     uploads,
     clientCertificates,
     scram,

@@ -7,6 +7,7 @@ import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { largeUploads } from "../../access/uploads/Uploads.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import type { Restriction } from "../../cluster/membership/Restrictions.ts"
+import { features } from "../features.ts"
 
 const alternativeNames: Restriction = {
   name: "alternative names",
@@ -15,19 +16,12 @@ const alternativeNames: Restriction = {
   isOn: ({ listeners }) => listeners.some(({ certificateAs }) => certificateAs.endsWith("_san"))
 }
 
-const noLocalLogins: Restriction = {
-  name: "no local logins",
-  title: "dashboards without local logins",
-  since: "0.4.0",
-  isOn: ({ sso }) => !sso.localLogins
-}
-
 export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>>("emqttd/DeclaredRestrictions", {
   defaultValue: () => [
     alternativeNames,
     claimRules,
     largeUploads,
-    noLocalLogins,
+    ...features.flatMap(({ restrictions = [] }) => restrictions),
     restrictedUsers,
     removalOfUsers,
     rotatedCas,

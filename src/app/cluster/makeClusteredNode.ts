@@ -10,7 +10,6 @@ import type { Links } from "../../cluster/links/Links.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import { recheckLease } from "../../features/sso/askForLease.ts"
 import type { ClusteredNode, PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { nextBeat } from "../../base/otp/beats.ts"
 import type { TreeNode } from "../../base/otp/Supervisor.ts"
@@ -59,7 +58,6 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const node: RestoredNode = { ...prepared, ...replicas, ...moves }
   const streams = yield* shareStreams(node, services, store)
   yield* startReplication(node, services, store)
-  node.requests.serve(recheckLease, (request) => replicated.people.leases.respond(request))
   const delayed = yield* startDelayedHandOver(node, services, store.engine)
   const { handOverOfRecords, retained, ...records } = replicaHandOvers(node, services, started)
   // Each kind can add to the later ones: a will goes into queues, is retained, and becomes history.

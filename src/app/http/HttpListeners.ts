@@ -39,7 +39,6 @@ import { nextQuietBeat } from "../../base/otp/beats.ts"
 import { admitsBy } from "../../base/platform/network.ts"
 import { openFileLimit } from "../../base/platform/openFileLimit.ts"
 import { markManagementPort } from "../../base/platform/outbound/addressGuard.ts"
-import type { CheckAccessToken } from "../../features/sso/makeAccessTokens.ts"
 import { type HealthChecks, healthResponse, statusResponse } from "../../manage/web/health.ts"
 import { KnownPrincipals } from "../../manage/web/KnownPrincipals.ts"
 import { LoginTokens } from "../../manage/web/LoginTokens.ts"
@@ -339,7 +338,7 @@ export const openHttpListener = Effect.fnUntraced(function* (
  * The site behind the HTTP listeners. Its code is loaded at the first request, so a broker without requests spends no
  * memory on it.
  */
-export const lazySite = (node: ManagedNode, accessTokens: () => CheckAccessToken | undefined): HttpSite => {
+export const lazySite = (node: ManagedNode): HttpSite => {
   const { builtIn: { keys, logins }, loginLinks, services } = node
   const parts = { node, keys, loginLinks, logins, settings: () => node.currentSettings }
   const tokens = new LoginTokens(keys)
@@ -347,7 +346,7 @@ export const lazySite = (node: ManagedNode, accessTokens: () => CheckAccessToken
   const load = async () => {
     await node.api.definition()
     const { site } = await loadStage(() => import("../../manage/web/site.ts"))
-    return site({ ...services, ...parts, accessTokens, known, tokens })
+    return site({ ...services, ...parts, known, tokens })
   }
   let loaded: Promise<HttpHandler> | undefined
   return {

@@ -8,7 +8,6 @@ import { alertChecks } from "../../manage/health/alertChecks.ts"
 import { meetPeers } from "../cluster/meetPeers.ts"
 import { DelayedPublisher } from "../../broker/publish/delayed/DelayedPublisher.ts"
 import { lazySite } from "../http/HttpListeners.ts"
-import { startAccessTokens } from "../../features/sso/startAccessTokens.ts"
 import type { RunningNode } from "./makeRunningNode.ts"
 import type { Joined } from "./restoreNode.ts"
 import type { Core } from "../startCore.ts"
@@ -59,7 +58,7 @@ export const startMonitor = (broker: RunningNode): Effect.Effect<void, never, Sc
 export const openManagement = Effect.fnUntraced(function* (joined: Joined, broker: RunningNode) {
   const { adminSocket, core, health, http, shutdown } = joined
   if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
-  if (http !== undefined) yield* http.serve(lazySite(broker, yield* startAccessTokens(broker, broker.live)))
+  if (http !== undefined) yield* http.serve(lazySite(broker))
   health.closedBecause.set(() => closedBecause(broker, shutdown))
   health.watchCertificates(broker.extensions)
   health.finished("listeners")

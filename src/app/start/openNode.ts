@@ -3,7 +3,6 @@ import { Effect } from "effect"
 import { loadStoredSettings } from "../settings/loadStoredSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import { openStore } from "../store/openStore.ts"
-import { checkSsoFiles } from "../../features/sso/readSsoFiles.ts"
 import { makeFoundation, withSettings } from "../makeFoundation.ts"
 import { adminSocketPath, claimAdminSocket } from "../../manage/server/socket.ts"
 import { readAccessRules } from "../access/startAccess.ts"
@@ -14,6 +13,7 @@ import type { OpenEngine } from "../../store/Engine.ts"
 import { NodeHealth } from "../http/NodeHealth.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { loadKeysFile } from "../http/loadKeysFile.ts"
+import { features } from "../features.ts"
 
 /** If a cluster node has no name, its name is made from its address. */
 export const withNodeName = (settings: Settings): Settings => ({
@@ -35,7 +35,7 @@ export const openNode = Effect.fnUntraced(function* (base: LoadedSettings, openE
   // Workers of one node share the ports of MQTT. The first one responds over HTTP for all.
   const hasHttp = ofFile.node.worker <= 1
   const keysInFile = hasHttp ? yield* loadKeysFile(ofFile) : []
-  yield* checkSsoFiles(ofFile.sso)
+  for (const { checkStart } of features) yield* checkStart?.(ofFile) ?? Effect.void
   // Health checks are served from here on, because the recovery can take minutes.
   const health = new NodeHealth(early.clock.now)
   const deferred = yield* readDeferredHttp(ofFile.node.dataDir)

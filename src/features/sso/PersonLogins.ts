@@ -2,68 +2,21 @@
 // have a fixed number of slots. They are a kind of their own, which older nodes ignore.
 // Invariants: the provider's tokens are encrypted with a key that follows from the cookie, so neither the store nor a
 // backup reveals them. A login counts only while the provider has confirmed it lately, and a mapping gives it a role.
-import { Schema } from "effect"
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto"
 import type { SsoSettings } from "./settings/sso.ts"
 import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { tryOr } from "../../base/std/errors.ts"
-import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
-import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { hashOf } from "../../access/keys/LoginLinks.ts"
-import { type AccountRole, accountRoles } from "../../access/accounts/accountRoles.ts"
-import {
-  chooseSlot,
-  loginMillis,
-  makeCookie,
-  type NewLogin,
-  type PersonHolder,
-  tenantSlotCount,
-  tenantSlots
-} from "../../access/accounts/Logins.ts"
+import type { AccountRole } from "../../access/accounts/accountRoles.ts"
+import { chooseSlot, loginMillis, makeCookie, type NewLogin, tenantSlots } from "../../access/accounts/Logins.ts"
+import type { PersonHolder } from "../../access/accounts/LoginProvider.ts"
 import { mappedGroups, type Person, rightsOf } from "./personOf.ts"
 import { RecheckLeases } from "./RecheckLeases.ts"
+import { type PersonLogin, personLoginKind, type PersonRecords, slotsPerRole } from "./PersonRecords.ts"
 
-const slotsPerRole = 500
 /** A login lapses if the provider has not confirmed it for this many intervals of `sso.recheck`. */
 export const rechecksUntilLapse = 3
-
-const PersonLogin = Schema.Struct({
-  name: Schema.String,
-  cookie_sha256: Schema.String,
-  /** The hash of the issuer and the client ID. A login does not count for another provider. */
-  client_sha256: Schema.String,
-  /** A back-channel logout names the person, or the session at the provider. */
-  sub_sha256: Schema.String,
-  sid_sha256: Schema.NullOr(Schema.String),
-  /** Only those that a mapping names. */
-  groups: Schema.Array(Schema.String),
-  /** `KeptTokens` in AES-256-GCM: the IV, the tag and the ciphertext, in base64. */
-  sealed: Schema.String,
-  /** The key of the tenant at the login. A later tenant of that name needs a new login. */
-  tenant: Schema.optional(Schema.String),
-  /** The last confirmation by the provider, by the broker's clock of this store, in ms. */
-  confirmed_at: Schema.Finite,
-  /** The same by the system clock, in ms since 1970. Only other nodes use it. */
-  confirmed_at_system: Schema.Finite,
-  /** The age of the login at that time. */
-  age_millis: Schema.Finite
-})
-type PersonLogin = typeof PersonLogin.Type
-
-export const personLoginKind = {
-  name: "person_login",
-  title: "logins by single sign-on",
-  since: "0.4.0",
-  codec: jsonCodec(PersonLogin),
-  limit: () => accountRoles.length * slotsPerRole + tenantSlotCount,
-  join: { needsConsent: () => false, kept: () => [] },
-  deletion: "permanent",
-  damage: "report",
-  backup: "whole",
-  isExpendable: true,
-  export: "silent"
-} satisfies RecordKind<PersonLogin>
 
 export interface KeptTokens {
   readonly sub: string
@@ -112,43 +65,46 @@ const clientHashOf = ({ clientId, issuer }: SsoSettings): string => hashOf(`${is
 const openedAt = ({ age_millis, confirmed_at }: PersonLogin): number => confirmed_at - age_millis
 
 /** Each `secret` is the value of a cookie. */
-export class PersonLogins extends ReplicatedRecords<PersonLogin> {
+export class PersonLogins {
+  readonly records: PersonRecords
   readonly leases: RecheckLeases
   private readonly settings: () => SsoSettings
-  private readonly clock: Pick<SteadyClock, "fromSystemTime" | "now" | "toSystemTime">
+  private readonly clock: Pick<SteadyClock, "now" | "toSystemTime">
 
-  constructor(journal: RecordJournal, settings: () => SsoSettings, clock: PersonLogins["clock"]) {
-    super(journal, personLoginKind, personLoginKind.limit)
+  constructor(records: PersonRecords, settings: () => SsoSettings, clock: PersonLogins["clock"]) {
+    this.records = records
     this.settings = settings
     this.clock = clock
     this.leases = new RecheckLeases(() => clock.now(), personLoginKind.limit())
   }
 
   open(confirmation: Confirmation, role: AccountRole, tenant?: TenantKey): NewLogin {
-    for (const [slot, login] of this.entries) if (this.isOver(login)) this.erase(slot)
+    for (const [slot, login] of this.records.bySlot) if (this.isOver(login)) this.records.remove(slot)
     const slots = tenant !== undefined
       ? tenantSlots()
       : Array.from({ length: slotsPerRole }, (_, index) => `${role} ${index}`)
     const slot = chooseSlot(slots, tenant ?? confirmation.person.name, (one) => {
-      const login = this.entries.get(one)
+      const login = this.records.bySlot.get(one)
       return login && { name: login.tenant ?? login.name, time: login.confirmed_at }
     })
-    const displaced = this.entries.get(slot)?.name
+    const displaced = this.records.bySlot.get(slot)?.name
     const cookie = makeCookie()
-    this.write(slot, { ...this.recordOf(cookie.secret, confirmation, undefined), tenant })
+    this.records.put(slot, { ...this.recordOf(cookie.secret, confirmation, undefined), tenant })
     return { ...cookie, displaced }
   }
 
   /** A login that has ended in the meantime does not come back. */
   confirm(secret: string, confirmation: Confirmation): void {
     const [slot, former] = this.entryOf(secret) ?? []
-    if (slot !== undefined) this.write(slot, { ...this.recordOf(secret, confirmation, former), tenant: former?.tenant })
+    if (slot !== undefined) {
+      this.records.put(slot, { ...this.recordOf(secret, confirmation, former), tenant: former?.tenant })
+    }
   }
 
   /** Replaces the tokens, and leaves the time of the last confirmation. */
   keepTokens(secret: string, tokens: KeptTokens): void {
     const [slot, former] = this.entryOf(secret) ?? []
-    if (slot !== undefined && former !== undefined) this.write(slot, { ...former, sealed: seal(secret, tokens) })
+    if (slot !== undefined && former !== undefined) this.records.put(slot, { ...former, sealed: seal(secret, tokens) })
   }
 
   /** The role follows from the mappings in force. If they give another tenant now, the login does not count. */
@@ -182,23 +138,17 @@ export class PersonLogins extends ReplicatedRecords<PersonLogin> {
 
   end(secret: string): void {
     const [slot] = this.entryOf(secret) ?? []
-    if (slot !== undefined) this.erase(slot)
+    if (slot !== undefined) this.records.remove(slot)
   }
 
   /** Ends the logins of a session at the provider, or without `sid` all of a person. Returns their names. */
   endAll({ sid, sub }: { readonly sid: string | undefined; readonly sub: string | undefined }): ReadonlyArray<string> {
     const [ofSid, ofSub] = [sid && hashOf(sid), sub && hashOf(sub)]
-    const ended = [...this.entries].filter(([, { sid_sha256, sub_sha256 }]) =>
+    const ended = [...this.records.bySlot].filter(([, { sid_sha256, sub_sha256 }]) =>
       ofSid && sid_sha256 ? sid_sha256 === ofSid : sub_sha256 === ofSub
     )
-    for (const [slot] of ended) this.erase(slot)
+    for (const [slot] of ended) this.records.remove(slot)
     return ended.map(([, { name }]) => name)
-  }
-
-  /** The clock of the other node may be ahead. */
-  protected override accept(slot: string, login: PersonLogin, value: Uint8Array): boolean {
-    const confirmed_at = Math.min(this.clock.now(), this.clock.fromSystemTime(login.confirmed_at_system))
-    return super.accept(slot, { ...login, confirmed_at }, value)
   }
 
   private recordOf(secret: string, { person, sid, tokens }: Confirmation, former?: PersonLogin): PersonLogin {
@@ -227,9 +177,9 @@ export class PersonLogins extends ReplicatedRecords<PersonLogin> {
   }
 
   private entryOf(secret: string): readonly [slot: string, login: PersonLogin] | undefined {
-    if (this.entries.size === 0) return undefined
+    if (this.records.bySlot.size === 0) return undefined
     const hash = hashOf(secret)
-    for (const entry of this.entries) {
+    for (const entry of this.records.bySlot) {
       const [, login] = entry
       if (login.cookie_sha256 !== hash) continue
       return login.client_sha256 === clientHashOf(this.settings()) && !this.isOver(login) ? entry : undefined

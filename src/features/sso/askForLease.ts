@@ -1,5 +1,5 @@
-// Asks for the lease on the recheck of a login. The first node by name decides, unless it does not respond or is of an
-// older release. If two nodes disagree about that for a moment, a person may have to log in again.
+// Asks for the lease on the recheck of a login. The first node by name decides, unless it does not respond or has no
+// provider. If two nodes disagree about that for a moment, a person may have to log in again.
 import type { LeaseRequest, LeaseState, RecheckLeases } from "./RecheckLeases.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"

@@ -8,35 +8,45 @@ import { kindOf, readToken } from "../../access/tokens/Token.ts"
 import { makeSsoVerifier } from "./makeSsoVerifier.ts"
 import { hasDashboardClient } from "./settings/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { type ManagedNode, oncePerNode } from "../../manage/server/ManagedNode.ts"
-import { settle } from "../../manage/web/dashboard/login.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
+import { settle } from "../../manage/web/dashboard/settle.ts"
 import type { SiteRequest, SiteServices } from "../../manage/web/SiteRequest.ts"
 import { reportFailure } from "./ssoClientOf.ts"
+import { SsoService } from "./SsoService.ts"
 
 const maxBodyBytes = 16_384
 
-const open = ({ services: { counters, log } }: ManagedNode, settings: Settings) => {
+const open = ({ services: { counters, log } }: Parts<"services">, settings: Settings) => {
   const scope = Scope.makeUnsafe()
   const making = makeSsoVerifier(settings, "logout", { counters, log })
     .pipe(Scope.provide(scope), Effect.provide(NodeFileSystem.layer))
   return { settings, scope, verifier: Effect.runPromise(Effect.result(making)) }
 }
 
-const keptOn = oncePerNode((): { current?: ReturnType<typeof open> } => ({}))
-
 /** Logouts are rare, so the keys are downloaded only when a token needs them. */
-const verifierOf = (node: ManagedNode) => {
-  const kept = keptOn(node)
-  if (kept.current?.settings !== node.currentSettings) {
-    if (kept.current !== undefined) Effect.runFork(Scope.close(kept.current.scope, Exit.void))
-    kept.current = open(node, node.currentSettings)
+const keepVerifier = (node: Parts<"currentSettings" | "services">) => {
+  let kept: ReturnType<typeof open> | undefined
+  return () => {
+    if (kept?.settings !== node.currentSettings) {
+      if (kept !== undefined) Effect.runFork(Scope.close(kept.scope, Exit.void))
+      kept = open(node, node.currentSettings)
+    }
+    return kept.verifier
   }
-  return kept.current.verifier
 }
 
 const headers = { "cache-control": "no-store" }
 
-export const backChannelLogout = async (services: SiteServices, { remote, request }: SiteRequest) => {
+export const backChannelLogout = (services: SiteServices) => {
+  const currentVerifier = keepVerifier(services.node)
+  return (asked: SiteRequest) => respond(services, currentVerifier, asked)
+}
+
+const respond = async (
+  services: SiteServices,
+  currentVerifier: ReturnType<typeof keepVerifier>,
+  { remote, request }: SiteRequest
+) => {
   const { counters, log, node, settings } = services
   /** `isOurs` if the provider has really sent it, or the broker cannot check that. */
   const refuse = (reason: string, isOurs = false): Response => {
@@ -50,7 +60,7 @@ export const backChannelLogout = async (services: SiteServices, { remote, reques
   const text = body.length > maxBodyBytes ? "" : new URLSearchParams(body.toString()).get("logout_token") ?? ""
   const token = readToken(text)
   if (token?._tag !== "Token" || kindOf(token) !== "logout") return refuse("the request has no logout token")
-  const verifier = await verifierOf(node)
+  const verifier = await currentVerifier()
   if (Result.isFailure(verifier)) return refuse(verifier.failure, true)
   const verified = await Effect.runPromise(Effect.result(verifier.success.verify(text)))
   if (Result.isFailure(verified)) {
@@ -64,10 +74,11 @@ export const backChannelLogout = async (services: SiteServices, { remote, reques
     Predicate.isString(one) && one !== "" ? one : undefined
   )
   if ("nonce" in claims || (sid ?? sub) === undefined) return refuse("it has a nonce, or neither sid nor sub", true)
-  const names = node.builtIn.people.endAll({ sid, sub })
+  const { people } = await Effect.runPromise(node.extensions.load(SsoService))
+  const names = people.endAll({ sid, sub })
   for (const person of new Set(names)) {
     log.info("login by single sign-on ended", { person, reason: "back-channel logout" })
   }
-  if (names.length > 0) await settle(services)
+  if (names.length > 0) await settle(node)
   return new Response(null, { status: 200, headers })
 }

@@ -2,15 +2,14 @@
 // provider sends the browser to the callback page, which returns to the dashboard. That one posts the response.
 // The tab keeps the verifier in between, in the storage of its origin. So any node can finish the login, a stranger
 // cannot fill a table, and neither another site nor another port can slip in a login of its own.
-import { Predicate } from "effect"
+import { Effect, Predicate } from "effect"
 import { isRedirectUri, noRoleReason, withoutRefreshToken } from "./ssoTexts.ts"
 import { SsoFailed } from "./SsoFailed.ts"
 import { personIsTold } from "../../access/alerts.ts"
 import { makeSecret } from "../../access/keys/ApiKey.ts"
 import { hasDashboardClient } from "./settings/sso.ts"
-import { Tally } from "../../metrics/ledger/Tally.ts"
+import type { Tally } from "../../metrics/ledger/Tally.ts"
 import { refusalOfTenant } from "../../manage/Principal.ts"
-import { oncePerNode } from "../../manage/server/ManagedNode.ts"
 import { type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { harmlessLimit, setupProblem } from "../../metrics/generalAlerts.ts"
 import { networkKey } from "../../base/platform/addresses.ts"
@@ -19,7 +18,8 @@ import { html, htmlPage } from "../../manage/web/htmlPage.ts"
 import { refuseBannedAccount } from "../../manage/web/identifyPrincipal.ts"
 import { errorResponse } from "../../manage/web/responses.ts"
 import type { SiteRequest, SiteServices } from "../../manage/web/SiteRequest.ts"
-import { reportFailure, ssoClientOf } from "./ssoClientOf.ts"
+import { reportFailure } from "./ssoClientOf.ts"
+import { type Sso, SsoService } from "./SsoService.ts"
 
 export interface BegunLogin {
   readonly url: string
@@ -31,11 +31,14 @@ const maxBodyBytes = 16_384
 /** The logins that wait for the provider. Other networks have a reserve above it. */
 const maxWaiting = 32
 
-const waitingOn = oncePerNode(() => new Tally<string>())
+interface FlowServices extends SiteServices {
+  /** The logins that wait for the provider, by network. */
+  readonly waiting: Tally<string>
+}
 
-type Step = (body: Fields, redirectUri: string) => Promise<Response>
+type Step = (body: Fields, redirectUri: string, sso: Sso) => Promise<Response>
 
-const takeStep = async ({ counters, log, node, settings }: SiteServices, asked: SiteRequest, step: Step) => {
+const takeStep = async ({ counters, log, node, settings, waiting }: FlowServices, asked: SiteRequest, step: Step) => {
   if (!hasDashboardClient(settings().sso)) return errorResponse(404, "NotFound", "Single sign-on is not set up.")
   const { address } = asked.remote
   const banned = refuseBannedAccount(node.services.bans, address)
@@ -45,31 +48,32 @@ const takeStep = async ({ counters, log, node, settings }: SiteServices, asked: 
   if (!isObject(body) || !isRedirectUri(body["redirect_uri"])) {
     return errorResponse(400, "Invalid", "Expected a redirect_uri that ends in /sso/callback.")
   }
-  const [waiting, network] = [waitingOn(node), networkKey(address)]
+  const sso = await Effect.runPromise(node.extensions.load(SsoService))
+  const network = networkKey(address)
   if (!waiting.admits(network, 1, maxWaiting)) {
     counters.sso_logins_refused_total++
     log.warning("login refused: too many wait", { peer: address, limit: "logins by single sign-on" }, harmlessLimit)
     return errorResponse(503, "Busy", "Too many logins wait for the provider. Try again.", { "retry-after": "1" })
   }
   waiting.add(network, 1)
-  return step(body, body["redirect_uri"]).finally(() => waiting.add(network, -1))
+  return step(body, body["redirect_uri"], sso).finally(() => waiting.add(network, -1))
 }
 
 /** The reason may name hosts and files, so strangers do not get it. */
 const unavailable = (): Response =>
   errorResponse(503, "Unavailable", `Single sign-on does not work at the moment. "emqttd ctl attention" says why.`)
 
-export const beginLogin = (services: SiteServices, asked: SiteRequest): Promise<Response> =>
-  takeStep(services, asked, async ({ asks_again }, redirectUri) => {
-    const client = await ssoClientOf(services.node)
+export const beginLogin = (services: FlowServices, asked: SiteRequest): Promise<Response> =>
+  takeStep(services, asked, async ({ asks_again }, redirectUri, sso) => {
+    const client = await sso.client()
     if (client instanceof SsoFailed) return unavailable()
     const verifier = makeSecret()
     const begun: BegunLogin = { url: await client.loginUrl({ redirectUri, verifier }, asks_again === true), verifier }
     return Response.json(begun, { headers: { "cache-control": "no-store" } })
   })
 
-export const finishLogin = (services: SiteServices, asked: SiteRequest): Promise<Response> =>
-  takeStep(services, asked, async ({ response, verifier }, redirectUri) => {
+export const finishLogin = (services: FlowServices, asked: SiteRequest): Promise<Response> =>
+  takeStep(services, asked, async ({ response, verifier }, redirectUri, sso) => {
     const { counters, log, node, settings } = services
     if (!Predicate.isString(response) || !Predicate.isString(verifier) || !/^[\w-]{43}$/.test(verifier)) {
       return errorResponse(400, "Invalid", "Expected the response of the provider, and the verifier of the login.")
@@ -80,8 +84,8 @@ export const finishLogin = (services: SiteServices, asked: SiteRequest): Promise
       log.warning("login refused", { reason, person, peer }, personIsTold)
       return errorResponse(403, "Forbidden", `You are not logged in: ${reason}.`)
     }
-    const { sso } = settings()
-    const client = await ssoClientOf(node)
+    const atBegin = settings().sso
+    const client = await sso.client()
     if (client instanceof SsoFailed) return unavailable()
     const result = await client.redeem({ redirectUri, verifier }, response)
     if (result instanceof SsoFailed) {
@@ -90,18 +94,18 @@ export const finishLogin = (services: SiteServices, asked: SiteRequest): Promise
       return unavailable()
     }
     // The record names the provider in force.
-    if (settings().sso.issuer !== sso.issuer) return refuse("the provider has just changed")
+    if (settings().sso.issuer !== atBegin.issuer) return refuse("the provider has just changed")
     const { name, role, tenant: tenantName } = result.person
     if (role === undefined) return refuse(noRoleReason(result), name)
     const tenant = tenantName === undefined ? undefined : node.builtIn.tenants.keyOf(tenantName)
     const closed = tenantName === undefined ? undefined : refusalOfTenant(node.builtIn.tenants, tenant)
     if (closed !== undefined) return refuse(closed, name)
     if (result.tokens.refreshToken === undefined) {
-      log.warning("single sign-on gets no refresh token", withoutRefreshToken(sso), setupProblem)
+      log.warning("single sign-on gets no refresh token", withoutRefreshToken(atBegin), setupProblem)
     }
     counters.sso_logins_total++
     log.info("login by single sign-on", { person: name, role, tenant: tenantName, peer })
-    const headers = await replaceLogin(services, asked, "person", () => node.builtIn.people.open(result, role, tenant))
+    const headers = await replaceLogin(services, asked, "person", () => sso.people.open(result, role, tenant))
     return new Response(null, { status: 204, headers })
   })
 

@@ -1,9 +1,8 @@
 // Tells `emqttd ctl login` where to log in. It needs no credentials, because these values are no secrets.
-import type { Settings } from "../../config/Settings.ts"
 import { errorResponse } from "../../manage/web/responses.ts"
-import type { SitePart } from "../../manage/web/SiteRequest.ts"
+import type { SitePart, SiteServices } from "../../manage/web/SiteRequest.ts"
 
-export const ctlLoginPart = (settings: () => Settings): SitePart => ({ request, url }) => {
+export const ctlLoginPart = ({ settings }: SiteServices): SitePart => ({ request, url }) => {
   if (url.pathname !== "/ctl/login" || request.method !== "GET") return undefined
   const { audience, ctlClientId, issuer, scopes } = settings().sso
   return Promise.resolve(

@@ -2,11 +2,39 @@
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
-import { personLoginKind } from "./PersonLogins.ts"
+import { personLoginKind, PersonRecords } from "./PersonRecords.ts"
+import { Effect } from "effect"
+import { SsoService } from "./SsoService.ts"
+import { hasDashboardClient } from "./settings/sso.ts"
 
 export const sso: Feature = {
   name: "sso",
   settings,
   management,
-  records: [personLoginKind]
+  records: [personLoginKind],
+  restrictions: [{
+    name: "no local logins",
+    title: "dashboards without local logins",
+    since: "0.4.0",
+    isOn: ({ sso }) => !sso.localLogins
+  }],
+  login: {
+    kind: personLoginKind,
+    makeRecords: (journal, clock) => new PersonRecords(journal, clock),
+    isOffered: ({ sso }) => hasDashboardClient(sso),
+    whyNoLocalLogins: ({ sso }) => sso.localLogins ? undefined : "Local logins are switched off (sso.local_logins).",
+    advice: ({ sso }) =>
+      sso.issuer === "" || sso.ctlClientId === "" ? undefined : `People can log in with "emqttd ctl login --url URL".`
+  },
+  checkStart: ({ sso }) =>
+    sso.issuer === ""
+      ? Effect.void
+      : Effect.flatMap(Effect.promise(() => import("./readSsoFiles.ts")), ({ checkSsoFiles }) => checkSsoFiles(sso)),
+  extensions: [{
+    noun: "single sign-on",
+    phase: "restored",
+    isNeeded: ({ sso }) => sso.issuer !== "",
+    provides: SsoService,
+    load: () => import("./layer.ts")
+  }]
 }

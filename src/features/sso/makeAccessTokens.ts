@@ -1,7 +1,6 @@
 // Checks the access tokens of the provider of `[sso]`, which programs send to the API as `Authorization: Bearer`.
 // The broker keeps no state about a token, so it works on every node, and an open stream checks it again.
 import { Effect, Predicate } from "effect"
-import type { AccountRole } from "../../access/accounts/accountRoles.ts"
 import { personOf, personPrincipalName, severalTenants } from "./personOf.ts"
 import type { Claims } from "../../access/tokens/claims.ts"
 import { type KeysHost, roughly } from "../../access/tokens/RemoteKeys.ts"
@@ -10,14 +9,7 @@ import { mismatch, type TokenVerifier } from "../../access/tokens/TokenVerifier.
 import { makeSsoVerifier } from "./makeSsoVerifier.ts"
 import type { SsoSettings } from "./settings/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
-
-export type TokenCheck =
-  /** `tenant` is a name. */
-  | { readonly _tag: "Person"; readonly name: string; readonly role: AccountRole; readonly tenant?: string }
-  /** "Unavailable": the broker has no keys to check a token with. */
-  | { readonly _tag: "Invalid" | "NoRole" | "Unavailable"; readonly reason: string }
-
-export type CheckAccessToken = (token: string) => Promise<TokenCheck>
+import type { TokenCheck } from "../../access/accounts/LoginProvider.ts"
 
 /** The keys stay fresh until the scope ends. Fails with a line for the operator. */
 export const makeAccessTokens = Effect.fnUntraced(function* (settings: Settings, host: KeysHost) {

@@ -1,4 +1,4 @@
-// Declares what single sign-on adds to the API and the command line.
+// Declares what single sign-on adds to the API, the site and the command line.
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
 
@@ -14,5 +14,9 @@ declare module "../../manage/Resource.ts" {
 
 export const management: Management = {
   resources,
+  site: [{ path: "/sso", load: async () => (await import("./ssoPart.ts")).ssoPart }, {
+    path: "/ctl/login",
+    load: async () => (await import("./ctlLoginPart.ts")).ctlLoginPart
+  }],
   commands: async () => (await import("./cli/commands.ts")).commands
 }

@@ -7,17 +7,18 @@ import type { KeptTokens } from "./PersonLogins.ts"
 import { SsoFailed } from "./SsoFailed.ts"
 import { askForLease } from "./askForLease.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import { settle } from "../../manage/web/dashboard/login.ts"
+import { settle } from "../../manage/web/dashboard/settle.ts"
 import { secretsInCookies } from "../../manage/web/loginCookie.ts"
-import type { SiteServices } from "../../manage/web/SiteRequest.ts"
-import { reportFailure, ssoClientOf } from "./ssoClientOf.ts"
+import { reportFailure } from "./ssoClientOf.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Sso } from "./SsoService.ts"
 
 /** A login that has not lapsed waits only this long for a slow provider. */
 const patienceMillis = 2_000
 const pollMillis = 100
 
-export const recheckLogins = ({ log, node }: Pick<SiteServices, "log" | "node">) => {
-  const { people } = node.builtIn
+export const recheckLogins = (node: Parts<"clusteredNode" | "isClosing" | "services">, sso: Sso) => {
+  const [{ log }, { people }] = [node.services, sso]
 
   const end = (secret: string, reason: string): void => {
     const person = people.stateOf(secret)?.name
@@ -36,7 +37,7 @@ export const recheckLogins = ({ log, node }: Pick<SiteServices, "log" | "node">)
   const refresh = async (secret: string, version: string): Promise<void> => {
     const tokens = people.tokensOf(secret)
     if (tokens?.refreshToken === undefined) return
-    const client = await ssoClientOf(node)
+    const client = await sso.client()
     if (client instanceof SsoFailed) return
     const isCurrent = () => people.stateOf(secret)?.version === version && !node.isClosing
     const ask = () => askForLease(node.clusteredNode, people.leases, { version })
@@ -53,7 +54,7 @@ export const recheckLogins = ({ log, node }: Pick<SiteServices, "log" | "node">)
       reportFailure(node, response)
       if (response.tokens !== undefined) await keepAndBackOff(secret, response.tokens)
     }
-    await settle({ log, node })
+    await settle(node)
     await askForLease(node.clusteredNode, people.leases, { version, isOver: true })
   }
 
@@ -72,7 +73,7 @@ export const recheckLogins = ({ log, node }: Pick<SiteServices, "log" | "node">)
   }
 
   return async ({ headers }: Request): Promise<void> => {
-    if (people.size === 0) return
+    if (people.records.size === 0) return
     await Promise.all(secretsInCookies((name) => headers.get(name)).map(({ secret }) => recheck(secret)))
   }
 }

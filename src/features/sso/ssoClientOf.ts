@@ -6,7 +6,8 @@ import { SsoFailed } from "./SsoFailed.ts"
 import { ssoFailing } from "../../access/alerts.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { type ManagedNode, oncePerNode } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Sso } from "./SsoService.ts"
 
 const keptMillis = 10 * 60_000
 const backOffMillis = 2_000
@@ -17,9 +18,7 @@ interface Discovery {
   until: number
 }
 
-const keptOn = oncePerNode((): { discovery?: Discovery } => ({}))
-
-export const reportFailure = ({ services: { counters, log } }: ManagedNode, { message }: SsoFailed): void => {
+export const reportFailure = ({ services: { counters, log } }: Parts<"services">, { message }: SsoFailed): void => {
   counters.sso_failures_total++
   log.warning("single sign-on fails", { reason: message }, ssoFailing)
 }
@@ -29,24 +28,30 @@ const discover = async (settings: Settings): Promise<SsoClient | SsoFailed> => {
   return discoverProvider(settings.sso, dialLimitsOf(settings))
 }
 
-/** It has reported the failure that it returns. */
-export const ssoClientOf = (node: ManagedNode): Promise<SsoClient | SsoFailed> => {
-  const [kept, settings, { clock }] = [keptOn(node), node.currentSettings, node.services.scheduler]
-  if (kept.discovery?.settings === settings && clock.now() < kept.discovery.until) return kept.discovery.client
-  const client = discover(settings).then((found) => {
-    if (found instanceof SsoFailed) {
-      reportFailure(node, found)
-      discovery.until = clock.now() + backOffMillis
-    }
-    return found
-  })
-  const discovery: Discovery = kept.discovery = { settings, client, until: clock.now() + keptMillis }
-  return client
+export const ssoClientOf = (node: Parts<"currentSettings" | "services">): Sso["client"] => {
+  let kept: Discovery | undefined
+  return () => {
+    const [settings, { clock }] = [node.currentSettings, node.services.scheduler]
+    if (kept?.settings === settings && clock.now() < kept.until) return kept.client
+    const client = discover(settings).then((found) => {
+      if (found instanceof SsoFailed) {
+        reportFailure(node, found)
+        discovery.until = clock.now() + backOffMillis
+      }
+      return found
+    })
+    const discovery: Discovery = kept = { settings, client, until: clock.now() + keptMillis }
+    return client
+  }
 }
 
 /** Revokes the refresh token without waiting. Returns the URL at which the browser logs out of the provider. */
-export const logOutAtProvider = async (node: ManagedNode, tokens: KeptTokens): Promise<string | undefined> => {
-  const client = await ssoClientOf(node)
+export const logOutAtProvider = async (
+  node: Parts<"services">,
+  sso: Sso,
+  tokens: KeptTokens
+): Promise<string | undefined> => {
+  const client = await sso.client()
   if (client instanceof SsoFailed) return undefined
   void client.revoke(tokens).then((failure) => failure && reportFailure(node, failure))
   return client.logoutUrl(tokens)

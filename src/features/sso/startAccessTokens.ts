@@ -4,17 +4,18 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Scope } from "effect"
 import { enabledHttpListeners } from "../../config/httpListeners.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/ManagedNode.ts"
 import { setupProblem } from "../../metrics/generalAlerts.ts"
-import type { CheckAccessToken } from "./makeAccessTokens.ts"
-import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
+import type { CheckAccessToken } from "../../access/accounts/LoginProvider.ts"
 
 const isWanted = (settings: Settings): boolean =>
   settings.sso.issuer !== "" && settings.sso.audience !== "" && enabledHttpListeners(settings).length > 0
 
 /** Returns a function that gives the check in force, or undefined if the API accepts no such tokens. */
-export const startAccessTokens = Effect.fnUntraced(function* (node: ManagedNode, live: LiveSettings) {
-  const { builtIn: { tokenKeys }, services: { counters, log } } = node
+export const startAccessTokens = Effect.fnUntraced(function* (node: Parts<"builtIn" | "live" | "services">) {
+  const { builtIn: { tokenKeys }, live, services: { counters, log } } = node
+  // The first worker responds over HTTP for all.
+  const hasHttp = node.services.settings.node.worker <= 1
   const outer = yield* Effect.scope
   let check: CheckAccessToken | undefined
   let scope: Scope.Closeable | undefined
@@ -33,7 +34,7 @@ export const startAccessTokens = Effect.fnUntraced(function* (node: ManagedNode,
   })
   const apply = Effect.fnUntraced(function* (settings: Settings) {
     const former = scope
-    check = isWanted(settings) ? yield* make(settings) : undefined
+    check = hasHttp && isWanted(settings) ? yield* make(settings) : undefined
     if (former !== undefined) yield* Scope.close(former, Exit.void)
   })
   live.beforeChange(({ next }) => apply(next))

@@ -5,6 +5,10 @@ import type { Management } from "./Management.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
 import type { Extension } from "./Extension.ts"
 import type { Alerting } from "../../metrics/AlertKind.ts"
+import type { Restriction } from "../../cluster/membership/Restrictions.ts"
+import type { LoginMethod } from "./LoginMethod.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { Effect } from "effect"
 
 export interface Feature {
   /** The name of its folder. */
@@ -18,6 +22,13 @@ export interface Feature {
   readonly records?: ReadonlyArray<RecordKind>
   /** The exports of its files alerts.ts. */
   readonly alerts?: Readonly<Record<string, Alerting>>
+  /** Its settings that an older node would ignore, and thereby give somebody a right. */
+  readonly restrictions?: ReadonlyArray<Restriction>
+  readonly login?: LoginMethod
+  /** Checks the settings of the file before the start touches the store. An error ends the start. */
+  readonly checkStart?: (
+    ofFile: Settings
+  ) => Effect.Effect<void, { readonly message: string; readonly exitCode: number }>
   /** The parts of it that run in the broker. */
   readonly extensions?: ReadonlyArray<Extension>
 }

@@ -22,7 +22,7 @@ import { KnownDevices } from "../clients/KnownDevices.ts"
 import type { Sweeping } from "./Sweeping.ts"
 import { endSession } from "../sessions/endSession.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services" | "sessions" | "trafficWatch">
+type Needs = Parts<"builtIn" | "features" | "clusteredNode" | "extensions" | "services" | "sessions" | "trafficWatch">
 
 const portion = 200
 /** Nodes of the tree of retained messages in one step (otp/inSlices.ts). */
@@ -153,7 +153,7 @@ export class Sweep implements Sweeping {
   private records() {
     const { node, node: { builtIn, clusteredNode }, target } = this
     if (target.tenants.names.length === 0) return Effect.void
-    return Effect.forEach(recordsOfTenants, ({ item, kind, tenantOf }) => {
+    return Effect.forEach(recordsOfTenants(this.node), ({ item, kind, tenantOf }) => {
       const records = builtIn.records.all.find((one) => one.kind === kind)
       if (records === undefined) return Effect.void
       return this.each(records.snapshot(), ([, entry]) => target.tenants.has(tenantOf(entry, node)), ([key, entry]) => {

@@ -13,7 +13,7 @@ import { storeTrouble } from "../../store/alerts.ts"
 import type { Parts } from "../server/ManagedNode.ts"
 
 type Needs = Parts<
-  "builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "services" | "sessions" | "trafficWatch"
+  "builtIn" | "features" | "clusteredNode" | "currentSettings" | "extensions" | "services" | "sessions" | "trafficWatch"
 >
 
 /** Asks a node how many removals it has not finished. */

@@ -1,7 +1,6 @@
 // The replicated records that go with their tenant. test/features/tenants/removalPolicies.ts accounts for all other kinds.
 import { accountKind } from "../../access/accounts/Account.ts"
 import { loginKind } from "../../access/accounts/Logins.ts"
-import { personLoginKind } from "../../features/sso/PersonLogins.ts"
 import type { Ban } from "../../access/bans/Ban.ts"
 import { banKind } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKeys.ts"
@@ -34,9 +33,13 @@ const tenantOfBan = (entry: unknown): string | undefined => {
 }
 
 /** Each node deletes these records, in this order. */
-export const recordsOfTenants: ReadonlyArray<RecordsOfTenants> = [
+export const recordsOfTenants = ({ features }: Parts<"features">): ReadonlyArray<RecordsOfTenants> => [
   { kind: loginKind, item: "logins", tenantOf: tenantOfLogin },
-  { kind: personLoginKind, item: "logins", tenantOf: tenantIn },
+  ...features.flatMap(({ login }) => login ?? []).map(({ kind }) => ({
+    kind,
+    item: "logins" as const,
+    tenantOf: tenantIn
+  })),
   { kind: accountKind, item: "accounts", tenantOf: tenantIn },
   { kind: keyKind, item: "api_keys", tenantOf: tenantIn },
   { kind: userKind, item: "users", tenantOf: tenantIn },

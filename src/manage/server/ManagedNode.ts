@@ -5,7 +5,6 @@
 import { Effect, Scope } from "effect"
 import type { Account } from "../../access/accounts/Account.ts"
 import type { Logins } from "../../access/accounts/Logins.ts"
-import type { PersonLogins } from "../../features/sso/PersonLogins.ts"
 import type { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
 import type { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
@@ -58,7 +57,6 @@ export interface BuiltInAccess {
   readonly keys: ApiKeys
   readonly accounts: NamedRecords<Account>
   readonly logins: Logins
-  readonly people: PersonLogins
   /** The queue that all checks of passwords share. */
   readonly passwords: PasswordChecks
   /** The certificates and keys that stored settings name. */

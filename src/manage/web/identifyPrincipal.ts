@@ -34,17 +34,17 @@ import { callerIsTold, setupProblem } from "../../metrics/generalAlerts.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../../broker/session/mountpoint.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import type { CheckAccessToken } from "../../features/sso/makeAccessTokens.ts"
+import type { CheckAccessToken } from "../../access/accounts/LoginProvider.ts"
 import { basicCredentials, bearerToken, type KnownPrincipals, type KnownPrincipalsParts } from "./KnownPrincipals.ts"
 import { loginsOf, refuseCookie } from "./loginCookie.ts"
 import { isLoginToken } from "./LoginTokens.ts"
 import { refuseAmbientLogin } from "./pageGuard.ts"
 import { errorResponse } from "./responses.ts"
+import type { Parts } from "../server/ManagedNode.ts"
 
 export interface IdentifyParts extends KnownPrincipalsParts {
   readonly known: KnownPrincipals
-  /** Returns undefined if the API accepts no tokens of a provider. */
-  readonly accessTokens: () => CheckAccessToken | undefined
+  readonly node: Parts<"features">
   readonly authentication: AuthenticationInForce
   readonly bans: Pick<Bans, "refusal">
   readonly counters: Counters
@@ -67,8 +67,9 @@ export type IdentifyPrincipal = (
 /** The credentials of a suspended or removed tenant are right, but give no right. */
 export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
   const identify = checkCredentials(parts)
-  return async (...asked) => {
-    const found = await identify(...asked)
+  return async (request, remote, recheck) => {
+    await parts.logins.provider.value?.recheck(request)
+    const found = await identify(request, remote, recheck)
     return found instanceof Response || found.tenant === undefined
       ? found
       : refuseTenant(parts.tenants, found.tenant) ?? found
@@ -94,7 +95,7 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
   }
   return async (request, remote, recheck) => {
     const { usersOf } = settings().http
-    const unauthorized = (message: string) => withAdvice(message + adviceForProxy(request, remote), settings())
+    const unauthorized = (message: string) => withAdvice(message + adviceForProxy(request, remote), parts)
     const header = request.headers.get("authorization")
     if (header === null) {
       return principalOfBrowser(parts, request, remote, recheck) ??
@@ -105,7 +106,7 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
       const key = parts.tokens.find(token, Date.now())
       if (key !== undefined) return unlessBanned(bans, key, remote)
       if (isLoginToken(token)) return unauthorized("The token is not valid, or it has expired.")
-      const checkToken = parts.accessTokens()
+      const checkToken = parts.logins.provider.value?.accessTokens()
       if (checkToken !== undefined) return principalWithToken(parts, { token, checkToken, request }, remote)
       return unauthorized("The token is not valid. The API accepts tokens of a provider only with sso.audience.")
     }
@@ -180,18 +181,18 @@ const adviceForProxy = ({ headers }: Request, remote: HttpRemote): string =>
     ? " The header Authorization takes precedence over the login by proxy, so the proxy must not send its own."
     : ""
 
-const loginAdvice = ({ sso }: Settings): string =>
-  sso.issuer === "" || sso.ctlClientId === "" ? "" : ` People can log in with "emqttd ctl login --url URL".`
+const loginAdvice = ({ node, settings }: Pick<IdentifyParts, "node" | "settings">): string =>
+  node.features.flatMap(({ login }) => login?.advice(settings()) ?? []).map((advice) => ` ${advice}`).join("")
 
-const withAdvice = (message: string, settings: Settings): Response => {
-  const users = !usersMayCall(settings)
+const withAdvice = (message: string, parts: IdentifyParts): Response => {
+  const users = !usersMayCall(parts.settings())
     ? ""
     : " To publish and receive, the name and password of an MQTT user also work."
   return errorResponse(
     401,
     "Unauthorized",
     `${message} Send an API key as user name and password (Basic authentication). ` +
-      `"emqttd ctl keys add NAME" makes one.${users}${loginAdvice(settings)}`,
+      `"emqttd ctl keys add NAME" makes one.${users}${loginAdvice(parts)}`,
     { "www-authenticate": `Basic realm="emqttd", charset="UTF-8"` }
   )
 }
@@ -201,7 +202,7 @@ const httpClientId = (name: string): string => `http:${name}`
 
 /** Nobody can guess a token, so a refused one does not count as a wrong password. */
 const principalWithToken = async (
-  { bans, counters, known, log, settings, tenants }: IdentifyParts,
+  { bans, counters, known, log, node, settings, tenants }: IdentifyParts,
   { checkToken, request, token }: { checkToken: CheckAccessToken; request: Request; token: string },
   remote: HttpRemote
 ): Promise<Principal | Response> => {
@@ -221,7 +222,7 @@ const principalWithToken = async (
   if (_tag === "Unavailable") {
     return errorResponse(503, "Busy", `The token cannot be checked: ${reason}.`, { "retry-after": "5" })
   }
-  const message = `The token is refused: ${reason}.${adviceForProxy(request, remote)}${loginAdvice(settings())}`
+  const message = `The token is refused: ${reason}.${adviceForProxy(request, remote)}${loginAdvice({ node, settings })}`
   return errorResponse(401, "Unauthorized", message, {
     "www-authenticate": `Bearer realm="emqttd", error="invalid_token"`
   })

@@ -8,10 +8,9 @@ import { type ApiHandler, closedToTenants, type Principal } from "../Principal.t
 import { allNodes } from "../server/allNodes.ts"
 import { showsPayloads } from "../server/ManagedNode.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
-import { ctlLoginPart } from "../../features/sso/ctlLoginPart.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
-import { type IdentifyParts, type IdentifyPrincipal, identifyPrincipal } from "./identifyPrincipal.ts"
+import { type IdentifyParts, identifyPrincipal } from "./identifyPrincipal.ts"
 import { tokenHeader } from "./loginCookie.ts"
 import { manualPart } from "./manual/manualPart.ts"
 import { metricsPart, nodeMetrics } from "./metrics/metricsPart.ts"
@@ -20,24 +19,18 @@ import { publishPart } from "./publish/publishPart.ts"
 import { reportRefusedPage } from "./reportRefusedPage.ts"
 import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
-import { recheckLogins } from "../../features/sso/recheckLogins.ts"
 import { whileAllowed } from "./whileAllowed.ts"
 import { loadedOnRequest, type SiteHost } from "./LazySitePart.ts"
 
 export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api">): HttpHandler => {
   const { clientHooks } = parts.node.services
-  const [recheck, identifyAtOnce] = [recheckLogins(parts), identifyPrincipal({ ...parts, clientHooks })]
-  const identify: IdentifyPrincipal = async (request, ...rest) => {
-    await recheck(request)
-    return identifyAtOnce(request, ...rest)
-  }
+  const identify = identifyPrincipal({ ...parts, clientHooks })
   const api = allNodes(parts.node.api.handler("refuse"), parts.node)
   const host: SiteHost = { ...parts, api, identify, readMetrics: nodeMetrics(parts.node) }
   const siteParts = [
     metricsPart(host),
     docsPart(parts.node.api, () => parts.settings().http),
     dashboardPart(host),
-    ctlLoginPart(parts.settings),
     manualPart(parts),
     publishPart(host),
     apiPart(api),

@@ -127,6 +127,17 @@ describe("an access token", () => {
     }
   })
 
+  it("counts from the reload that names the provider until the one that removes it", async () => {
+    const own = await startHttpBroker(fromToml("listeners.ws.enabled = false"))
+    onTestFinished(() => own.stop())
+    const without = own.broker.currentSettings
+    assert.match(await whoIs(signed(), own), /^401 /)
+    await reload(own, {})
+    assert.strictEqual(await whoIs(signed(), own), "person zoë: administrator")
+    await Effect.runPromise(own.broker.nodeSettings.reload(without))
+    assert.match(await whoIs(signed(), own), /^401 /)
+  })
+
   it("leaves the tokens of API keys working", async () => {
     const { secret } = (await adminCall(broker, "POST", "/api/v1/keys", { name: "old", role: "viewer" })).body
     const body = JSON.stringify({ username: "old", password: secret })

@@ -25,6 +25,9 @@ import { jumpClock } from "../../support/jumpClock.ts"
 import { OidcProvider, type ProviderOptions } from "../../support/OidcProvider.ts"
 import { SmallPki } from "../../support/SmallPki.ts"
 import { finishLogin, logInBySso, visitProvider, whoIs } from "../../support/ssoLogin.ts"
+import { SsoService } from "../../../src/features/sso/SsoService.ts"
+
+const peopleOf = ({ extensions }) => extensions.get(SsoService).people
 
 const minute = 60_000
 const [ann, bob] = ["person ann, administrator", "person bob, viewer"]
@@ -142,7 +145,7 @@ describe("a login by single sign-on", () => {
     const { broker, logInAs, provider, url } = await start()
     provider.users.set("ann", { groups: [...Array.from({ length: 3_000 }, (_, at) => `department-${at}`), "admins"] })
     assert.strictEqual(await whoIs(url, await logInAs("ann")), ann)
-    assert.isBelow(JSON.stringify([...broker.broker.builtIn.people["entries"]]).length, 1_000)
+    assert.isBelow(JSON.stringify([...peopleOf(broker.broker).records.bySlot]).length, 1_000)
   })
 
   it("trusts a private CA only if the settings name it", async () => {
@@ -287,7 +290,7 @@ describe("the recheck", () => {
   it("outlasts a short outage of the provider, and ends a login after 15 minutes of it", async () => {
     const { alerts, broker, logInAs, pass, provider, url } = await start()
     const login = await logInAs("ann")
-    const isDue = () => broker.broker.builtIn.people.stateOf(login.cookie.slice(-43))?.isDue
+    const isDue = () => peopleOf(broker.broker).stateOf(login.cookie.slice(-43))?.isDue
     let requests = 0
     provider.gate = () => void requests++
     provider.isDown = true
@@ -312,7 +315,7 @@ describe("the recheck", () => {
       hasBareIdTokens: true
     })
     const login = await logInAs("ann")
-    const isDue = () => broker.broker.builtIn.people.stateOf(login.cookie.slice(-43))?.isDue
+    const isDue = () => peopleOf(broker.broker).stateOf(login.cookie.slice(-43))?.isDue
     provider.gate = (path) => void (provider.isDown = path === "/me")
     pass(5 * minute)
     assert.strictEqual(await whoIs(url, login), ann)
@@ -345,7 +348,7 @@ describe("the recheck", () => {
     assert.strictEqual((await send("POST", `${url}/logout`, login)).status, 204)
     resolve()
     await eventually("the provider responds", () => refreshes() === 1)
-    assert.deepStrictEqual([await whoIs(url, login), broker.broker.builtIn.people.size], [401, 0])
+    assert.deepStrictEqual([await whoIs(url, login), peopleOf(broker.broker).records.size], [401, 0])
   })
 
   it("ends a login without a refresh token after 15 minutes, and tells the operator", async () => {
@@ -386,7 +389,7 @@ describe("the recheck", () => {
   it("is due in time for a record from a node whose clock is ahead", async () => {
     const { broker, logInAs, pass, provider, url } = await start()
     const login = await logInAs("ann")
-    const { people } = broker.broker.builtIn
+    const people = peopleOf(broker.broker).records
     const [[slot, record]] = people["entries"]
     const later = Date.now() + 24 * 60 * minute
     people.take(slot, people.kind.codec.encode({ ...record, confirmed_at: later, confirmed_at_system: later }))
@@ -401,7 +404,7 @@ describe("the recheck", () => {
     const login = await logInAs("ann")
     pass(15 * minute)
     assert.strictEqual(await whoIs(url, login), ann)
-    const [{ sealed }] = broker.broker.builtIn.people["entries"].values()
+    const [{ sealed }] = peopleOf(broker.broker).records.bySlot.values()
     await broker.end()
     const { dataDir } = broker.broker.currentSettings.node
     const files = fs.readdirSync(dataDir).filter((name) => fs.statSync(path.join(dataDir, name)).isFile())
@@ -511,8 +514,8 @@ describe("several processes", () => {
     assert.deepStrictEqual(await everywhere(urls, leaves), [401, 401, 401])
     // The brokers' clocks stay, because the cluster has time limits too.
     const lapse = () => {
-      for (const { broker: { builtIn } } of cluster.nodes.values()) {
-        for (const login of builtIn.people["entries"].values()) login.confirmed_at -= 20 * minute
+      for (const { broker } of cluster.nodes.values()) {
+        for (const login of peopleOf(broker).records.bySlot.values()) login.confirmed_at -= 20 * minute
       }
     }
     const refreshes = () => provider.grants.filter((grant) => grant === "refresh_token").length

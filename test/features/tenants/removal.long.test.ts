@@ -30,6 +30,7 @@ import {
 } from "./removalSupport.ts"
 import { loginOf, password } from "./support.ts"
 import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
+import { features } from "../../../src/app/features.ts"
 
 await import("../../../src/manage/server/webHandler.ts")
 
@@ -374,7 +375,10 @@ describe("the removal of a tenant", () => {
     const declared = globSync(join(projectRoot, "src/**/*.ts")).flatMap((file) =>
       Array.from(readFileSync(file, "utf8").matchAll(/^(?:export )?const \w+Kind = "([^"]+)"$/gm), ([, name]) => name)
     )
-    const decided = [...recordsOfTenants.map(({ kind }) => kind.name), ...Object.values(recordPolicies).flat()]
+    const decided = [
+      ...recordsOfTenants({ features }).map(({ kind }) => kind.name),
+      ...Object.values(recordPolicies).flat()
+    ]
     assert.sameMembers(
       decided,
       [...new Set([...recordKinds.map(({ name }) => name), ...declared])],

@@ -9,7 +9,6 @@ import { type Principal, type PrincipalRole, refusalOf, rolesOfMethod } from "..
 import { type Html, html } from "../htmlPage.ts"
 import { acceptsGzip, errorResponse, frameAncestorsOf, isCached } from "../responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
-import { beginLogin, callbackPage, finishLogin } from "../../../features/sso/codeFlow.ts"
 import { dashboardFiles, type PackedFiles } from "./dashboardFiles.ts"
 import { liveResponses } from "./liveResponses.ts"
 import {
@@ -23,8 +22,7 @@ import {
 } from "./login.ts"
 import { testClient } from "./testClient.ts"
 import { refuseFrame, withoutScript } from "./whyBlank.ts"
-
-type Handler = (asked: SiteRequest) => Response | Promise<Response>
+import { type Handler, routes } from "../routes.ts"
 
 const readers = rolesOfMethod("GET")
 
@@ -65,30 +63,13 @@ export const dashboardPart = (parts: SiteServices): SitePart => {
       POST: async (asked) => refuseLocalLogin(parts) ?? await logInWithPassword(parts, asked) ?? withKey(asked)
     }],
     ["/logout", { POST: only(readers, (asked) => logOut(parts, asked)) }],
-    ["/sso/login", { POST: (asked) => beginLogin(parts, asked) }],
-    ["/sso/callback", { GET: callbackPage }],
-    // The cookie counts below the parent of the path that sets it.
-    ["/sso", { POST: (asked) => finishLogin(parts, asked) }],
-    ["/sso/logout", {
-      POST: async (asked) =>
-        (await import("../../../features/sso/backChannelLogout.ts")).backChannelLogout(parts, asked)
-    }],
     ["/dashboard/methods", { GET: () => loginMethods(parts) }],
     ["/dashboard/login", { GET: only(readers, (asked, principal) => describeLogin(parts, asked, principal)) }],
     ["/dashboard/live", { POST: only(readers, liveResponses(parts)) }],
     ["/dashboard/change", { POST: change, PUT: change, PATCH: change, DELETE: change }],
     ["/dashboard/mqtt", { GET: only(["administrator"], (asked, { tenant }) => testClient(parts.node, asked, tenant)) }]
   ])
-  return (asked) => {
-    const { request: { method }, url: { pathname } } = asked
-    const methods = paths.get(pathname) ?? ofFile(pathname)
-    if (methods === undefined) return undefined
-    const allow = Object.keys(methods).join(", ")
-    return Promise.resolve(
-      methods[method]?.(asked) ??
-        errorResponse(405, "MethodNotAllowed", `${pathname} does not respond to ${method}, only ${allow}`, { allow })
-    )
-  }
+  return routes((path) => paths.get(path) ?? ofFile(path))
 }
 
 const ofFile = (path: string): Readonly<Record<string, Handler>> | undefined => {

@@ -1,6 +1,6 @@
-// Logs browsers in and out. A login needs the password of an account, a one-time link or an API key. features/sso/ has single
-// sign-on.
-import { Effect, Record } from "effect"
+// Logs browsers in and out. A login needs the password of an account, a one-time link or an API key.
+// A feature can add a `LoginMethod`.
+import { Record } from "effect"
 import {
   isTokenOf,
   linkHolder,
@@ -10,23 +10,20 @@ import {
   type NewLogin,
   principalNameOf
 } from "../../../access/accounts/Logins.ts"
-import { hasDashboardClient } from "../../../features/sso/settings/sso.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { tenantNameOf } from "../../../config/tenantNames.ts"
-import { awaitReplicas } from "../../cluster/awaitReplicas.ts"
 import type { Principal, PrincipalRole } from "../../Principal.ts"
 import { showsPayloads } from "../../server/ManagedNode.ts"
 import { isObject, jsonOfBody } from "../../server/readJsonBody.ts"
 import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
-import { storeFailing } from "../../../store/alerts.ts"
-import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { html, htmlPage } from "../htmlPage.ts"
 import { cookieHeader, loginsOf, tokenHeader } from "../loginCookie.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
-import { logOutAtProvider } from "../../../features/sso/ssoClientOf.ts"
 import { checkPassword } from "./checkPassword.ts"
 import type { DashboardForms } from "../../feature/Management.ts"
+import { settle } from "./settle.ts"
+import { whyNoLocalLogins } from "../../feature/LoginMethod.ts"
 
 /** The information that the page needs before it asks the API. */
 export interface Login extends DashboardForms {
@@ -43,19 +40,6 @@ export interface Login extends DashboardForms {
   readonly anonymous: Settings["access"]["anonymous"] | null
   /** The path of each listener, for those with WebSocket. */
   readonly paths: Readonly<Record<string, string>>
-}
-
-/**
- * Waits until a login or a logout is on disk and on the other nodes, because the next request may reach any of them.
- * It also works while the store fails: then the operator needs the dashboard most. Returns false in that case.
- */
-export const settle = async (
-  { log, node: { clusteredNode, services: { journal } } }: Pick<SiteServices, "log" | "node">
-): Promise<boolean> => {
-  const stored = awaitBatch(journal, journal.barrier()).pipe(Effect.timeout(2_000), Effect.isSuccess)
-  const [isStored] = await Promise.all([Effect.runPromise(stored), awaitReplicas(clusteredNode)])
-  if (!isStored) log.warning("a login or logout is in force but not on disk yet", {}, storeFailing)
-  return isStored
 }
 
 /** Returns the headers with the cookie and the token of a new login. It replaces the former one at this address. */
@@ -75,32 +59,29 @@ export const replaceLogin = async (
       harmlessLimit
     )
   }
-  await settle(services)
+  await settle(services.node)
   return { "set-cookie": cookieHeader(secret, loginMillis[by], asked), [tokenHeader]: token }
 }
 
 const openLogin = (services: SiteServices, asked: SiteRequest, holder: LocalHolder) =>
   replaceLogin(services, asked, holder.by, () => services.logins.open(holder))
 
-/** The ways to log in that the page offers. */
-export interface LoginMethods {
-  readonly sso: boolean
-  readonly local: boolean
-}
-
-export const loginMethods = ({ settings }: SiteServices): Response => {
-  const { sso } = settings()
-  const methods: LoginMethods = { sso: hasDashboardClient(sso), local: sso.localLogins }
+/** Says for each way to log in whether the page offers it. */
+export const loginMethods = ({ node: { features }, settings }: SiteServices): Response => {
+  const ofFeatures = features.flatMap(({ login, name }) =>
+    login === undefined ? [] : [[name, login.isOffered(settings())]]
+  )
+  const methods = { ...Object.fromEntries(ofFeatures), local: whyNoLocalLogins(features, settings()) === undefined }
   return Response.json(methods, { headers: { "cache-control": "no-store" } })
 }
 
 /** Returns undefined while accounts and keys may log in. */
-export const refuseLocalLogin = ({ settings }: SiteServices): Response | undefined =>
-  settings().sso.localLogins ? undefined : errorResponse(
-    403,
-    "Forbidden",
-    `Local logins are switched off (sso.local_logins). "emqttd ctl dashboard" prints a link that logs you in.`
-  )
+export const refuseLocalLogin = ({ node, settings }: SiteServices): Response | undefined => {
+  const reason = whyNoLocalLogins(node.features, settings())
+  return reason === undefined
+    ? undefined
+    : errorResponse(403, "Forbidden", `${reason} "emqttd ctl dashboard" prints a link that logs you in.`)
+}
 
 /** Stores the token where dashboard/state/api.ts reads it. */
 const storeToken = `localStorage.setItem("emqttd-token " + new URL(".", location).pathname, ` +
@@ -164,9 +145,9 @@ export const logInWithKey = async (services: SiteServices, asked: SiteRequest, p
 export const logOut = async (services: SiteServices, asked: SiteRequest): Promise<Response> => {
   const { logins, node } = services
   const found = loginsOf(logins, asked.request)
-  const tokens = node.builtIn.people.tokensOf(found[0]?.secret ?? "")
+  const logOutAtProvider = logins.provider.value?.prepareLogout(found[0]?.secret ?? "")
   for (const { secret } of found) logins.end(secret)
-  const [isStored, location] = await Promise.all([settle(services), tokens && logOutAtProvider(node, tokens)])
+  const [isStored, location] = await Promise.all([settle(node), logOutAtProvider?.()])
   const headers = { "set-cookie": cookieHeader("", 0, asked), ...location === undefined ? {} : { location } }
   if (isStored) return new Response(null, { status: 204, headers })
   const message = "You are logged out, but the store cannot write. After a restart a copy of the cookie may work again."
