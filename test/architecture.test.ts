@@ -81,6 +81,7 @@ const readsOwnJson = [
   "access/keys/ApiKey.ts",
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",
+  "features/sso/PersonLogins.ts",
   "store/RecordKind.ts",
   "store/Loss.ts",
   "store/postgres/MemberStores.ts",
@@ -107,12 +108,10 @@ const readsOwnJson = [
   "cluster/invitations/",
   "config/KeptMembership.ts",
   "manage/cluster/inviteMessages.ts",
-  // The page runs in the browser.
-  "dashboard/",
   // Settings.
   "features/bridges/settings/bridgePresets.ts",
   "config/listSettings.ts",
-  "features/bridges/settings/madeBridges.ts",
+  "broker/session/bridges/MadeBridge.ts",
   // Between the broker and the threads of plugins.
   "features/plugins/PluginRunner.ts",
   "features/plugins/batch.ts"
@@ -226,12 +225,12 @@ describe("the building", () => {
 
   it("dashboard/ runs in the browser: it takes only types and a few pure files from the broker, and gives it nothing", () => {
     const crossing = files.flatMap((file) =>
-      importsOf(file, textOf(file).replace(/^import type [^"]+"[^"]+"/gm, "")).filter((to) =>
+      importsOf(file, textOf(file).replace(/^(?:import|export) type [^"]+"[^"]+"/gm, "")).filter((to) =>
         isPage(to) !== isPage(file)
       )
     )
     const shared =
-      /^(?:std\/(?:backoff|BoundedMap|collections|errors|InputError|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/(?:onboarding\/importFiles|removal\/items|tenants\/quotaUnits|topicTree\/chartedNumber|streams\/fieldTable)\.ts|platform\/(?:addresses|plainLetters|spreadsheetText)\.ts|access\/rules\/claimPairs\.ts|config\/listenerTypes\.ts|listener\/certificates\/newSerial\.ts)/
+      /^(?:base\/std\/(?:backoff|BoundedMap|collections|errors|InputError|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|features\/(?:devices\/onboarding\/importFiles|tenants\/quotaUnits)\.ts|manage\/(?:removal\/items|topicTree\/chartedNumber|streams\/fieldTable)\.ts|base\/platform\/(?:addresses|plainLetters|spreadsheetText)\.ts|access\/rules\/claimPairs\.ts|config\/listenerTypes\.ts|broker\/listener\/certificates\/newSerial\.ts)/
     assert.isNotEmpty(crossing)
     assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
   })
@@ -253,7 +252,7 @@ describe("the building", () => {
   })
 
   it("JSON from outside goes through the bounded reader", () => {
-    assert.deepStrictEqual(linesWith(unboundedJson, (file) => !readsOwnJson.some((own) => file.startsWith(own))), [])
+    assert.deepStrictEqual(linesWith(unboundedJson, (file) => !isPage(file) && !readsOwnJson.some((own) => file.startsWith(own))), [])
     const unused = readsOwnJson.filter((own) => linesWith(unboundedJson, (file) => file.startsWith(own)).length === 0)
     assert.deepStrictEqual(unused, [])
   })
@@ -280,11 +279,10 @@ describe("features", () => {
     assert.deepStrictEqual(between.filter(([, to]) => !to.endsWith("/index.ts")), [])
   })
 
-  it("a feature declares the features that it imports, and follows them in the list", () => {
-    for (const [index, { name, uses = [] }] of features.entries()) {
+  it("a feature declares the features that it imports", () => {
+    for (const { name, uses = [] } of features) {
       const imported = new Set(between.filter(([from]) => featureOf(from) === name).map(([, to]) => featureOf(to)))
       assert.sameMembers([...uses], [...imported], name)
-      assert.includeMembers(names.slice(0, index), [...uses], name)
     }
   })
 
@@ -387,16 +385,18 @@ describe("management", () => {
 })
 
 describe("sinks and authenticators", () => {
-  const foldersOf = (parent: string, modules: object) =>
+  const foldersOf = (parent: string, modules: object, declarationOf: (name: string) => string) =>
     Object.keys(modules).map((type) => {
       const name = type.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())
-      return { type, folder: `${parent}/${name}/` }
+      return { type, folder: `${parent}/${name}/`, declaration: declarationOf(name) }
     })
   const all = [
-    ...foldersOf("features/messageRules/sinks", sinkModules),
-    ...foldersOf("access/authenticators", authenticatorModules)
+    ...foldersOf("features/messageRules/sinks", sinkModules, (name) => `features/messageRules/sinks/${name}/declaration.ts`),
+{ type: "kafka", folder: "features/kafka/sink/", declaration: "features/kafka/sink/declaration.ts" },
+    ...foldersOf("access/authenticators", authenticatorModules, (name) => `config/sections/authenticators/${name}.ts`)
   ]
-  const isWithin = (file: string) => all.some(({ folder }) => file.startsWith(folder))
+  const isOf = (file: string, { declaration, folder }) => file.startsWith(folder) || file === declaration
+  const isWithin = (file: string) => all.some((one) => isOf(file, one))
 
   /** These names are also ordinary words. They count only beside a type or a chain of authenticators. */
   const words = ["certificate", "file", "http", "users"]
@@ -410,13 +410,13 @@ describe("sinks and authenticators", () => {
   /** Here the same name means something else. */
   const otherMeanings: ReadonlyArray<readonly [where: RegExp, ...types: ReadonlyArray<string>]> = [
     // The lists themselves.
-    [/^(?:config\/sections\/declarations|messageRules\/openSink|access\/authenticators\/authenticatorModules)\.ts/],
+    [/^(?:config\/sections\/authentication|features\/messageRules\/(?:openSink|settings\/sinks)|access\/authenticators\/authenticatorModules)\.ts/],
     // The importers translate the settings of other brokers.
-    [/^cli\/import\//],
+    [/^features\/compat\/import\//],
+    // The feature of that name.
+    [/^features\/kafka\//, "kafka"],
     // The protocol of a database, and the form of its URL.
     [/^(?:config\/database|access\/backends)\//, "postgres", "mysql", "redis", "influx", "ldap"],
-    // The example for the required setting `type`.
-    [/^config\/sections\/sinks\.ts/, "postgres"],
     // Sources of access rules without a back end: a format of files, and the rules that a client brings.
     [
       /^(?:config\/sections\/authorization|access\/rules\/\w+|manage\/users\/limitToOwnTopics)\.ts/,
@@ -439,7 +439,7 @@ describe("sinks and authenticators", () => {
     const leaks = files.flatMap((file) => {
       const known = otherMeanings.filter(([where]) => where.test(file))
       const foreign = all.map(({ type }) => type).filter((type) =>
-        !all.some((one) => one.type === type && file.startsWith(one.folder)) &&
+        !all.some((one) => one.type === type && isOf(file, one)) &&
         !known.some(([, ...types]) => types.length === 0 || types.includes(type))
       )
       const patterns = foreign.map(leakOf)
@@ -455,10 +455,10 @@ describe("sinks and authenticators", () => {
   })
 
   it("each folder is in its list, and the start loads only its declaration", () => {
-    assert.sameMembers(files.filter(isDeclaration), all.map(({ folder }) => `${folder}declaration.ts`))
-    for (const start of ["app/startNode.ts", "features/messageRules/MessageRules.ts"]) {
-      assert.sameMembers([...loadedWith(start)].filter(isWithin), files.filter(isDeclaration))
-    }
+    const declarations = files.filter((file) => /\/declaration\.ts$|^config\/sections\/authenticators\//.test(file))
+    assert.sameMembers(declarations, all.map(({ declaration }) => declaration))
+    assert.sameMembers([...loadedWith("app/startNode.ts")].filter(isWithin), declarations)
+    assert.includeMembers(declarations, [...loadedWith("features/messageRules/MessageRules.ts")].filter(isWithin))
   })
 })
 

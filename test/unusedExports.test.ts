@@ -5,6 +5,10 @@ import * as path from "node:path"
 import { projectRoot } from "./support/brokerCommand.ts"
 
 /** Plugins and the users of the library use these. */
+const hosts = {
+  "/sink.ts": "src/features/messageRules/openSink.ts",
+  "/fileChecks.ts": "src/config/SettingsDeclaration.ts"
+}
 const publicFiles = ["src/features/plugins/PluginApi.ts", "src/library/effect.ts"]
 
 /** `sources` has the text of each file by its path. An export is used if its own file or an importer names it. */
@@ -17,6 +21,11 @@ const unusedExports = (sources: ReadonlyMap<string, string>): ReadonlyArray<stri
       const imported = path.posix.join(path.posix.dirname(file), relative)
       importers.set(imported, [...importers.get(imported) ?? [], file])
     }
+  }
+  // A feature declares these files, and their host reads the exports.
+  for (const file of sources.keys()) {
+    const host = Object.entries(hosts).find(([name]) => file.endsWith(name))?.[1]
+    if (host !== undefined) importers.get(file)?.push(host)
   }
   // app/alertKinds.ts takes all declarations of a file `alerts.ts`.
   const isChecked = (file: string) =>

@@ -19,8 +19,6 @@ import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 
-export type StoredAtStart = Effect.Success<ReturnType<typeof loadStoredSettings>>
-
 export const loadStoredSettings = Effect.fnUntraced(function* (
   { log, settings }: Foundation,
   store: DurableStore,

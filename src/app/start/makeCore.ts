@@ -20,11 +20,7 @@ import { streamsExtension } from "../../manage/streams/streamsExtension.ts"
 import { alertKinds } from "../alertKinds.ts"
 
 /** A single node pays neither start-up time nor memory for the code of the cluster. */
-export const loadCluster = Effect.promise(async () => ({
-  ...await import("../cluster/prepareNode.ts"),
-  ...await import("../cluster/bridgesOfCluster.ts"),
-  ...await import("../cluster/makeClusteredNode.ts")
-}))
+const loadCluster = Effect.promise(() => import("../cluster/prepareNode.ts"))
 
 /** If a child of an extension crashes, such as the connection of a bridge, it ends and its owner starts another one. */
 const crashes = { times: 100_000, withinMillis: 10_000 }

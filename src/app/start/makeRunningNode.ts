@@ -17,7 +17,7 @@ import { clientRecheck, countRevoked, recheckClients } from "../access/recheckCl
 import { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { TrafficWatch } from "../../manage/topicTree/TrafficWatch.ts"
-import { LoginLink } from "../../manage/dashboard/api.ts"
+import type { LoginLink } from "../../manage/dashboard/api.ts"
 import { lazyApi } from "../../manage/server/lazyApi.ts"
 import type { SettingsHost } from "../../manage/config/stored/SettingsHost.ts"
 import type { Refused } from "../../manage/errors.ts"

@@ -1,6 +1,6 @@
 // The third and the fourth phase of a start: reads the state back from the store, and then joins the other nodes.
 import { Effect } from "effect"
-import { loadCluster, type Made } from "./makeCore.ts"
+import type { Made } from "./makeCore.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { type NodeState, recordState, stateKinds } from "../../store/StoredState.ts"
 import { restoreFromStore } from "../store/restoreFromStore.ts"
@@ -10,6 +10,11 @@ import { SetOnce } from "../../base/std/hooks.ts"
 import { reportDisplacedFiles } from "../store/reportDisplacedFiles.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { AwaitWorkers } from "../cluster/meetWorkers.ts"
+
+const loadCluster = Effect.promise(async () => ({
+  ...await import("../cluster/bridgesOfCluster.ts"),
+  ...await import("../cluster/makeClusteredNode.ts")
+}))
 
 type Restored = Effect.Success<ReturnType<typeof restoreNode>>
 export type Joined = Effect.Success<ReturnType<typeof joinCluster>>

@@ -10,7 +10,7 @@ export const messageRules: Feature = {
   name: "messageRules",
   settings,
   management,
-  uses: ["alerts"],
+  uses: ["alerts", "bridges"],
   alerts,
   extensions: [{
     noun: "message rule",

@@ -13,7 +13,7 @@ import type { Effect } from "effect"
 export interface Feature {
   /** The name of its folder. */
   readonly name: string
-  /** The features that it imports, each through an index.ts. They stand before it in the list. */
+  /** The features that it imports, each through an index.ts. */
   readonly uses?: ReadonlyArray<string>
   readonly settings?: SettingsDeclaration
   /** Its endpoints, commands and parts of the site. Its pages are in dashboard/pages.tsx. */

@@ -1,6 +1,6 @@
 // What the broker needs from the program that starts it: the command `emqttd`, the library or a test.
 import { refuse, type Refused } from "../errors.ts"
-import { Reloaded, ReloadPreview } from "../node/api.ts"
+import type { Reloaded, ReloadPreview } from "../node/api.ts"
 import { Context, Effect } from "effect"
 import type { LogLevel } from "../../config/sections/log.ts"
 import { LogTail } from "../support/LogTail.ts"

@@ -43,3 +43,7 @@ const keyOf = (
   superuser || rules !== undefined
     ? undefined
     : JSON.stringify([clientId, userName, address, listener, by, claims, tenant])
+
+export const sessionIdOfPrincipal = ({ subject, tenant }: Principal): string =>
+  sessionIdOfClaim(subject.clientId, tenant ?? subject.tenant)
+

@@ -69,9 +69,6 @@ export const maxPublishList = ({ builtIn }: Parts<"builtIn">): number => builtIn
 export const settingsFor = ({ builtIn, listeners }: Parts<"builtIn" | "listeners">, { subject }: Principal): Settings =>
   listeners.open.find(({ settings }) => settings.name === subject.listener)?.currentSettings ?? builtIn.settings()
 
-export const sessionIdOfPrincipal = ({ subject, tenant }: Principal): string =>
-  sessionIdOfClaim(subject.clientId, tenant ?? subject.tenant)
-
 /** The mount point of a tenant replaces that of the listener. */
 export const mountOf = (
   { builtIn }: Parts<"builtIn">,
