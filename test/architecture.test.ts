@@ -252,7 +252,10 @@ describe("the building", () => {
   })
 
   it("JSON from outside goes through the bounded reader", () => {
-    assert.deepStrictEqual(linesWith(unboundedJson, (file) => !isPage(file) && !readsOwnJson.some((own) => file.startsWith(own))), [])
+    assert.deepStrictEqual(
+      linesWith(unboundedJson, (file) => !isPage(file) && !readsOwnJson.some((own) => file.startsWith(own))),
+      []
+    )
     const unused = readsOwnJson.filter((own) => linesWith(unboundedJson, (file) => file.startsWith(own)).length === 0)
     assert.deepStrictEqual(unused, [])
   })
@@ -391,8 +394,12 @@ describe("sinks and authenticators", () => {
       return { type, folder: `${parent}/${name}/`, declaration: declarationOf(name) }
     })
   const all = [
-    ...foldersOf("features/messageRules/sinks", sinkModules, (name) => `features/messageRules/sinks/${name}/declaration.ts`),
-{ type: "kafka", folder: "features/kafka/sink/", declaration: "features/kafka/sink/declaration.ts" },
+    ...foldersOf(
+      "features/messageRules/sinks",
+      sinkModules,
+      (name) => `features/messageRules/sinks/${name}/declaration.ts`
+    ),
+    { type: "kafka", folder: "features/kafka/sink/", declaration: "features/kafka/sink/declaration.ts" },
     ...foldersOf("access/authenticators", authenticatorModules, (name) => `config/sections/authenticators/${name}.ts`)
   ]
   const isOf = (file: string, { declaration, folder }) => file.startsWith(folder) || file === declaration

@@ -3,6 +3,8 @@ import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import { sessionIdOfClaim } from "../../config/sessionIds.ts"
+import type { Principal } from "../Principal.ts"
 
 const keptAtMost = 1_000
 
@@ -46,4 +48,3 @@ const keyOf = (
 
 export const sessionIdOfPrincipal = ({ subject, tenant }: Principal): string =>
   sessionIdOfClaim(subject.clientId, tenant ?? subject.tenant)
-

@@ -6,7 +6,7 @@ import { clientLimit } from "../../metrics/generalAlerts.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import type { Principal } from "../Principal.ts"
-import { sessionIdOfPrincipal } from "./publishMessages.ts"
+import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 
 const rememberedAtMost = 10_000
 

@@ -24,7 +24,8 @@ import { sumOf } from "../../base/std/collections.ts"
 import type { Principal } from "../Principal.ts"
 import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 import { MessageStream } from "./MessageStream.ts"
-import { type MessageError, mountOf, sessionIdOfPrincipal, settingsFor } from "./publishMessages.ts"
+import { type MessageError, mountOf, settingsFor } from "./publishMessages.ts"
+import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 
 type Needs = Parts<"builtIn" | "listeners" | "services" | "streams">
 

@@ -2,7 +2,6 @@
 // that reads the packets of clients, so the same checks and limits hold. Token buckets limit the rate of each
 // principal. A principal waits only for its own messages: a slow access rule holds up one request.
 import { Permissions } from "../../access/rules/Permissions.ts"
-import { sessionIdOfClaim } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { publishLimitsOf } from "../../broker/connection/ConnectionServices.ts"
 import { rateQuota } from "../../broker/connection/publish/PublishRate.ts"
@@ -25,6 +24,7 @@ import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 import type { Excess } from "./PrincipalRates.ts"
 import type { RequestLimits } from "../server/RequestLimits.ts"
+import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 
 /** The reason why a message was not published. `message` is written for people. */
 export interface MessageError {

@@ -141,11 +141,14 @@ export const replacePlatform = (sabotage: Sabotage | undefined): void => {
   plugin({
     name: "simulated platform",
     setup: (loader) =>
-      loader.onLoad({ filter: new RegExp(`/(${files.join("|")}|src/(app|access)/.*|src/features/.*/feature.ts)$`) }, ({ path }) => {
-        const change = changes[files.find((file) => path.endsWith(file))] ?? String
-        const source = change(readFileSync(path, "utf8"))
-        return { loader: "ts", contents: source.replace(/(?<=(=>|await)\s+)import\(/g, "importAtOnce(require, ") }
-      })
+      loader.onLoad(
+        { filter: new RegExp(`/(${files.join("|")}|src/(app|access)/.*|src/features/.*/feature.ts)$`) },
+        ({ path }) => {
+          const change = changes[files.find((file) => path.endsWith(file))] ?? String
+          const source = change(readFileSync(path, "utf8"))
+          return { loader: "ts", contents: source.replace(/(?<=(=>|await)\s+)import\(/g, "importAtOnce(require, ") }
+        }
+      )
   })
   Object.assign(globalThis, { followScale, importAtOnce, realRandom: Math.random })
   const world = () => simulated.network.world
