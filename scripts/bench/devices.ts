@@ -1,6 +1,5 @@
 // Measures the list of devices: the memory of an offline device, and how long `emqttd ctl` needs for a search and for a
 // first page on four workers. It fails above 300 bytes or one second. DEVICES is their number, and EMQTTD the program.
-import { Effect } from "effect"
 import { execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -8,58 +7,14 @@ import * as net from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { createInterface } from "node:readline"
-import { Broker } from "../../src/app/Broker.ts"
-import { defaultSettings } from "../../src/app/settings/catalog.ts"
-import { neverSeen } from "../../src/features/devices/DeviceRecord.ts"
-import { collectAll } from "../../src/base/platform/collectGarbage.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
-import { devicesOn } from "../../src/features/devices/DevicesService.ts"
 
 const count = numberFrom("DEVICES", 1_000_000)
 const program = process.env["EMQTTD"] ?? "dist/emqttd"
 const workers = 4
 const dataDir = mkdtempSync(join(tmpdir(), "emqttd-devices-"))
 
-/** A client id from a packet is a flat string. */
-const idOf = (number: number): string => Buffer.from(`meter-${String(number).padStart(8, "0")}`).toString()
-
-/** The allocator returns free pages some seconds after a collection. */
-const settledRss = Effect.gen(function* () {
-  for (const seconds of [8, 2]) {
-    collectAll()
-    yield* Effect.sleep(seconds * 1_000)
-  }
-  return process.memoryUsage.rss()
-})
-
-/** Each device of one worker has its own user, address and topic. */
-const bytesPerDevice = Effect.gen(function* () {
-  const broker = yield* Broker.start({
-    ...defaultSettings,
-    node: { ...defaultSettings.node, dataDir: join(dataDir, "memory") },
-    admin: { ...defaultSettings.admin, socket: "" },
-    log: { ...defaultSettings.log, level: "error" },
-    http: { ...defaultSettings.http, enabled: false },
-    store: { ...defaultSettings.store, durability: "memory" },
-    listeners: []
-  })
-  const [devices, { now }] = [devicesOn(broker), broker.services.scheduler]
-  const before = yield* settledRss
-  for (let number = 0; number < count / workers; number++) {
-    const clientId = idOf(number)
-    devices.restore(clientId, {
-      ...neverSeen,
-      connected_at: now,
-      protocol: 4,
-      user_name: clientId,
-      address: `10.${number >> 16}.${number >> 8 & 255}.${number & 255}`,
-      topic: `plant/${clientId}/reading`,
-      reason: "the client or the network closed the connection",
-      is_established: true
-    })
-  }
-  return ((yield* settledRss) - before) / devices.size
-}).pipe(Effect.scoped)
+const idOf = (number: number): string => `meter-${String(number).padStart(8, "0")}`
 
 /** Connects once. The reset leaves no port in TIME_WAIT. */
 const visit = async (port: number, clientId: string): Promise<void> => {
@@ -106,7 +61,10 @@ const measureRequests = async (): Promise<void> => {
 }
 
 try {
-  const bytes = await Effect.runPromise(bytesPerDevice)
+  const measure = join(import.meta.dirname, "../../test/features/devices/measureMemory.ts")
+  const bytes = Number(
+    execFileSync(process.execPath, [measure, String(count / workers), dataDir], { encoding: "utf8" })
+  )
   console.log(`${grouped(bytes)} bytes of RSS for each offline device`)
   if (bytes >= 300) process.exitCode = 1
   await measureRequests()

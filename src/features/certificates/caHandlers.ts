@@ -10,7 +10,7 @@ import {
   stageStem
 } from "../../access/certificates/rotations.ts"
 import { caNames, type Upload } from "../../access/uploads/Upload.ts"
-import { asUpload } from "./issueCertificate.ts"
+import { asUpload } from "../../broker/listener/certificates/issueCertificate.ts"
 import { listCas, type ListedCa } from "../../broker/listener/certificates/listCas.ts"
 import { makeCa, makeCrl, newKey, revokedEntry } from "../../broker/listener/certificates/makeCertificate.ts"
 import { sumOf } from "../../base/std/collections.ts"

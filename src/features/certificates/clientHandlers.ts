@@ -5,7 +5,7 @@ import { type ClientCertificate, maxClientCertificates } from "../../access/cert
 import { keyOfTenant } from "../../access/tenants/Tenant.ts"
 import { keyTypes } from "../../config/sections/acme.ts"
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
-import { findCa, issueClientCertificate } from "./issueCertificate.ts"
+import { findCa, issueClientCertificate } from "../../broker/listener/certificates/issueCertificate.ts"
 import { listCas } from "../../broker/listener/certificates/listCas.ts"
 import { newKey } from "../../broker/listener/certificates/makeCertificate.ts"
 import { isSerial, newSerial } from "../../broker/listener/certificates/newSerial.ts"

@@ -7,7 +7,7 @@ import { asMqttListener, enabledHttpListeners } from "../../config/httpListeners
 import { isTlsType } from "../../config/listenerTypes.ts"
 import { domainsOf, usesAcme } from "../../config/sections/acme.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
-import { caOf } from "./issueCertificate.ts"
+import { caOf } from "../../broker/listener/certificates/issueCertificate.ts"
 import { renewedCertificate } from "../../broker/listener/renewedCertificates.ts"
 import { decodePem } from "../../base/platform/decodeText.ts"
 import { pemBlocks } from "../../base/platform/pem.ts"

@@ -8,7 +8,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { ownHosts, readHosts } from "../../../src/broker/listener/certificates/hostNames.ts"
-import { caOf, issueCertificate, newKeys } from "../../../src/features/certificates/issueCertificate.ts"
+import { caOf, issueCertificate, newKeys } from "../../../src/broker/listener/certificates/issueCertificate.ts"
 import {
   type CertifiedKey,
   makeCa,

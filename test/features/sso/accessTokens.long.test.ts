@@ -128,9 +128,10 @@ describe("an access token", () => {
   })
 
   it("counts from the reload that names the provider until the one that removes it", async () => {
-    const own = await startHttpBroker(fromToml("listeners.ws.enabled = false"))
+    const withoutSso = fromToml("listeners.ws.enabled = false")
+    const own = await startHttpBroker(withoutSso)
     onTestFinished(() => own.stop())
-    const without = own.broker.currentSettings
+    const without = withoutSso(own.broker.currentSettings)
     assert.match(await whoIs(signed(), own), /^401 /)
     await reload(own, {})
     assert.strictEqual(await whoIs(signed(), own), "person zoë: administrator")

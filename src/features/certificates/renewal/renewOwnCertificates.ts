@@ -6,7 +6,7 @@ import { Effect, Result } from "effect"
 import { dueIssuer, isSignedBy, rotationsIn } from "../../../access/certificates/rotations.ts"
 import { readUpload } from "../../../access/uploads/Upload.ts"
 import { configuredCertificates } from "../../../broker/listener/certificateFiles.ts"
-import { caOf } from "../issueCertificate.ts"
+import { caOf } from "../../../broker/listener/certificates/issueCertificate.ts"
 import { renewCertificate } from "../../../broker/listener/certificates/makeCertificate.ts"
 import {
   issuedAs,

@@ -23,7 +23,7 @@ import {
 import { filesFolder } from "../../../../src/config/guard/filesFolder.ts"
 import type { AcmeSettings } from "../../../../src/config/sections/acme.ts"
 import { defaultListener } from "../../../../src/config/Settings.ts"
-import { issueCertificate } from "../../../../src/features/certificates/issueCertificate.ts"
+import { issueCertificate } from "../../../../src/broker/listener/certificates/issueCertificate.ts"
 import { makeCa, makeCertificate } from "../../../../src/broker/listener/certificates/makeCertificate.ts"
 import {
   acmeCertificate,
