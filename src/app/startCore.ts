@@ -4,6 +4,7 @@ import { Cause, Effect, FiberSet, type Scope } from "effect"
 import { superuserCheck } from "../access/authentication/Authentication.ts"
 import { keyOfTenant } from "../access/tenants/Tenant.ts"
 import { slowdownOf, tickMillis, tickMillisAt } from "../config/crowding.ts"
+import type { Settings } from "../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf } from "../broker/connection/ConnectionServices.ts"
 import { OwnerRates } from "../broker/connection/publish/PublishRate.ts"
 import { reportTenantQuota } from "../metrics/ledger/limitAlertOf.ts"
@@ -114,19 +115,7 @@ export const startCore = Effect.fn("startCore")(function* (
   const ruleSessions = new RuleSessions(sessions)
   const identity = bridgeIdentity(foundation.settings, sessions.bridges)
   sessions.bridges.follow(() => marks.renamed())
-  // These parts keep a copy of their limits, so that the way of a packet reads a plain field. A lower limit removes
-  // nothing: it applies to what comes next. Only queues give memory back.
-  live.onChange((settings) => {
-    services.rewriter.change(settings)
-    overload.change(settings)
-    sessions.changeSettings(settings)
-    services.ledger.change(settings)
-    Object.assign(services.nodeLimits, nodeLimitsOf(settings))
-    services.memory.limit = queueMemory(settings)
-    retainer.settings = retainWithin(settings)
-    router.changeStrategy(settings.shared.strategy)
-    groups.changePolicies(settings.shared.groups)
-  })
+  live.onChange((settings) => changeLimits({ overload, services, sessions }, groups, settings))
 
   for (const warning of spaceWarnings(foundation.settings)) log.warning(warning, {}, operatorChose)
   startStoreWorkers(root, foundation, store, () => sessions.size + services.delayed.size > 0)
@@ -143,6 +132,27 @@ export const startCore = Effect.fn("startCore")(function* (
   root.startChild(sessionSupervisor.asChild)
   return { root, services, sessions, ruleSessions, identity, overload, live }
 })
+
+/**
+ * These parts keep a copy of their limits, so that the way of a packet reads a plain field. A lower limit removes
+ * nothing: it applies to what comes next. Only queues give memory back.
+ */
+const changeLimits = (
+  { overload, services, sessions }: Pick<Core, "overload" | "services" | "sessions">,
+  groups: GroupQueues,
+  settings: Settings
+): void => {
+  const { retainer, router } = services
+  services.rewriter.change(settings)
+  overload.change(settings)
+  sessions.changeSettings(settings)
+  services.ledger.change(settings)
+  Object.assign(services.nodeLimits, nodeLimitsOf(settings))
+  services.memory.limit = queueMemory(settings)
+  retainer.settings = retainWithin(settings)
+  router.changeStrategy(settings.shared.strategy)
+  groups.changePolicies(settings.shared.groups)
+}
 
 const followTenantQuotas = (ledger: Foundation["ledger"], tenants: ConnectionServices["tenants"]): void => {
   for (const tenant of tenants.all()) ledger.changeTenant(keyOfTenant(tenant), tenant.quotas)

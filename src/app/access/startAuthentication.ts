@@ -3,7 +3,11 @@
 // client waits for its result any more.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Scope } from "effect"
-import { Authentication, type AuthenticationInForce } from "../../access/authentication/Authentication.ts"
+import {
+  Authentication,
+  type AuthenticationInForce,
+  type AuthenticationOptions
+} from "../../access/authentication/Authentication.ts"
 import type { Authenticator } from "../../access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import type { AuthenticatorParts } from "../../access/authentication/AuthenticatorFactory.ts"
@@ -37,25 +41,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
     ...shared,
     unknownClientReason: unknownClientReason(from, listener)
   })
-  const make = Effect.fnUntraced(function* (from: Settings) {
-    const scope = yield* Scope.make()
-    const close = Scope.close(scope, Exit.void)
-    const { background, byListener, common } = yield* makeAllAuthenticators(from, parts).pipe(
-      Effect.provideService(Scope.Scope, scope),
-      Effect.provide(NodeFileSystem.layer),
-      Effect.onError(() => close)
-    )
-    const makeChain = (authenticators: ReadonlyArray<Authenticator>, listener?: string) =>
-      new Authentication(authenticators, { ...optionsOf(from, listener), load })
-    return {
-      chain: makeChain(common),
-      byListener: new Map([...byListener].map(([name, authenticators]) => [name, makeChain(authenticators, name)])),
-      listeners: new Set(from.listeners.map(({ name }) => name)),
-      commonSettings: commonSettingsOf(from),
-      begin: Effect.forEach(background, (work) => Effect.forkIn(work, scope), { discard: true }),
-      close
-    }
-  })
+  const make = (from: Settings) => makeChains(from, parts, (listener) => ({ ...optionsOf(from, listener), load }))
   let made = yield* make(settings)
   const inForce: AuthenticationInForce = { chain: made.chain, byListener: made.byListener }
   /**
@@ -101,6 +87,29 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
       )
   }
 })
+
+/** Makes the common chain and those of the listeners, in a scope of their own. */
+const makeChains = Effect.fnUntraced(
+  function* (from: Settings, parts: AuthenticatorParts, optionsFor: (listener?: string) => AuthenticationOptions) {
+    const scope = yield* Scope.make()
+    const close = Scope.close(scope, Exit.void)
+    const { background, byListener, common } = yield* makeAllAuthenticators(from, parts).pipe(
+      Effect.provideService(Scope.Scope, scope),
+      Effect.provide(NodeFileSystem.layer),
+      Effect.onError(() => close)
+    )
+    const makeChain = (authenticators: ReadonlyArray<Authenticator>, listener?: string) =>
+      new Authentication(authenticators, optionsFor(listener))
+    return {
+      chain: makeChain(common),
+      byListener: new Map([...byListener].map(([name, authenticators]) => [name, makeChain(authenticators, name)])),
+      listeners: new Set(from.listeners.map(({ name }) => name)),
+      commonSettings: commonSettingsOf(from),
+      begin: Effect.forEach(background, (work) => Effect.forkIn(work, scope), { discard: true }),
+      close
+    }
+  }
+)
 
 /** The settings of listeners that have no authenticators of their own. */
 const commonSettingsOf = ({ access, authentication }: Settings): string =>

@@ -11,7 +11,7 @@ import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { listedKind } from "../../cluster/routes/AbsentSubscribers.ts"
 import { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import { groupKind, memberKind, peerKind } from "../../cluster/routes/KnownMembers.ts"
-import { type SessionKnowledge } from "../../cluster/routes/makeRouteParts.ts"
+import type { ClusterRoutesOptions, SessionKnowledge } from "../../cluster/routes/makeRouteParts.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
@@ -78,60 +78,12 @@ export const makeClusterRoutes = (
     counts: counters,
     isRemoved: (message) => core().services.removals.covers(message),
     isUnsettled: () => core().services.cluster.reconciler?.isUnsettled === true,
-    onDefect: ({ publisher, topic }, defect) => {
-      counters.forward_failed_total++
-      log.error("cluster: a message from another node cannot be processed", {
-        topic,
-        client_id: firstPublisher(publisher),
-        defect: String(defect)
-      }, lostByFailure)
-    },
-    onDropped: (node, drop, messages) => void log.alerts.report(drops[drop][0], node, drops[drop][1], messages),
-    onLoss: (node, subscription) =>
-      log.warning("cluster: outbox for a node is full, messages are dropped", {
-        node,
-        subscription,
-        limit: "cluster.outbox_messages, cluster.outbox_size",
-        policy: outboxWhenFull
-      }, raisedBeside),
-    onRoom: (node, losses) =>
-      log.info("cluster: outbox for a node has room again", {
-        node,
-        dropped: Array.from(losses, ([subscription, messages]) => `${messages} for ${subscription}`).join("; ")
-      }),
-    onDrop: (stream) => {
-      const { byteSize: bytes, peer: node, size: kept } = stream
-      const delivered = routes.parts.redelivery.conclude(stream)
-      const dropped = Math.max(0, kept - delivered)
-      counters.forward_dropped_removed_total += dropped
-      if (dropped > 0) log.alerts.report(forwardLost, node, dropReasons.forward_removed, dropped)
-      const fields = { node, messages: dropped, kept, bytes, delivered }
-      if (dropped > 0) log.warning("cluster: messages for a node that is gone were dropped", fields, raisedBeside)
-      else if (kept > 0) log.info("cluster: messages for a node that is gone were delivered", fields)
-    },
-    onReplaced: ({ hadSessions, kept, lost, node }) => {
-      counters.forward_dropped_removed_total += lost
-      if (lost > 0) log.alerts.report(forwardLost, node, dropReasons.forward_replaced, lost)
-      // A message that has found a subscription may still be missing for another client, which has not returned yet.
-      if (hadSessions) log.alerts.report(memberDataLost, node, replacedText)
-      const [text, fields] = ["cluster: member has returned with another store", { node, kept, dropped: lost }]
-      if (hadSessions || lost > 0) log.warning(text, fields, raisedBeside)
-      else log.info(text, fields)
-    }
+    ...lossReports({ counters, log, settings }, () => routes)
   })
   const { absent, backlogs, filler, forwarder, gaps, holders, loads, otherMembers, redelivery, stores } = routes.parts
   const parts = [routes.routes, forwarder, routes.parts.replaced, filler, gaps, holders, absent]
   for (const part of [...parts, loads, routes.members]) membership.listen(part)
-  const { machines } = membership
-  const remember = (name: string) =>
-    void journal.putRecordLazily(memberKind, name, Buffer.from(`\0${machines.hostOf(name)}`))
-  machines.onHost.listen(remember)
-  membership.listen({
-    memberChanged: (name, status) => {
-      if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)
-      else if (name !== membership.self) remember(name)
-    }
-  })
+  storeMembers(membership, journal)
   const merge = new BacklogMerge({
     bus: links,
     forwarder,
@@ -145,6 +97,70 @@ export const makeClusterRoutes = (
   // On a new link, the merge speaks before the forwarder.
   cluster.add(stores, otherMembers, loads, routes, merge, ...parts, backlogs, redelivery)
   return { merge, routes }
+}
+
+/** Counts and logs the messages that are lost between nodes. */
+const lossReports = (
+  { counters, log, settings: { cluster: { outboxWhenFull } } }: Pick<
+    ClusterRoutesNeeds,
+    "counters" | "log" | "settings"
+  >,
+  routes: () => ClusterRoutes
+): Pick<ClusterRoutesOptions, "onDefect" | "onDrop" | "onDropped" | "onLoss" | "onReplaced" | "onRoom"> => ({
+  onDefect: ({ publisher, topic }, defect) => {
+    counters.forward_failed_total++
+    log.error("cluster: a message from another node cannot be processed", {
+      topic,
+      client_id: firstPublisher(publisher),
+      defect: String(defect)
+    }, lostByFailure)
+  },
+  onDropped: (node, drop, messages) => void log.alerts.report(drops[drop][0], node, drops[drop][1], messages),
+  onLoss: (node, subscription) =>
+    log.warning("cluster: outbox for a node is full, messages are dropped", {
+      node,
+      subscription,
+      limit: "cluster.outbox_messages, cluster.outbox_size",
+      policy: outboxWhenFull
+    }, raisedBeside),
+  onRoom: (node, losses) =>
+    log.info("cluster: outbox for a node has room again", {
+      node,
+      dropped: Array.from(losses, ([subscription, messages]) => `${messages} for ${subscription}`).join("; ")
+    }),
+  onDrop: (stream) => {
+    const { byteSize: bytes, peer: node, size: kept } = stream
+    const delivered = routes().parts.redelivery.conclude(stream)
+    const dropped = Math.max(0, kept - delivered)
+    counters.forward_dropped_removed_total += dropped
+    if (dropped > 0) log.alerts.report(forwardLost, node, dropReasons.forward_removed, dropped)
+    const fields = { node, messages: dropped, kept, bytes, delivered }
+    if (dropped > 0) log.warning("cluster: messages for a node that is gone were dropped", fields, raisedBeside)
+    else if (kept > 0) log.info("cluster: messages for a node that is gone were delivered", fields)
+  },
+  onReplaced: ({ hadSessions, kept, lost, node }) => {
+    counters.forward_dropped_removed_total += lost
+    if (lost > 0) log.alerts.report(forwardLost, node, dropReasons.forward_replaced, lost)
+    // A message that has found a subscription may still be missing for another client, which has not returned yet.
+    if (hadSessions) log.alerts.report(memberDataLost, node, replacedText)
+    const [text, fields] = ["cluster: member has returned with another store", { node, kept, dropped: lost }]
+    if (hadSessions || lost > 0) log.warning(text, fields, raisedBeside)
+    else log.info(text, fields)
+  }
+})
+
+/** Keeps a record of each other member and its host for the next start. */
+const storeMembers = (membership: PreparedNode["membership"], journal: ClusterRoutesNeeds["journal"]): void => {
+  const { machines } = membership
+  const remember = (name: string) =>
+    void journal.putRecordLazily(memberKind, name, Buffer.from(`\0${machines.hostOf(name)}`))
+  machines.onHost.listen(remember)
+  membership.listen({
+    memberChanged: (name, status) => {
+      if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)
+      else if (name !== membership.self) remember(name)
+    }
+  })
 }
 
 /** Responds to the questions of the routes about sessions. */

@@ -18,10 +18,11 @@ import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 import { Timestamps } from "../../cluster/replicas/Timestamps.ts"
 import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
+import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
-import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import { type ClusterSettings, nodeAddressOf } from "../../config/sections/cluster.ts"
 import { bridgeClientId } from "../../config/sessionIds.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
@@ -69,50 +70,126 @@ export const prepareNode = Effect.fnUntraced(function* (
   return { ...node, recordTimestamps }
 })
 
+interface NodeNeeds extends ClusterRoutesNeeds {
+  readonly epoch: number
+}
+
 const makeParts = Effect.fnUntraced(function* (
-  needs: ClusterRoutesNeeds & { readonly epoch: number },
+  needs: NodeNeeds,
   lease: HeldLease | undefined,
   data: OwnData | undefined
 ): Effect.fn.Return<Omit<PreparedNode, "recordTimestamps">, ClusterFailed> {
-  const { core, counters, journal, log, scheduler, settings } = needs
-  const secrets = yield* readSecrets(settings.cluster)
-  const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
-  // A node that reaches the database learns it from there.
-  const onAdopted = () => {
-    if (lease !== undefined && lease.safeMillis <= 0) lease.lose()
-  }
-  const links: Links = new Links({
-    settings: settings.cluster,
-    secrets,
-    localSecret: yield* ownSecret(settings.node.dataDir),
-    program: packageJson.version,
-    name: settings.node.name,
-    epoch: needs.epoch,
-    database: lease?.access.database.id,
-    scheduler,
-    counters,
-    log,
-    wake: () => cluster.wake(),
-    tls: transport.tls,
-    guard: () => guard,
-    isMember: (name) => membership.status(name) !== undefined,
-    admits: (name, epoch) =>
-      isReplaced?.(name, epoch) ? Refusal.Adopted : membership.admits(name) ? undefined : Refusal.Full,
-    // Once the cluster uses the table of owners, a node without the setting gets no link.
-    requiresLease: () => lease?.isRequired === true,
-    onAdopted,
-    onPortClosed: (name) => cluster.post(() => membership.refused(name))
+  const { core, counters, log, scheduler, settings } = needs
+  const { cluster, guard, lifecycle, links, membership, transport } = yield* makeLinksAndMembership(
+    needs,
+    lease,
+    data,
+    (): ClusterRoutes => routes
+  )
+  logMemberChanges(needs, membership, lifecycle)
+  const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
+  const introductions = new Introductions({ bus: links, own: thisNode })
+  introductions.change((yield* RecoveryDetails) ?? {})
+  membership.listen(introductions)
+  const time = makeClusterTime(needs, { cluster, links }, (millis) => clocks.rejected(millis))
+  const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
+  const bridges = new BridgePlacement({
+    requests,
+    bus: links,
+    members: membership,
+    clock: tokens,
+    heldSince: (bridge) => core().sessions.get(bridgeClientId(bridge, 0))?.move.token ?? 0,
+    isLinking: () => links.handshakes > 0,
+    now: () => scheduler.now,
+    expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
   })
-  const cluster = new Cluster(scheduler, links)
-  const members = (): ReadonlySet<string> => {
-    const known = [...membership.table.members.keys()].filter((name) => membership.status(name) !== undefined)
-    return new Set([...links.peers.keys(), ...routes.others(), ...known].filter((name) => name !== membership.self))
+  membership.listen(bridges)
+  const apiRequests = new ApiRequests(requests)
+  cluster.add(time, membership, requests, introductions, bridges)
+  const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
+  const clocks = new PeerClocks({ bus: links, requests, read, counters, log, slowdown: slowdownOf(settings) })
+  membership.listen(clocks)
+  cluster.add(clocks)
+  const { merge, routes } = makeClusterRoutes(needs, { cluster, links, membership, requests, tokens })
+  return {
+    lifecycle,
+    cluster,
+    links,
+    guard,
+    membership,
+    introductions,
+    bridges,
+    tokens,
+    time,
+    requests,
+    clocks,
+    apiRequests,
+    serveApi: (api) => serveOtherNodes(apiRequests, api),
+    transport,
+    routes,
+    merge,
+    otherNodes: otherNodes({ apiRequests, lifecycle, membership }, settings),
+    goAway: inClusterTurn(cluster, () => membership.goAway()),
+    shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
+    reload: (next) => reloadClusterFiles(needs, { cluster, links, transport }, next)
   }
-  const guard = data && new JoinGuard(links, members, () => scheduler.now, data)
-  // The first part sends the first frame on a link.
-  if (guard !== undefined) cluster.add(guard)
-  const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: new Set() }
-  const membership: Membership = new Membership({
+})
+
+/** The routes need these parts, so they are made later. */
+const makeLinksAndMembership = Effect.fnUntraced(
+  function* (needs: NodeNeeds, lease: HeldLease | undefined, data: OwnData | undefined, routes: () => ClusterRoutes) {
+    const { counters, log, scheduler, settings } = needs
+    const secrets = yield* readSecrets(settings.cluster)
+    const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
+    const links: Links = new Links({
+      settings: settings.cluster,
+      secrets,
+      localSecret: yield* ownSecret(settings.node.dataDir),
+      program: packageJson.version,
+      name: settings.node.name,
+      epoch: needs.epoch,
+      database: lease?.access.database.id,
+      scheduler,
+      counters,
+      log,
+      wake: () => cluster.wake(),
+      tls: transport.tls,
+      guard: () => guard,
+      isMember: (name) => membership.status(name) !== undefined,
+      admits: (name, epoch) =>
+        isReplaced?.(name, epoch) ? Refusal.Adopted : membership.admits(name) ? undefined : Refusal.Full,
+      // Once the cluster uses the table of owners, a node without the setting gets no link.
+      requiresLease: () => lease?.isRequired === true,
+      onAdopted: () => noteAdoption(lease),
+      onPortClosed: (name) => cluster.post(() => membership.refused(name))
+    })
+    const cluster = new Cluster(scheduler, links)
+    const members = (): ReadonlySet<string> => {
+      const known = [...membership.table.members.keys()].filter((name) => membership.status(name) !== undefined)
+      return new Set([...links.peers.keys(), ...routes().others(), ...known].filter((name) => name !== membership.self))
+    }
+    const guard = data && new JoinGuard(links, members, () => scheduler.now, data)
+    // The first part sends the first frame on a link.
+    if (guard !== undefined) cluster.add(guard)
+    const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: new Set() }
+    const membership: Membership = makeMembership(needs, { lifecycle, links }, lease, routes)
+    const isReplaced = lease && followLeaseHolders({ cluster, links, membership }, lease)
+    return { cluster, guard, lifecycle, links, membership, transport }
+  }
+)
+
+/** Another process has adopted this member. A node that reaches the database learns it from there. */
+const noteAdoption = (lease: HeldLease | undefined): void => {
+  if (lease !== undefined && lease.safeMillis <= 0) lease.lose()
+}
+
+const makeMembership = (
+  { core, log, scheduler, settings }: NodeNeeds,
+  { lifecycle, links }: Pick<PreparedNode, "lifecycle" | "links">,
+  lease: HeldLease | undefined,
+  routes: () => ClusterRoutes
+): Membership =>
+  new Membership({
     ...settings.cluster,
     bus: links,
     address: "",
@@ -120,7 +197,7 @@ const makeParts = Effect.fnUntraced(function* (
     now: scheduler.refresh(),
     tickMillis: tickMillisAt(slowdownOf(settings)),
     random: Math.random,
-    isRemembered: (name) => routes.others().has(name) || core().services.cluster.reconciler?.awaits(name) === true,
+    isRemembered: (name) => routes().others().has(name) || core().services.cluster.reconciler?.awaits(name) === true,
     onAddress: (name, text) => {
       const address = text === undefined ? undefined : nodeAddressOf(text)
       links.dialer.member(name, address, scheduler.now)
@@ -142,11 +219,15 @@ const makeParts = Effect.fnUntraced(function* (
     onDeadLink: (name) => links.drop(name, "it did not respond in time"),
     onSameName: () => {
       // Only a later holder of the lease can have the name of this node.
-      if (lease !== undefined) return onAdopted()
+      if (lease !== undefined) return noteAdoption(lease)
       log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name }, clusterTrouble)
     }
   })
-  const isReplaced = lease && followLeaseHolders({ cluster, links, membership }, lease)
+
+const forgottenText =
+  "The cluster has forgotten this member after cluster.forget_after. It has not handed its sessions over."
+
+const logMemberChanges = ({ log, settings }: NodeNeeds, membership: Membership, lifecycle: Lifecycle): void =>
   membership.listen({
     memberChanged: (node, status) => {
       if (status === "forgotten") log.alerts.report(memberDataLost, node, forgottenText)
@@ -158,10 +239,54 @@ const makeParts = Effect.fnUntraced(function* (
       } else log.info(`cluster: member ${status === "left" ? "has left" : `is ${status}`}`, { node })
     }
   })
-  const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
-  const introductions = new Introductions({ bus: links, own: thisNode })
-  introductions.change((yield* RecoveryDetails) ?? {})
-  membership.listen(introductions)
+
+/** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
+const inClusterTurn = (cluster: Cluster, act: () => void): Effect.Effect<void> =>
+  Effect.callback<void>((resume) => {
+    const posted = cluster.post(() => {
+      act()
+      resume(Effect.void)
+    })
+    if (!posted) resume(Effect.void)
+  }).pipe(Effect.andThen(Effect.sleep(0)))
+
+const reloadClusterFiles = Effect.fnUntraced(
+  function* (
+    { log, settings }: NodeNeeds,
+    { cluster, links, transport }: Pick<PreparedNode, "cluster" | "links" | "transport">,
+    next: ClusterSettings
+  ) {
+    // A reload cannot turn TLS or the secret on or off.
+    const found = yield* readClusterFiles({ ...next, tls: settings.cluster.tls })
+    if ((found.secrets.length === 0) !== (links.secrets.length === 0)) {
+      return log.warning("setting changed: needs a restart", { key: "cluster.secret" }, settingsNotInForce)
+    }
+    const { tls } = found
+    if (tls !== undefined && !sameTls(tls, links.tls)) {
+      yield* transport.exchange(tls, next)
+      links.tls = tls
+      log.info("cluster: certificates changed for new links", {})
+    }
+    if (found.secrets.join("\n") === links.secrets.join("\n")) return
+    yield* inClusterTurn(cluster, () => {
+      const anew = links.useSecrets(found.secrets)
+      log.info("cluster: secret changed", { secrets: found.secrets.length, links_made_anew: anew })
+    })
+  }
+)
+
+const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>
+  one.certificate === other?.certificate && one.key === other.key && one.ca === other.ca
+
+const offsetKey = "cluster"
+/** Earlier releases would take a plain number for the offset of their own clock. */
+const offsetUnit = " ms"
+
+const makeClusterTime = (
+  { journal, scheduler, settings }: NodeNeeds,
+  { cluster, links }: Pick<PreparedNode, "cluster" | "links">,
+  onRejected: (millis: number) => void
+): ClusterTime => {
   // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
   // only make new changes lose against stored ones.
   const isBounded = () => isOnNetwork(settings) && scheduler.clock.isSystemSet
@@ -171,88 +296,12 @@ const makeParts = Effect.fnUntraced(function* (
     steady: scheduler.clock.now,
     isBounded,
     onJump: () => links.peers.size > 0 && cluster.post(() => time.tick()),
-    onRejected: (millis) => clocks.rejected(millis),
+    onRejected,
     onOffset: (millis) =>
       journal.enabled && journal.putRecord(clockKind, offsetKey, Buffer.from(`${Math.floor(millis)}${offsetUnit}`))
   })
-  const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
-  const bridges = new BridgePlacement({
-    requests,
-    bus: links,
-    members: membership,
-    clock: tokens,
-    heldSince: (bridge) => core().sessions.get(bridgeClientId(bridge, 0))?.move.token ?? 0,
-    isLinking: () => links.handshakes > 0,
-    now: () => scheduler.now,
-    expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
-  })
-  membership.listen(bridges)
-  const apiRequests = new ApiRequests(requests)
-  cluster.add(time, membership, requests, introductions, bridges)
-  const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
-  const clocks = new PeerClocks({ bus: links, requests, read, counters, log, slowdown: slowdownOf(settings) })
-  membership.listen(clocks)
-  cluster.add(clocks)
-  const { merge, routes } = makeClusterRoutes(needs, { cluster, links, membership, requests, tokens })
-  /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
-  const inClusterTurn = (act: () => void): Effect.Effect<void> =>
-    Effect.callback<void>((resume) => {
-      const posted = cluster.post(() => {
-        act()
-        resume(Effect.void)
-      })
-      if (!posted) resume(Effect.void)
-    }).pipe(Effect.andThen(Effect.sleep(0)))
-  return {
-    lifecycle,
-    cluster,
-    links,
-    guard,
-    membership,
-    introductions,
-    bridges,
-    tokens,
-    time,
-    requests,
-    clocks,
-    apiRequests,
-    serveApi: (api) => serveOtherNodes(apiRequests, api),
-    transport,
-    routes,
-    merge,
-    otherNodes: otherNodes({ apiRequests, lifecycle, membership }, settings),
-    goAway: inClusterTurn(() => membership.goAway()),
-    shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
-    reload: Effect.fnUntraced(function* (next) {
-      // A reload cannot turn TLS or the secret on or off.
-      const found = yield* readClusterFiles({ ...next, tls: settings.cluster.tls })
-      if ((found.secrets.length === 0) !== (links.secrets.length === 0)) {
-        return log.warning("setting changed: needs a restart", { key: "cluster.secret" }, settingsNotInForce)
-      }
-      const { tls } = found
-      if (tls !== undefined && !sameTls(tls, links.tls)) {
-        yield* transport.exchange(tls, next)
-        links.tls = tls
-        log.info("cluster: certificates changed for new links", {})
-      }
-      if (found.secrets.join("\n") === links.secrets.join("\n")) return
-      yield* inClusterTurn(() => {
-        const anew = links.useSecrets(found.secrets)
-        log.info("cluster: secret changed", { secrets: found.secrets.length, links_made_anew: anew })
-      })
-    })
-  }
-})
-
-const forgottenText =
-  "The cluster has forgotten this member after cluster.forget_after. It has not handed its sessions over."
-
-const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>
-  one.certificate === other?.certificate && one.key === other.key && one.ca === other.ca
-
-const offsetKey = "cluster"
-/** Earlier releases would take a plain number for the offset of their own clock. */
-const offsetUnit = " ms"
+  return time
+}
 
 /**
  * Reads how far the cluster's time is ahead of the broker's clock. A node that starts may serve clients before it

@@ -8,7 +8,7 @@ import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
 import { changeOver, DatabaseOwnership, hasChangedOver } from "../../cluster/sessions/database/DatabaseOwnership.ts"
 import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
-import { Takeover } from "../../cluster/sessions/Takeover.ts"
+import { Takeover, type TakeoverOptions } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import { isInMinority, type PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
@@ -24,24 +24,8 @@ export const startTakeover = Effect.fnUntraced(function* (
   retained: RetainedReplica
 ) {
   const { services, sessions } = core
-  const { cluster, links, membership, requests, routes, tokens } = clusteredNode
-  const { journal, scheduler, settings } = services
-  const { claimTimeoutMillis, discovery, peers, takeoverTimeoutMillis } = settings.cluster
-  const now = () => scheduler.now
-  const context: ClusterContext = {
-    bus: links,
-    requests,
-    members: membership,
-    machines: membership.machines,
-    sessions,
-    journal,
-    clock: tokens,
-    now,
-    claimMillis: claimTimeoutMillis,
-    moveMillis: takeoverTimeoutMillis,
-    slowdown: slowdownOf(settings),
-    expectsPeers: () => peers.length > 0 || discovery !== "" || routes.members.expectsPeers
-  }
+  const { cluster, membership, routes } = clusteredNode
+  const context = makeContext(clusteredNode, core)
   const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
     services,
@@ -64,33 +48,13 @@ export const startTakeover = Effect.fnUntraced(function* (
   const needs = { clusteredNode, core, reconciler, context }
   const stages = owners === undefined ? new Map<string, Stage>() : yield* owners.reach(Stage.Registered)
   const takeover: Takeover = new Takeover(
-    {
-      ...context,
-      // The session's subscriptions and waiting messages must reach the other node before anything else is sent.
-      flushRoutes: () => {
-        routes.routes.flush()
-        return routes.routes.ownVersion
-      },
-      listAgain: (topicFilters) => routes.parts.holders.merged(topicFilters),
-      knowsRoutes: (peer, version) => routes.parts.absent.confirmsRoutes(peer, version),
-      parts: cluster.parts,
-      gaps: routes.parts.gaps,
-      backlogs: routes.parts.backlogs,
-      reconciler,
-      afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
-      post: (task) => cluster.post(task),
-      isFull: () =>
-        clusteredNode.lifecycle.state !== "member" ||
-        // The default limit only keeps new sessions out. Those of a node that leaves or has died must find a place.
-        sessions.clientCount >= (services.settings.session.maxSessions || Infinity) ||
-        (journal.enabled ? !journal.takesReserveWrites : services.memory.isFull)
-    },
+    takeoverOptions(needs),
     // With a table of owners, a node still begins with gossip, unless its cluster has gone over to the table before.
     (made) => owners && hasChangedOver(stages) ? makeDatabase(needs, made, owners) : makeGossip(needs, made)
   )
   const earlyCopies = new EarlyCopies({
     topics: services.topics,
-    now,
+    now: context.now,
     clientsOf: (keys) => routes.parts.gaps.clientsOf(keys),
     renewDedup: (clientId) => sessions.get(clientId)?.move.messages.renewDedup() === true,
     deliver: (message, clientIds, id) => routes.fillGap(message, clientIds, id)
@@ -105,11 +69,60 @@ export const startTakeover = Effect.fnUntraced(function* (
   return { reconciler, takeover }
 })
 
+const makeContext = (
+  { links, membership, requests, routes, tokens }: PreparedNode,
+  { services, sessions }: Core
+): ClusterContext => {
+  const { journal, scheduler, settings } = services
+  const { claimTimeoutMillis, discovery, peers, takeoverTimeoutMillis } = settings.cluster
+  return {
+    bus: links,
+    requests,
+    members: membership,
+    machines: membership.machines,
+    sessions,
+    journal,
+    clock: tokens,
+    now: () => scheduler.now,
+    claimMillis: claimTimeoutMillis,
+    moveMillis: takeoverTimeoutMillis,
+    slowdown: slowdownOf(settings),
+    expectsPeers: () => peers.length > 0 || discovery !== "" || routes.members.expectsPeers
+  }
+}
+
 interface OwnershipNeeds {
   readonly clusteredNode: PreparedNode
   readonly core: Core
   readonly reconciler: ClusterReconciler
   readonly context: ClusterContext
+}
+
+const takeoverOptions = ({ clusteredNode, context, core, reconciler }: OwnershipNeeds): TakeoverOptions => {
+  const { cluster, routes } = clusteredNode
+  const { services, sessions } = core
+  const { journal } = services
+  return {
+    ...context,
+    // The session's subscriptions and waiting messages must reach the other node before anything else is sent.
+    flushRoutes: () => {
+      routes.routes.flush()
+      return routes.routes.ownVersion
+    },
+    listAgain: (topicFilters) => routes.parts.holders.merged(topicFilters),
+    knowsRoutes: (peer, version) => routes.parts.absent.confirmsRoutes(peer, version),
+    parts: cluster.parts,
+    gaps: routes.parts.gaps,
+    backlogs: routes.parts.backlogs,
+    reconciler,
+    afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
+    post: (task) => cluster.post(task),
+    isFull: () =>
+      clusteredNode.lifecycle.state !== "member" ||
+      // The default limit only keeps new sessions out. Those of a node that leaves or has died must find a place.
+      sessions.clientCount >= (services.settings.session.maxSessions || Infinity) ||
+      (journal.enabled ? !journal.takesReserveWrites : services.memory.isFull)
+  }
 }
 
 /** After its first link, a node knows all members within this time, in ms. */

@@ -121,10 +121,12 @@ const commitCheckMillis = 5 * 60_000
  */
 export const startStoreWorkers = (
   root: Supervisor,
-  { counters, log, scheduler, settings }: Pick<Foundation, "counters" | "log" | "scheduler" | "settings">,
-  { budget, clock, engine, journal, losses, reads }: DurableStore,
+  foundation: Pick<Foundation, "counters" | "log" | "scheduler" | "settings">,
+  store: DurableStore,
   hasDeadlines: () => boolean
 ): void => {
+  const { counters, log, settings } = foundation
+  const { budget, clock, engine, journal, losses, reads } = store
   if (engine === undefined) return
   const { retryIntervalMillis } = settings.store
   const onFailure = (failure: StoreFailure) =>
@@ -147,31 +149,8 @@ export const startStoreWorkers = (
       ...describePart(part)
     }, lostByFailure)
   }
-  const [hasCommitted, isFailing] = [Latch.makeUnsafe(false), Latch.makeUnsafe(false)]
-  const checkBudget = () => budget.check(journal.committed)
-  const tick = () => {
-    checkBudget()
-    journal.tick()
-    if (journal.failing === null) isFailing.closeUnsafe()
-    else isFailing.openUnsafe()
-  }
-  const whenDue = Effect.callback<void>((resume) => {
-    journal.whenDue(() => resume(Effect.void))
-    return Effect.sync(() => journal.whenDue(null))
-  })
-  const every = (millis: number, work: () => void) =>
-    Effect.forever(Effect.andThen(nextRound(scheduler, millis), Effect.sync(work)))
-  const timers = [
-    Effect.forever(Effect.andThen(whenDue, Effect.sync(tick))),
-    markingAlive(settings.node.dataDir, journal, Effect.andThen(isFailing.await, nextRound(scheduler, 1_000))),
-    Effect.forever(Effect.andThen(engine.whenMeasured ?? Effect.never, Effect.sync(checkBudget))),
-    settings.store.engine === "postgres"
-      ? every(serverCommitMillis / 5, () => clock.forceCommitAfter(serverCommitMillis * 4 / 5))
-      : every(
-        commitCheckMillis,
-        () => hasDeadlines() && clock.forceCommitAfter(maxSilenceMillis - 2 * commitCheckMillis)
-      )
-  ]
+  const hasCommitted = Latch.makeUnsafe(false)
+  const timers = makeTimers(foundation, store, engine, hasDeadlines)
   const children = {
     "store": writing(journal, { commit: (changes) => clock.commit(engine, changes) }, {
       retryMillis: retryIntervalMillis,
@@ -189,6 +168,40 @@ export const startStoreWorkers = (
   for (const [id, start] of Object.entries(children)) {
     root.startChild({ id, kind: "worker", restart: "permanent", start })
   }
+}
+
+/** The loops that run the journal's deadlines, check the space, and record that the broker is alive. */
+const makeTimers = (
+  { scheduler, settings }: Pick<Foundation, "scheduler" | "settings">,
+  { budget, clock, journal }: DurableStore,
+  engine: Engine,
+  hasDeadlines: () => boolean
+) => {
+  const isFailing = Latch.makeUnsafe(false)
+  const checkBudget = () => budget.check(journal.committed)
+  const tick = () => {
+    checkBudget()
+    journal.tick()
+    if (journal.failing === null) isFailing.closeUnsafe()
+    else isFailing.openUnsafe()
+  }
+  const whenDue = Effect.callback<void>((resume) => {
+    journal.whenDue(() => resume(Effect.void))
+    return Effect.sync(() => journal.whenDue(null))
+  })
+  const every = (millis: number, work: () => void) =>
+    Effect.forever(Effect.andThen(nextRound(scheduler, millis), Effect.sync(work)))
+  return [
+    Effect.forever(Effect.andThen(whenDue, Effect.sync(tick))),
+    markingAlive(settings.node.dataDir, journal, Effect.andThen(isFailing.await, nextRound(scheduler, 1_000))),
+    Effect.forever(Effect.andThen(engine.whenMeasured ?? Effect.never, Effect.sync(checkBudget))),
+    settings.store.engine === "postgres"
+      ? every(serverCommitMillis / 5, () => clock.forceCommitAfter(serverCommitMillis * 4 / 5))
+      : every(
+        commitCheckMillis,
+        () => hasDeadlines() && clock.forceCommitAfter(maxSilenceMillis - 2 * commitCheckMillis)
+      )
+  ]
 }
 
 const compact = (engine: Engine, log: Foundation["log"], hasCommitted: Latch.Latch): Effect.Effect<never> => {

@@ -23,44 +23,14 @@ const pendingIn = (sessions: ReadonlyArray<Session>): number => sumOf(sessions, 
 /** The name of the bridge or message rule. */
 const nameOf = ({ clientId }: Session): string => clientId.split(":")[1] ?? ""
 
-export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core, started: StartedBroker) => {
-  const { introductions, links, routes: { forwarder, otherMembers }, takeover } = node
-  const { counters, groups, log, settings: { cluster: { takeoverTimeoutMillis } } } = services
+export const queueHandOvers = (node: RestoredNode, core: Core, started: StartedBroker) => {
+  const { services, sessions } = core
+  const { links, routes: { forwarder }, takeover } = node
+  const { groups, log, settings: { cluster: { takeoverTimeoutMillis } } } = services
   const deletions = peerDeletions(node, services.journal)
   const moving = () => Number(sessions.claiming.size > 0) + takeover.moving + takeover.departures.relaying
-  const ofKind = (kind: SessionKind) => [...sessions.ofBridgesAndRules()].filter((one) => one.kind === kind)
-  const stored = (kind: SessionKind) =>
-    ofKind(kind).filter(({ expiryMillis, pending }) => expiryMillis > 0 && pending > 0)
-
-  const offer = (offered: Iterable<Session>, receivers: Receivers) =>
-    Effect.callback<{ readonly moved: number; readonly stayed: number }>((resume, signal) => {
-      const clientIds = Array.from(offered, ({ clientId }) => clientId)
-      const takers = () => signal.aborted ? [] : receivers()
-      takeover.post(() => takeover.handOver(takers, (result) => resume(Effect.succeed(result)), clientIds))
-    })
-  /** Meanwhile, copies of sessions do not wait for absent members, and groups give all their messages away. */
-  const drain = Effect.fnUntraced(function* (count: () => number) {
-    takeover.hasHandedOver = otherMembers.isLeaving = true
-    for (let waits = 0, before = NaN; waits < maxDrainWaits && counters.forward_received_total !== before; waits++) {
-      before = counters.forward_received_total
-      if (yield* untilNone(count, takeoverTimeoutMillis)) return
-    }
-  }, Effect.ensuring(Effect.sync(() => takeover.hasHandedOver = otherMembers.isLeaving = false)))
-
-  /** A queue would expire on a member whose settings lack its bridge or message rule. */
-  const readersOf = (session: Session, receivers: Receivers) => {
-    const table = session.kind === "bridge" ? "bridges" : "message_rules"
-    const lacks = (member: string) => lacksTable(introductions.details.get(member)?.settings, table, nameOf(session))
-    const readers = receivers().filter((member) => !lacks(member))
-    const isReadHere = started()?.currentSettings[table].some(({ name }) => name === nameOf(session))
-    return readers.length > 0 || isReadHere ? readers : receivers()
-  }
-  const offerToReaders = (offered: ReadonlyArray<Session>, receivers: Receivers) =>
-    Effect.forEach(offered, (session) => offer([session], () => readersOf(session, receivers)))
-  const withoutReader = (kind: SessionKind) => (receivers: Receivers) => {
-    const unread = stored(kind).find((session) => readersOf(session, receivers).length === 0)
-    return unread && `no other member has "${nameOf(unread)}" in its settings`
-  }
+  const { drain, offer } = makeMoves(node, core)
+  const { ofKind, offerToReaders, stored, withoutReader } = queuesWithReaders(node, core, started, offer)
   const pendingFor = (members: ReadonlyArray<string>) => sumOf(members, (name) => forwarder.pendingFor(name).messages)
 
   return {
@@ -117,6 +87,54 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
       move: () => Effect.andThen(drain(() => pendingFor([...links.peers.keys()])), deletions.confirm)
     }
   } satisfies Record<string, HandOver>
+}
+
+/** The two ways in which a queue leaves: a member takes its session, or its messages flow away. */
+const makeMoves = ({ routes: { otherMembers }, takeover }: RestoredNode, { services }: Core) => {
+  const { counters, settings: { cluster: { takeoverTimeoutMillis } } } = services
+  const offer = (offered: Iterable<Session>, receivers: Receivers) =>
+    Effect.callback<{ readonly moved: number; readonly stayed: number }>((resume, signal) => {
+      const clientIds = Array.from(offered, ({ clientId }) => clientId)
+      const takers = () => signal.aborted ? [] : receivers()
+      takeover.post(() => takeover.handOver(takers, (result) => resume(Effect.succeed(result)), clientIds))
+    })
+  /** Meanwhile, copies of sessions do not wait for absent members, and groups give all their messages away. */
+  const drain = Effect.fnUntraced(function* (count: () => number) {
+    takeover.hasHandedOver = otherMembers.isLeaving = true
+    for (let waits = 0, before = NaN; waits < maxDrainWaits && counters.forward_received_total !== before; waits++) {
+      before = counters.forward_received_total
+      if (yield* untilNone(count, takeoverTimeoutMillis)) return
+    }
+  }, Effect.ensuring(Effect.sync(() => takeover.hasHandedOver = otherMembers.isLeaving = false)))
+  return { drain, offer }
+}
+
+/** Finds the queues of bridges and message rules, and offers each one to the members that can read it. */
+const queuesWithReaders = (
+  { introductions }: RestoredNode,
+  { sessions }: Core,
+  started: StartedBroker,
+  offer: ReturnType<typeof makeMoves>["offer"]
+) => {
+  const ofKind = (kind: SessionKind) => [...sessions.ofBridgesAndRules()].filter((one) => one.kind === kind)
+  const stored = (kind: SessionKind) =>
+    ofKind(kind).filter(({ expiryMillis, pending }) => expiryMillis > 0 && pending > 0)
+
+  /** A queue would expire on a member whose settings lack its bridge or message rule. */
+  const readersOf = (session: Session, receivers: Receivers) => {
+    const table = session.kind === "bridge" ? "bridges" : "message_rules"
+    const lacks = (member: string) => lacksTable(introductions.details.get(member)?.settings, table, nameOf(session))
+    const readers = receivers().filter((member) => !lacks(member))
+    const isReadHere = started()?.currentSettings[table].some(({ name }) => name === nameOf(session))
+    return readers.length > 0 || isReadHere ? readers : receivers()
+  }
+  const offerToReaders = (offered: ReadonlyArray<Session>, receivers: Receivers) =>
+    Effect.forEach(offered, (session) => offer([session], () => readersOf(session, receivers)))
+  const withoutReader = (kind: SessionKind) => (receivers: Receivers) => {
+    const unread = stored(kind).find((session) => readersOf(session, receivers).length === 0)
+    return unread && `no other member has "${nameOf(unread)}" in its settings`
+  }
+  return { ofKind, offerToReaders, stored, withoutReader }
 }
 
 /** The response comes when the peer has deleted its outbox for this node up to the position, and has committed that. */

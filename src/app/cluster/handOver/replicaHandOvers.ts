@@ -19,6 +19,10 @@ import type { RecordKind } from "../../../store/RecordKind.ts"
 type AnyReplica = Pick<Replica<unknown>, "requestTimestamps" | "timestampListeners" | "timestamps">
 type Entry = readonly [key: string, timestamp: Timestamp & { readonly deleted: boolean }]
 
+interface Needs extends Pick<RestoredNode, "cluster" | "lifecycle" | "links" | "requests"> {
+  readonly limitMillis: number
+}
+
 /** The response is true when all changes so far are committed, and false if the store fails. */
 const commit = requestKind<undefined, boolean>("commit")
 const bucketsAtOnce = 64
@@ -40,8 +44,69 @@ export const replicaHandOvers = (
   })
   requests.serve(commit, () => Effect.runPromise(Effect.isSuccess(committed)))
 
-  /** Returns true when the peer has committed these entries. Its timestamps make the replica send what it lacks. */
-  const verify = Effect.fnUntraced(function* (replica: AnyReplica, peer: string, buckets: Array<ReadonlyArray<Entry>>) {
+  const needs = { cluster, lifecycle, limitMillis, links, requests }
+  const isSetting = (key: string) => key.startsWith(revisionKindName)
+  return {
+    retained: handOverOf(needs, retained, () => true),
+    // A member may keep a revision that this node has deleted.
+    settings: handOverOf(needs, records, ([key, { deleted }]) => isSetting(key) && !deleted),
+    access: handOverOf(
+      needs,
+      records,
+      ([key]) => !isSetting(key) && !expendable.some(({ name }) => key.startsWith(name))
+    ),
+    handOverOfRecords: ({ name }: Pick<RecordKind, "name">) =>
+      handOverOf(needs, records, ([key]) => key.startsWith(name))
+  }
+}
+
+const expendable = recordKinds.filter(({ isExpendable }) => isExpendable)
+
+const handOverOf = (needs: Needs, replica: AnyReplica, selects: (entry: Entry) => boolean): HandOver => {
+  const { lifecycle, links } = needs
+  /** The last receiver, and the changes that it has committed. */
+  let confirmed: { readonly by: Peer; readonly timestamps: WeakSet<Timestamp> } | undefined
+  // After the confirmation, a change of another member is the concern of that member.
+  const isHeld = (timestamp: Timestamp) =>
+    confirmed === undefined || (timestamp.node === links.self.name && !confirmed.timestamps.has(timestamp))
+  return {
+    held: () => {
+      if (lifecycle.state === "member") confirmed = undefined
+      let count = 0
+      for (let at = 0; at < bucketCount; at++) {
+        for (const entry of replica.timestamps.bucket(at)) if (isHeld(entry[1]) && selects(entry)) count++
+      }
+      return count
+    },
+    move: Effect.fnUntraced(function* (receivers) {
+      const former = confirmed
+      confirmed = undefined
+      for (const by of receivers().flatMap((name) => links.peers.get(name) ?? [])) {
+        const timestamps = former?.by === by ? former.timestamps : new WeakSet<Timestamp>()
+        const open = Array.from(
+          { length: bucketCount },
+          (_, at) => [...replica.timestamps.bucket(at)].filter((entry) => selects(entry) && !timestamps.has(entry[1]))
+        )
+        if (open.some(({ length }) => length > 0) && !(yield* verify(needs, replica, by.name, [...open]))) continue
+        // The receiver may have restarted, or begun its own leave.
+        if (links.peers.get(by.name) !== by || !receivers().includes(by.name)) continue
+        for (const bucket of open) for (const [, timestamp] of bucket) timestamps.add(timestamp)
+        confirmed = { by, timestamps }
+        return
+      }
+      return yield* Effect.fail({ message: "no member confirms that it has stored all of them" })
+    })
+  }
+}
+
+/** Returns true when the peer has committed these entries. Its timestamps make the replica send what it lacks. */
+const verify = Effect.fnUntraced(
+  function* (
+    { cluster, limitMillis, requests }: Needs,
+    replica: AnyReplica,
+    peer: string,
+    buckets: Array<ReadonlyArray<Entry>>
+  ) {
     const asked = new Set<number>()
     const listener = (from: string, bucket: number, timestamps: ReadonlyMap<string, Timestamp>) => {
       if (from !== peer) return
@@ -61,51 +126,5 @@ export const replicaHandOvers = (
     if (!hasAll) return false
     const result = yield* Effect.promise(() => requests.ask(commit, peer, undefined, { limitMillis }))
     return "response" in result && result.response
-  })
-
-  const handOverOf = (replica: AnyReplica, selects: (entry: Entry) => boolean): HandOver => {
-    /** The last receiver, and the changes that it has committed. */
-    let confirmed: { readonly by: Peer; readonly timestamps: WeakSet<Timestamp> } | undefined
-    // After the confirmation, a change of another member is the concern of that member.
-    const isHeld = (timestamp: Timestamp) =>
-      confirmed === undefined || (timestamp.node === links.self.name && !confirmed.timestamps.has(timestamp))
-    return {
-      held: () => {
-        if (lifecycle.state === "member") confirmed = undefined
-        let count = 0
-        for (let at = 0; at < bucketCount; at++) {
-          for (const entry of replica.timestamps.bucket(at)) if (isHeld(entry[1]) && selects(entry)) count++
-        }
-        return count
-      },
-      move: Effect.fnUntraced(function* (receivers) {
-        const former = confirmed
-        confirmed = undefined
-        for (const by of receivers().flatMap((name) => links.peers.get(name) ?? [])) {
-          const timestamps = former?.by === by ? former.timestamps : new WeakSet<Timestamp>()
-          const open = Array.from(
-            { length: bucketCount },
-            (_, at) => [...replica.timestamps.bucket(at)].filter((entry) => selects(entry) && !timestamps.has(entry[1]))
-          )
-          if (open.some(({ length }) => length > 0) && !(yield* verify(replica, by.name, [...open]))) continue
-          // The receiver may have restarted, or begun its own leave.
-          if (links.peers.get(by.name) !== by || !receivers().includes(by.name)) continue
-          for (const bucket of open) for (const [, timestamp] of bucket) timestamps.add(timestamp)
-          confirmed = { by, timestamps }
-          return
-        }
-        return yield* Effect.fail({ message: "no member confirms that it has stored all of them" })
-      })
-    }
   }
-  const isSetting = (key: string) => key.startsWith(revisionKindName)
-  return {
-    retained: handOverOf(retained, () => true),
-    // A member may keep a revision that this node has deleted.
-    settings: handOverOf(records, ([key, { deleted }]) => isSetting(key) && !deleted),
-    access: handOverOf(records, ([key]) => !isSetting(key) && !expendable.some(({ name }) => key.startsWith(name))),
-    handOverOfRecords: ({ name }: Pick<RecordKind, "name">) => handOverOf(records, ([key]) => key.startsWith(name))
-  }
-}
-
-const expendable = recordKinds.filter(({ isExpendable }) => isExpendable)
+)
