@@ -307,6 +307,7 @@ describe("features", () => {
       "features/certificates/AcmeOrder.ts",
       "features/devices/DeviceLabel.ts",
       "features/kafka/source/Checkpoint.ts",
+      "features/sso/PersonRecords.ts",
       // Conditions of extensions.
       "features/homeAssistant/announced.ts",
       "features/plugins/ProgramPlugin.ts"

@@ -11,7 +11,7 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { nodeName, type Parts } from "../server/ManagedNode.ts"
-import { AuditEntry, maxAuditEntries } from "./api.ts"
+import { AuditEntry, maxAuditEntries } from "./AuditEntry.ts"
 
 type Needs = Parts<"clusteredNode" | "engine" | "losses" | "services">
 

@@ -7,6 +7,7 @@ import { type All, alone, everyone, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 import { lastOfEachKind } from "./LogTail.ts"
+import { AuditEntry, maxAuditEntries } from "./AuditEntry.ts"
 
 export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels) })
 
@@ -30,24 +31,6 @@ export type LogLine = typeof LogLine.Type
 
 export const LogLines = Schema.Struct({ lines: Schema.Array(LogLine), missing })
 export type LogLines = typeof LogLines.Type
-
-/** For each node or worker. Above it, the oldest entry goes. */
-export const maxAuditEntries = 1_000
-
-export const AuditEntry = Schema.Struct({
-  /** The node that has made the change. */
-  node: Schema.String,
-  at: Schema.Finite,
-  /** Orders the entries of several nodes: the time of the cluster in ms, which a wrong system clock does not set back. */
-  order: Schema.optional(Schema.Finite),
-  /** The principal, such as "ctl" or "key backend". */
-  by: Schema.String,
-  /** The tenant of that principal. */
-  tenant: Schema.optional(Schema.String),
-  action: Schema.String,
-  fields: Schema.Record(Schema.String, Schema.String)
-})
-export type AuditEntry = typeof AuditEntry.Type
 
 export const Audit = Schema.Struct({
   entries: Schema.Array(AuditEntry),
