@@ -25,7 +25,7 @@ SUITE ?=
 WHAT ?= brokers
 TEST_NODE ?= node
 
-CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
+CHECKS := check-types check-core check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
 .PHONY: help help-all release-check test-release test-platforms test-libraries test-upgrade test-installation test-kafka test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
@@ -170,6 +170,9 @@ check: $(READY) ## check types, lint, Effect diagnostics, format, architecture, 
 # Each further checker would resolve the same types again. GOGC makes the compiler collect garbage less often.
 check-types: $(READY)
 	@GOGC=400 $(BIN)/tsc -p tsconfig.json --checkers 1 --incremental --tsBuildInfoFile node_modules/.cache/types.tsbuildinfo
+
+check-core: $(READY)
+	@GOGC=400 $(BIN)/tsc -p scripts/tsconfig.core.json --checkers 1
 
 check-lint: $(READY)
 	@$(BIN)/oxlint --deny-warnings src test scripts packaging/home-assistant/src

@@ -530,7 +530,7 @@ describe("the rules can see", () => {
   it("what a file loads", () => {
     const loaded = [...loadedWith("manage/server/lazyApi.ts"), ...loadedWith("manage/bans/api.ts")]
     assert.includeMembers(loaded, ["node:timers/promises", "manage/combining.ts", "effect/http-api"])
-    for (const file of ["manage/server/ManagedNode.ts", "manage/server/webHandler.ts"]) assert.notInclude(loaded, file)
+    for (const file of ["manage/server/NodeParts.ts", "manage/server/webHandler.ts"]) assert.notInclude(loaded, file)
   })
 
   it("folders that import each other", () => {

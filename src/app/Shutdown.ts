@@ -8,7 +8,7 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { until } from "../base/otp/until.ts"
 import type { SessionServices } from "../broker/session/SessionServices.ts"
 import { SetOnce, Signal } from "../base/std/hooks.ts"
-import type { Core } from "./startCore.ts"
+import type { Core } from "./start/startCore.ts"
 import { reportUnstored } from "./store/reportUnstored.ts"
 import type { Extensions } from "../manage/feature/Extensions.ts"
 

@@ -3,7 +3,7 @@
 import type { HttpApiGroup } from "effect/http-api"
 import type { ResourceApi } from "./endpoint.ts"
 import type { Handlers } from "./server/Handlers.ts"
-import type { ManagedNode } from "./server/ManagedNode.ts"
+import type { NodeParts } from "./server/NodeParts.ts"
 
 export interface Resource<Group = HttpApiGroup.Constraint> {
   /** /docs shows the resources in this order. */
@@ -11,7 +11,7 @@ export interface Resource<Group = HttpApiGroup.Constraint> {
   /** Groups with the same identifier become one group. */
   readonly loadGroup: () => Promise<Group>
   /** `handlers` runs once for each node, so it may keep state. */
-  readonly loadHandlers: () => Promise<{ readonly handlers: (node: ManagedNode) => object }>
+  readonly loadHandlers: () => Promise<{ readonly handlers: (node: NodeParts) => object }>
 }
 
 /** Each feature adds the type of its list of resources. The client of `emqttd ctl` takes its types from here. */
@@ -23,7 +23,7 @@ type ApiIn<Module> = Extract<Module[keyof Module], ResourceApi>
 export const resource = <Module extends object>(
   position: number,
   loadApi: () => Promise<Module>,
-  loadHandlers: () => Promise<{ readonly handlers: NoInfer<Handlers<ApiIn<Module>>> }>
+  loadHandlers: () => Promise<{ readonly handlers: NoInfer<Handlers<ApiIn<Module>, NodeParts>> }>
 ): Resource<ApiIn<Module>["group"]> => ({
   position,
   loadGroup: async () => Object.values(await loadApi()).find(isApi)?.group as ApiIn<Module>["group"],

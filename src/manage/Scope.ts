@@ -10,7 +10,7 @@ import { unmountedFilter } from "../broker/session/mountpoint.ts"
 import type { Session } from "../broker/session/Session.ts"
 import { NotFound } from "./errors.ts"
 import { CurrentPrincipal } from "./Principal.ts"
-import type { Parts } from "./server/ManagedNode.ts"
+import type { Parts } from "./server/NodeParts.ts"
 import { atMost } from "./server/pageResponse.ts"
 
 /** The field beside a name in an output. Without a tenant there is none. */

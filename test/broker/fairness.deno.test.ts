@@ -1,6 +1,6 @@
 // One client must not stop the others: large requests, and the end of many clients, are worked off in portions and in the right order.
 import { afterAll, assert, beforeAll, describe, it } from "vitest"
-import { SlowActors } from "../../src/app/makeFoundation.ts"
+import { SlowActors } from "../../src/app/start/makeFoundation.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import { frame, text } from "../support/bytes.ts"

@@ -16,7 +16,7 @@ import type { Connection } from "../../broker/connection/Connection.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { readCertificates } from "../../broker/listener/certificateFiles.ts"
 import type { Listener } from "../../broker/listener/Listener.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { NodeParts } from "../../manage/server/NodeParts.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { ChildSpec } from "../../base/otp/Supervisor.ts"
 import { revoked } from "../../base/platform/ClientTrust.ts"
@@ -25,7 +25,7 @@ import { clientTrustOf } from "../../base/platform/TlsContext.ts"
 import { applyChangedRules } from "../../broker/session/access/applyRules.ts"
 import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
 
-type CheckedBroker = Pick<ManagedNode, "builtIn" | "listeners" | "services" | "sessions">
+type CheckedBroker = Pick<NodeParts, "builtIn" | "listeners" | "services" | "sessions">
 
 const atATime = 256
 

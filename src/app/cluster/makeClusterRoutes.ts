@@ -21,7 +21,7 @@ import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import { peerStoreKind } from "../../store/workers/storedMember.ts"
-import type { Core } from "../startCore.ts"
+import type { Core } from "../start/startCore.ts"
 
 const drops: Record<ForwardDrop, readonly [AlertKind, string]> = {
   qos0: [qos0Dropped, dropReasons.forward_qos0],

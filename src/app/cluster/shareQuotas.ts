@@ -5,7 +5,7 @@ import { slowdownOf } from "../../config/crowding.ts"
 import type { Owner } from "../../metrics/ledger/Owner.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Found, OwnPart } from "../../broker/session/Admission.ts"
-import type { Core } from "../startCore.ts"
+import type { Core } from "../start/startCore.ts"
 
 /** Call this before the first link is up. */
 export const shareQuotas = (node: PreparedNode, { services, sessions }: Core): void => {

@@ -12,7 +12,7 @@ import type { ConnectionServices } from "../../broker/connection/ConnectionServi
 import { recordsBarrier } from "../../manage/cluster/awaitReplicas.ts"
 import type { PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Revisions } from "../../manage/config/stored/Revisions.ts"
-import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
+import type { BuiltInAccess } from "../../manage/server/NodeParts.ts"
 import type { BridgeRegister } from "../../broker/session/bridges/BridgeRegister.ts"
 import { dedupKind, StoredWindows } from "../../broker/session/move/DedupWindow.ts"
 import { eachRecord } from "../../store/eachRecord.ts"

@@ -13,7 +13,7 @@ import { slowdownOf } from "../../config/crowding.ts"
 import { isInMinority, type PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
-import type { Core } from "../startCore.ts"
+import type { Core } from "../start/startCore.ts"
 import { shareQuotas } from "./shareQuotas.ts"
 
 /** Called once the store has been read. */

@@ -27,7 +27,7 @@ import { bind } from "../../broker/listener/bind.ts"
 import { encryptedTransport, type ListenerFailed, plainTransport } from "../../broker/listener/transport.ts"
 import { loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { NodeParts } from "../../manage/server/NodeParts.ts"
 import {
   defect as defectAlert,
   harmlessLimit,
@@ -45,7 +45,7 @@ import { LoginTokens } from "../../manage/web/LoginTokens.ts"
 import { errorResponse } from "../../manage/web/responses.ts"
 import type { AccessControl } from "../access/startAccess.ts"
 import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
-import type { Foundation } from "../makeFoundation.ts"
+import type { Foundation } from "../start/makeFoundation.ts"
 import { loadKeysFile } from "./loadKeysFile.ts"
 
 /** A change of these needs a new socket. All others are read for each connection or request. */
@@ -338,7 +338,7 @@ export const openHttpListener = Effect.fnUntraced(function* (
  * The site behind the HTTP listeners. Its code is loaded at the first request, so a broker without requests spends no
  * memory on it.
  */
-export const lazySite = (node: ManagedNode): HttpSite => {
+export const lazySite = (node: NodeParts): HttpSite => {
   const { builtIn: { keys, logins }, loginLinks, services } = node
   const parts = { node, keys, loginLinks, logins, settings: () => node.currentSettings }
   const tokens = new LoginTokens(keys)

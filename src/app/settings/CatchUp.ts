@@ -6,7 +6,7 @@ import { Effect } from "effect"
 import { clientsLockedOut } from "../../access/alerts.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { NodeParts } from "../../manage/server/NodeParts.ts"
 import { until } from "../../base/otp/until.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
 import type { DurableStore } from "../store/openStore.ts"
@@ -25,7 +25,7 @@ const retryMillis = 100
 /** The start itself waits this long for running members. */
 const startMillis = 5_000
 
-type Host = Pick<ManagedNode, "nodeSettings" | "services" | "settingsPeers">
+type Host = Pick<NodeParts, "nodeSettings" | "services" | "settingsPeers">
 
 export class CatchUp {
   private isWaiting: boolean

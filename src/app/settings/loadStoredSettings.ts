@@ -16,7 +16,7 @@ import {
 import { loadersOf } from "../../store/ReplicatedRecords.ts"
 import { loader, recordState } from "../../store/StoredState.ts"
 import type { HttpListeners } from "../http/HttpListeners.ts"
-import type { Foundation } from "../makeFoundation.ts"
+import type { Foundation } from "../start/makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 
 export const loadStoredSettings = Effect.fnUntraced(function* (

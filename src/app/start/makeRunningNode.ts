@@ -4,9 +4,9 @@ import type { Counters } from "../../metrics/Counters.ts"
 import { NodeSettings } from "../../manage/config/stored/NodeSettings.ts"
 import type { NodeApi } from "../../manage/server/NodeApi.ts"
 import { withParts } from "../../manage/feature/parts.ts"
-import { makeListeners } from "../makeListeners.ts"
+import { makeListeners } from "./makeListeners.ts"
 import { makeRecorders } from "../../manage/server/recorders.ts"
-import type { ManagedNode, Parts } from "../../manage/server/ManagedNode.ts"
+import type { NodeParts, Parts } from "../../manage/server/NodeParts.ts"
 import { followHealth, type HealthListener } from "../../manage/health/nodeHealth.ts"
 import type { Listeners } from "../../broker/listener/Listeners.ts"
 import type { Joined } from "./restoreNode.ts"
@@ -25,7 +25,7 @@ import { SettingsPeers } from "../../manage/config/stored/SettingsPeers.ts"
 import { AuditLog } from "../../manage/support/AuditLog.ts"
 import { RequestLimits } from "../../manage/server/RequestLimits.ts"
 
-export interface RunningNode extends ManagedNode, Pick<SettingsHost, "change" | "countRevoked" | "reload"> {
+export interface RunningNode extends NodeParts, Pick<SettingsHost, "change" | "countRevoked" | "reload"> {
   readonly counters: Counters
   /** The listeners that are open. */
   readonly addresses: ReturnType<Listeners["list"]>

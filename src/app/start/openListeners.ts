@@ -10,7 +10,7 @@ import { DelayedPublisher } from "../../broker/publish/delayed/DelayedPublisher.
 import { lazySite } from "../http/HttpListeners.ts"
 import type { RunningNode } from "./makeRunningNode.ts"
 import type { Joined } from "./restoreNode.ts"
-import type { Core } from "../startCore.ts"
+import type { Core } from "./startCore.ts"
 import { startAdmin } from "../../manage/server/socket.ts"
 import { startPurge } from "../../manage/removal/purge.ts"
 import { meetWorkers } from "../cluster/meetWorkers.ts"

@@ -4,11 +4,11 @@ import type { Made } from "./makeCore.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { type NodeState, recordState, stateKinds } from "../../store/StoredState.ts"
 import { restoreFromStore } from "../store/restoreFromStore.ts"
-import { startSystemTopics } from "../startSystemTopics.ts"
+import { startSystemTopics } from "./startSystemTopics.ts"
 import { CatchUp } from "../settings/CatchUp.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
 import { reportDisplacedFiles } from "../store/reportDisplacedFiles.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { NodeParts } from "../../manage/server/NodeParts.ts"
 import { AwaitWorkers } from "../cluster/meetWorkers.ts"
 
 const loadCluster = Effect.promise(async () => ({
@@ -23,7 +23,7 @@ export const restoreNode = Effect.fnUntraced(function* (made: Made) {
   const { core, isRecovery, node: { extensions }, prepared, replicated, store } = made
   const recovery = yield* restoreFromStore(core, store)
   const sys = startSystemTopics(core, prepared)
-  const started = new SetOnce<ManagedNode>()
+  const started = new SetOnce<NodeParts>()
   const needs = { store, replicated, extensions, started: () => started.value }
   const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
   const node = withParts(made.node, {

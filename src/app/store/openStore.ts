@@ -17,7 +17,7 @@ import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { SpaceBudget } from "../../store/SpaceBudget.ts"
 import { reading, StoreReads } from "../../store/StoreReads.ts"
 import { describePart, type Part, writing } from "../../store/StoreWriter.ts"
-import type { Foundation } from "../makeFoundation.ts"
+import type { Foundation } from "../start/makeFoundation.ts"
 import { maxSilenceMillis, restoreClock, type StoredClock } from "./StoredClock.ts"
 
 export interface DurableStore {

@@ -24,7 +24,7 @@ import type { Loss } from "../../store/Loss.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
 import { damageIn, type NodeState, type StoredQueue, type StoredState } from "../../store/StoredState.ts"
 import { blockKind, logKind, runKind, segmentKind } from "../../broker/stream/log/records.ts"
-import type { Core } from "../startCore.ts"
+import type { Core } from "../start/startCore.ts"
 import type { DurableStore } from "./openStore.ts"
 
 const sessionsPerPage = 1_000

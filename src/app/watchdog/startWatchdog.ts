@@ -6,7 +6,7 @@ import { serviceEnvironment } from "../../config/environment.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
 import { quietMillis, untilBeat } from "../../base/otp/beats.ts"
 import { threads } from "../../base/platform/threads.ts"
-import type { Foundation } from "../makeFoundation.ts"
+import type { Foundation } from "../start/makeFoundation.ts"
 
 /** The data of the thread. */
 export interface Watch {

@@ -19,14 +19,16 @@ import {
   orNotFound,
   requireWritable
 } from "../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { checkCursor, makePage } from "../../manage/server/pageResponse.ts"
 import { alertRow, rowsIn, systemNow } from "../../manage/health/alertRows.ts"
 import type { Acknowledgement, AlertsApi, NewSilence } from "./api.ts"
 import { combinedActive, maxListed } from "./combineAlerts.ts"
 import { isInForce, type Silence, silenceKind, silenceName } from "../../manage/health/Silence.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
-export const handlers: Handlers<typeof AlertsApi> = (node) => ({
+type Needs = Parts<"alertKinds" | "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "monitor" | "services">
+
+export const handlers: Handlers<typeof AlertsApi, Needs> = (node) => ({
   active: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
     yield* node.monitor.look
@@ -79,12 +81,15 @@ export const handlers: Handlers<typeof AlertsApi> = (node) => ({
 const invalid = (message: string) => new Invalid({ message })
 
 /** After a downgrade, the node may have alerts of a kind that only a later release declares. */
-const checkKind = ({ alertKinds, services: { log } }: ManagedNode, name: string | null | undefined) =>
+const checkKind = (
+  { alertKinds, services: { log } }: Parts<"alertKinds" | "services">,
+  name: string | null | undefined
+) =>
   typeof name !== "string" || alertKinds.has(name) || log.alerts.active.some(({ kind }) => kind.name === name)
     ? Effect.void
     : Effect.fail(invalid(`kind: there is no kind ${JSON.stringify(name.slice(0, 100))}. See emqttd ctl alerts kinds.`))
 
-const acknowledge = Effect.fnUntraced(function* (node: ManagedNode, { alerts: named, all, kind }: Acknowledgement) {
+const acknowledge = Effect.fnUntraced(function* (node: Needs, { alerts: named, all, kind }: Acknowledgement) {
   if (sumOf([named, kind, all], (field) => Number(field !== undefined)) !== 1) {
     return yield* invalid("give exactly one of alerts, kind and all")
   }
@@ -108,7 +113,7 @@ const longestText = 1_000
 /** A store would change half of a surrogate pair, and PostgreSQL takes no null character. */
 const isStorable = (text: string): boolean => text.length <= longestText && text.isWellFormed() && !text.includes("\0")
 
-const addSilence = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewSilence) {
+const addSilence = Effect.fnUntraced(function* (node: Needs, wanted: NewSilence) {
   const { kind = null, milliseconds, note = "", subject = null } = wanted
   const since = systemNow(node)
   const until = milliseconds === null ? null : Math.ceil(since + milliseconds)

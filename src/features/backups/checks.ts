@@ -1,6 +1,6 @@
 // Finds that the scheduled backup fails.
 import type { ScheduledBackups } from "./schedule/BackupStatus.ts"
-import { nodeName, type Parts } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { backupFailing } from "./alerts.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
 

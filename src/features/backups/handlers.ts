@@ -14,12 +14,14 @@ import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import { asRefused, NotFound, refuse, type Refused } from "../../manage/errors.ts"
 import { Author, ctlPrincipal } from "../../manage/Principal.ts"
 import { type Handlers, logChange } from "../../manage/server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { jsonOf, type OtherNodes, requestOf, whyRefused } from "../../manage/server/OtherNodes.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
 import { redactionOf } from "./Redaction.ts"
 
-export const handlers: Handlers<typeof BackupsApi> = (node) => {
+type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "engine" | "nodeSettings" | "recordKinds" | "services">
+
+export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
   const own = new MemberBackup(node)
   const cluster = node.clusteredNode === undefined
     ? Effect.fail(noCluster)
@@ -46,7 +48,7 @@ export const handlers: Handlers<typeof BackupsApi> = (node) => {
 }
 
 const secretsOf = (
-  { builtIn, nodeSettings: { revisions: { catalog, latest } } }: ManagedNode
+  { builtIn, nodeSettings: { revisions: { catalog, latest } } }: Parts<"builtIn" | "nodeSettings">
 ): ReadonlyArray<string> => [
   ...differenceOf(catalog, latest.values, withoutSecrets(catalog, latest.values)).map(({ key }) => key),
   ...builtIn.records.all.flatMap(({ keysWithSecrets }) => keysWithSecrets)
@@ -126,13 +128,13 @@ const getsSecrets: Effect.Effect<boolean> = Author.useSync((name) => name === ct
  * Invariants: a member takes part in one backup at a time. A backup for which nobody asks ends by itself.
  */
 class MemberBackup {
-  private readonly node: ManagedNode
+  private readonly node: Needs
   /** Empty if there is no backup. */
   private id = ""
   private copy: LiveCopy | undefined
   private idle: ReturnType<typeof setTimeout> | undefined
 
-  constructor(node: ManagedNode) {
+  constructor(node: Needs) {
     this.node = node
   }
 

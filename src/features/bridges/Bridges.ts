@@ -39,7 +39,7 @@ import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Placement } from "../../manage/cluster/Placement.ts"
 
 /** For a node without a cluster. */

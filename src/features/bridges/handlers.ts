@@ -13,11 +13,15 @@ import { hasWildcard } from "../../mqtt/Topic.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { NotFound, refuse } from "../../manage/errors.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import type { BridgeConnection, BridgesApi, ListedBridge, NewBridge } from "./api.ts"
 import { BridgesService } from "./BridgesService.ts"
 
-export const handlers: Handlers<typeof BridgesApi> = (node) => ({
+type Needs = Parts<
+  "auditLog" | "catchUp" | "clusteredNode" | "currentSettings" | "extensions" | "services" | "sessions"
+>
+
+export const handlers: Handlers<typeof BridgesApi, Needs> = (node) => ({
   list: () => Effect.map(listBridges(node), (bridges) => ({ node: nodeName(node), bridges })),
   show: ({ params: { name } }) =>
     Effect.flatMap(listBridges(node), (all) => orNotFound(all.find((one) => one.name === name), noBridge(name))),
@@ -36,14 +40,14 @@ export const handlers: Handlers<typeof BridgesApi> = (node) => ({
 
 const noBridge = (name: string): string => `there is no bridge ${name}`
 
-const listBridges = Effect.fnUntraced(function* ({ extensions, services }: ManagedNode) {
+const listBridges = Effect.fnUntraced(function* ({ extensions, services }: Parts<"extensions" | "services">) {
   yield* extensions.get(BridgesService)?.readWaiting ?? Effect.void
   return (extensions.get(BridgesService)?.list() ?? []).map((bridge) =>
     rowOf(bridge, services.scheduler.clock.toSystemTime)
   )
 })
 
-const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, ordered: "started" | "stopped") {
+const order = Effect.fnUntraced(function* (node: Needs, name: string, ordered: "started" | "stopped") {
   yield* requireWritable(node)
   if (node.extensions.get(BridgesService)?.order(name, ordered) !== true) {
     return yield* new NotFound({ message: noBridge(name) })
@@ -52,7 +56,7 @@ const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, orde
 })
 
 /** Makes a bridge in addition to those of the settings. Completes when the bridge receives messages. */
-const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBridge) {
+const addBridge = Effect.fnUntraced(function* (node: Needs, wanted: NewBridge) {
   yield* requireWritable(node)
   const {
     node: remote,

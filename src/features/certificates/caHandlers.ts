@@ -19,7 +19,7 @@ import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { Invalid, NotFound, refuse } from "../../manage/errors.ts"
 import { Scope } from "../../manage/Scope.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../../manage/server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { atMost, pageResponse } from "../../manage/server/pageResponse.ts"
 import type { CertificatesApi } from "./api.ts"
 import type { Ca } from "./caApi.ts"
@@ -27,8 +27,10 @@ import { casOfMembers, casOfNode, isOld, issuersAmong, usesOf } from "./caUse.ts
 import { storeUploads } from "./inUse.ts"
 import { joinCas } from "./joinCas.ts"
 
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
+
 type CaHandlers = Pick<
-  ReturnType<Handlers<typeof CertificatesApi>>,
+  ReturnType<Handlers<typeof CertificatesApi, unknown>>,
   "listCas" | "crl" | "oldConnections" | "rotateCa" | "switchCa" | "distrustCa"
 >
 
@@ -37,7 +39,7 @@ const command = (words: string): string => `\`emqttd ctl certificates ca ${words
 const step = (stage: Stage, from: OwnCa, to: Pick<OwnCa, "certificate">): Upload =>
   asUpload(stageStem(stage), from.certificate + to.certificate)
 
-export const caHandlers = (node: ManagedNode): CaHandlers => {
+export const caHandlers = (node: Needs): CaHandlers => {
   const { clientCertificates, uploads } = node.builtIn
   const casOf = (side: Side, ...states: ReadonlyArray<ListedCa["state"]>) =>
     listCas(uploads.all()).filter((ca) => ca.side === side && states.includes(ca.state))
@@ -185,14 +187,14 @@ const usersOf = (cas: ReadonlyArray<Ca>): ReadonlyArray<string> => {
   ]
 }
 
-const requireClock = ({ services }: ManagedNode) =>
+const requireClock = ({ services }: Parts<"services">) =>
   services.scheduler.clock.isSystemSet ? Effect.void : Effect.fail(refuse("the system clock is not set. Set the clock"))
 
 /** Each node signs the certificates of its listeners itself, which takes a moment. */
 const confirmation = { attempts: 20, pauseMillis: 150 }
 
 /** Asks each member and worker whether it has the change. */
-const confirmed = Effect.fnUntraced(function* (node: ManagedNode, purpose: Side) {
+const confirmed = Effect.fnUntraced(function* (node: Needs, purpose: Side) {
   yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
   for (let left = confirmation.attempts;; left--) {
     const { lists, missing } = yield* casOfMembers(node)

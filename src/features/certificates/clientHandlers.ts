@@ -15,15 +15,17 @@ import { certificateId } from "../../base/platform/revocation.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { Invalid, noTenant, NotFound, refuse } from "../../manage/errors.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../../manage/server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { jsonOf, requestOf, whyRefused } from "../../manage/server/OtherNodes.ts"
 import { atMost, pageResponse } from "../../manage/server/pageResponse.ts"
 import type { CertificatesApi, ClientCertificatesPage, ClientSelection, ListedClientCertificate } from "./api.ts"
 import { isOld, issuersAmong, needsSuccessor } from "./caUse.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
 
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "services">
+
 type ClientHandlers = Pick<
-  ReturnType<Handlers<typeof CertificatesApi>>,
+  ReturnType<Handlers<typeof CertificatesApi, unknown>>,
   "issueClient" | "listClients" | "revokeClients"
 >
 
@@ -45,7 +47,7 @@ const selectedBy = ({ name, serial }: ClientSelection) => {
   return (one: ClientCertificate) => (name ?? one.name) === one.name && (digits ?? one.serial) === one.serial
 }
 
-export const clientHandlers = (node: ManagedNode): ClientHandlers => {
+export const clientHandlers = (node: Needs): ClientHandlers => {
   const { clientCertificates: records, uploads } = node.builtIn
   return {
     listClients: ({ query }) => {
@@ -147,7 +149,7 @@ export const clientHandlers = (node: ManagedNode): ClientHandlers => {
 
 /** Asks each member and worker whether it has the revocations. */
 const notEnforcing = async (
-  { clusteredNode }: ManagedNode,
+  { clusteredNode }: Parts<"clusteredNode">,
   { name, serial }: ClientSelection,
   count: number
 ) => {
@@ -169,16 +171,18 @@ const notEnforcing = async (
 }
 
 /** The commands are for a TLS listener that asks for certificates already, or else for the first one. */
-const commandsFor = Effect.fnUntraced(function* (node: ManagedNode, name: string, caFile: string) {
-  const all = (yield* certificatesInUse(node)).filter(({ isHttp, listener }) => !isHttp && listener.type === "tls")
-  const chosen = all.find(({ listener }) => listener.clientCertificate !== "off") ?? all[0]
-  const table = `listeners.${chosen?.listener.name ?? "tls"}`
-  const settings = [`ca=${caFile}`, "client_certificate=required", "authentication=certificate"]
-  const server = `-h ${chosen?.host ?? "localhost"} -p ${chosen?.listener.port ?? 8883}`
-  const trust = chosen !== undefined && chosen.ca === undefined ? "--capath /etc/ssl/certs" : "--cafile emqttd-ca.crt"
-  return {
-    listener: chosen?.listener.name ?? null,
-    listener_command: `emqttd ctl config set ${settings.map((one) => `${table}.${one}`).join(" ")}`,
-    client_command: `mosquitto_pub ${server} ${trust} --cert ${name}.crt --key ${name}.key -q 1 -t test -m hello`
+const commandsFor = Effect.fnUntraced(
+  function* (node: Parts<"builtIn" | "currentSettings">, name: string, caFile: string) {
+    const all = (yield* certificatesInUse(node)).filter(({ isHttp, listener }) => !isHttp && listener.type === "tls")
+    const chosen = all.find(({ listener }) => listener.clientCertificate !== "off") ?? all[0]
+    const table = `listeners.${chosen?.listener.name ?? "tls"}`
+    const settings = [`ca=${caFile}`, "client_certificate=required", "authentication=certificate"]
+    const server = `-h ${chosen?.host ?? "localhost"} -p ${chosen?.listener.port ?? 8883}`
+    const trust = chosen !== undefined && chosen.ca === undefined ? "--capath /etc/ssl/certs" : "--cafile emqttd-ca.crt"
+    return {
+      listener: chosen?.listener.name ?? null,
+      listener_command: `emqttd ctl config set ${settings.map((one) => `${table}.${one}`).join(" ")}`,
+      client_command: `mosquitto_pub ${server} ${trust} --cert ${name}.crt --key ${name}.key -q 1 -t test -m hello`
+    }
   }
-})
+)

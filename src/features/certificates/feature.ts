@@ -11,7 +11,7 @@ import {
   tlsMisconfigured,
   tlsUnusable
 } from "../../broker/listener/alerts.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { acmeOrderKind } from "./AcmeOrder.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { uploadsFolder } from "../../config/guard/filesFolder.ts"

@@ -6,13 +6,15 @@ import { hostWarnings, ownHosts, readHosts } from "../../broker/listener/certifi
 import { findCa, issueCertificate, newKeys } from "../../broker/listener/certificates/issueCertificate.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { bundleOf, type CertificatesApi } from "./api.ts"
 import { caHandlers } from "./caHandlers.ts"
 import { clientHandlers } from "./clientHandlers.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
-const casInUse = Effect.fnUntraced(function* (node: ManagedNode) {
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
+
+const casInUse = Effect.fnUntraced(function* (node: Parts<"builtIn" | "currentSettings">) {
   const all = yield* certificatesInUse(node)
   const used = all.flatMap(({ ca, listener }) =>
     ca === undefined ? [] : [{ listener: listener.name, ca, type: ca.keyType }]
@@ -21,7 +23,7 @@ const casInUse = Effect.fnUntraced(function* (node: ManagedNode) {
   return { all, used, usualType: used.some(({ type }) => type === "rsa") ? "rsa" : "ecdsa" } as const
 })
 
-export const handlers: Handlers<typeof CertificatesApi> = (node) => {
+export const handlers: Handlers<typeof CertificatesApi, Needs> = (node) => {
   const { uploads } = node.builtIn
   return {
     ...clientHandlers(node),

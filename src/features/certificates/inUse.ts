@@ -12,7 +12,7 @@ import { renewedCertificate } from "../../broker/listener/renewedCertificates.ts
 import { decodePem } from "../../base/platform/decodeText.ts"
 import { pemBlocks } from "../../base/platform/pem.ts"
 import { InputError } from "../../base/std/InputError.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
 interface InUse {
   readonly listener: ListenerSettings

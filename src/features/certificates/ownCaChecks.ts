@@ -7,7 +7,7 @@ import { type Finding, maxSubjects } from "../../metrics/Alerts.ts"
 import { validityOf } from "../../base/platform/certificateChain.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
 const dayMillis = 86_400_000
 /** Each device needs new files, and some are hard to reach. */

@@ -1,7 +1,7 @@
 // Responds to Prometheus below `/api/v5/prometheus`, with the metric names of EMQX.
 import { Effect } from "effect"
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { combineFamilies, type Family } from "../../metrics/Family.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
@@ -68,7 +68,7 @@ export const emqxMetricsPart = ({ node, readMetrics, settings }: SiteHost): Site
  * are the metrics of this node. A node that does not respond is left out.
  */
 const clusterMetrics = async (
-  node: ManagedNode,
+  node: Parts<"clusteredNode" | "services">,
   own: ReadonlyArray<Family>
 ): Promise<ReadonlyMap<string, ReadonlyArray<Family>>> => {
   const nodes = node.clusteredNode?.otherNodes

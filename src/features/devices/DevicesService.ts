@@ -2,7 +2,7 @@
 import { Context } from "effect"
 import type { Devices } from "./Devices.ts"
 import { invariant } from "../../base/std/invariant.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
 export class DevicesService extends Context.Service<DevicesService, Devices>()("emqttd/Devices") {}
 

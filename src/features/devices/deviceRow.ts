@@ -1,6 +1,6 @@
 // A device as the API shows it, with times of the system clock.
 import { wholeBroker } from "../../manage/Scope.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { DeviceRow } from "./api.ts"
 import type { Device } from "./Device.ts"
 import { devicesOn } from "./DevicesService.ts"

@@ -8,7 +8,7 @@ import { Invalid } from "../../manage/errors.ts"
 import { type Scope, scopeOf } from "../../manage/Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
 import { downloadHeaders } from "../../manage/server/jointResponse.ts"
-import { type ManagedNode, runInSlices } from "../../manage/server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { type Listing, makePage, pageResponse } from "../../manage/server/pageResponse.ts"
 import { withinShare } from "../../manage/server/withinShare.ts"
@@ -20,7 +20,9 @@ import { deviceRow } from "./deviceRow.ts"
 import { labelError } from "./labelError.ts"
 import { devicesOn } from "./DevicesService.ts"
 
-export const handlers: Handlers<typeof DevicesApi> = (node) => ({
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "requestLimits" | "services">
+
+export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
     return yield* pageResponse(node, "devices", { ...query, search: undefined }, () => ({
@@ -39,7 +41,11 @@ export const handlers: Handlers<typeof DevicesApi> = (node) => ({
     Effect.flatMap(scopeOf(node, query), (scope) => setLabel(node, scope.idOf(clientId), payload))
 })
 
-const listing = (node: ManagedNode, scope: Scope, query: DevicesQuery): Listing<Device, Device> => {
+const listing = (
+  node: Parts<"extensions" | "services">,
+  scope: Scope,
+  query: DevicesQuery
+): Listing<Device, Device> => {
   const { order, search = "", sort, state, tag } = query
   const devices = devicesOn(node)
   const { labels } = devices
@@ -77,7 +83,7 @@ const linesAtOnce = 200
  * Sends the devices of one node after the other, each page when the client has taken the former one. A header names the
  * nodes that are absent at the start. If one fails later, the response breaks off, so it never looks complete.
  */
-const exportCsv = Effect.fnUntraced(function* (node: ManagedNode, { bom, separator, ...filter }: ExportQuery) {
+const exportCsv = Effect.fnUntraced(function* (node: Needs, { bom, separator, ...filter }: ExportQuery) {
   const scope = yield* scopeOf(node, filter)
   const hasTenants = !scope.isConfined && node.builtIn.tenants.size > 0
   const others = node.clusteredNode?.otherNodes
@@ -122,7 +128,7 @@ const exportCsv = Effect.fnUntraced(function* (node: ManagedNode, { bom, separat
   })
 })
 
-const setLabel = Effect.fnUntraced(function* (node: ManagedNode, clientId: string, change: LabelChange) {
+const setLabel = Effect.fnUntraced(function* (node: Needs, clientId: string, change: LabelChange) {
   yield* requireWritable(node)
   const devices = devicesOn(node)
   const former = devices.labels.find(clientId)

@@ -3,7 +3,7 @@ import { type AlertRow, healthOf } from "../../metrics/AlertRow.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { freeBytesAt } from "../../store/Space.ts"
 import { alertRow } from "../../manage/health/alertRows.ts"
-import { nodeName, type Parts } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
 import { combinedActive } from "../alerts/index.ts"
 

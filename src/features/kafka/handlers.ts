@@ -6,10 +6,11 @@ import type { SourceStatus } from "./source/SourceStatus.ts"
 import { commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
 import type { Bytes, KafkaDeadLetters, KafkaSourcesApi, ListedKafkaSource } from "./api.ts"
 import { KafkaSourcesService } from "./source/KafkaSourcesService.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
 const maxListed = 100
 
-export const handlers: Handlers<typeof KafkaSourcesApi> = (node) => {
+export const handlers: Handlers<typeof KafkaSourcesApi, Parts<"auditLog" | "extensions" | "services">> = (node) => {
   const listed = () => (node.extensions.get(KafkaSourcesService)?.list() ?? []).map(rowOf)
   const sourceOf = (name: string) => orNotFound(node.extensions.get(KafkaSourcesService)?.get(name), noSource(name))
   const changed = (how: string, source: string, removed: number, left: number) =>

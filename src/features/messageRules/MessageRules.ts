@@ -39,7 +39,7 @@ import { type EventName, eventOf, isAlarmSource, isEventSource, topicFiltersOf }
 import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import type { Template } from "./template.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { deadLetterKind } from "../../store/StoredState.ts"
 import type { Notifier } from "../alerts/channels/index.ts"

@@ -5,14 +5,16 @@ import type { UnreadableExample } from "./RuleNotices.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
 import { forStringify, isOrdinary, writeJson } from "../../base/platform/json/writeJson.ts"
 import { type Handlers, logChange, maySeePayloads, orNotFound } from "../../manage/server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
 import { MessageRulesService } from "./MessageRulesService.ts"
+
+type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
 
 /** The response must not become too long. */
 const maxListed = 1_000
 
-export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
+export const handlers: Handlers<typeof MessageRulesApi, Needs> = (node) => {
   const listed = Effect.gen(function* () {
     const all = yield* listMessageRules(node)
     return (yield* maySeePayloads(node)) ? all : all.map(withoutPayloads)
@@ -50,7 +52,7 @@ export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
 
 const noRule = (name: string): string => `the settings have no message rule ${name}`
 
-const listMessageRules = Effect.fnUntraced(function* ({ extensions }: ManagedNode) {
+const listMessageRules = Effect.fnUntraced(function* ({ extensions }: Parts<"extensions">) {
   yield* extensions.get(MessageRulesService)?.readWaiting ?? Effect.void
   return (extensions.get(MessageRulesService)?.list() ?? []).map(rowOf)
 })

@@ -15,7 +15,7 @@ import { matches, validateTopicName } from "../../mqtt/Topic.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { Invalid } from "../../manage/errors.ts"
 import { Author } from "../../manage/Principal.ts"
-import { type ManagedNode, nodeName, runInSlices } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { openCursor } from "../../manage/streams/openRange.ts"
 import {
   distinctMessages,
@@ -39,32 +39,41 @@ interface Tried extends RecentMessage {
   readonly outcome: TriedRule | undefined
 }
 
-const readSql = ({ currentSettings }: ManagedNode, sql: string): ParsedRule | RuleRemark => {
+const readSql = ({ currentSettings }: Parts<"currentSettings">, sql: string): ParsedRule | RuleRemark => {
   const rule = parseRule(sql)
   if ("message" in rule) return { key: "sql", message: rule.message, line: rule.line, column: rule.column }
   const message = eventError(rule.sources) ?? bridgeError(rule.sources, currentSettings.bridges)
   return message === undefined ? rule : { key: "sql", message }
 }
 
-const givenMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, examples: RuleDraft["messages"] = []) {
-  if (examples.length > maxTriedMessages) {
-    return yield* new Invalid({ message: `messages: at most ${maxTriedMessages} messages` })
+const givenMessages = Effect.fnUntraced(
+  function* ({ services }: Parts<"services">, examples: RuleDraft["messages"] = []) {
+    if (examples.length > maxTriedMessages) {
+      return yield* new Invalid({ message: `messages: at most ${maxTriedMessages} messages` })
+    }
+    if (examples.some(({ topic }) => !validateTopicName(topic))) {
+      return yield* new Invalid({ message: "messages: expected topics without + and #" })
+    }
+    const rest = {
+      qos: 0,
+      retain: false,
+      publisher: "example",
+      properties: null,
+      now: services.scheduler.refresh()
+    } as const
+    return examples.map((example): RecentMessage => ({
+      source: "given",
+      message: Message.make({ ...example, ...rest })
+    }))
   }
-  if (examples.some(({ topic }) => !validateTopicName(topic))) {
-    return yield* new Invalid({ message: "messages: expected topics without + and #" })
-  }
-  const rest = {
-    qos: 0,
-    retain: false,
-    publisher: "example",
-    properties: null,
-    now: services.scheduler.refresh()
-  } as const
-  return examples.map((example): RecentMessage => ({ source: "given", message: Message.make({ ...example, ...rest }) }))
-})
+)
 
 const tryOnMessages = Effect.fnUntraced(
-  function* (node: ManagedNode, rule: ParsedRule, examples: RuleDraft["messages"]) {
+  function* (
+    node: Parts<"currentSettings" | "services" | "trafficWatch">,
+    rule: ParsedRule,
+    examples: RuleDraft["messages"]
+  ) {
     const { publish: { hooks: { births } }, scheduler } = node.services
     const filters = topicFiltersOf(rule.sources, node.currentSettings.bridges)
     const messages = distinctMessages(
@@ -121,7 +130,7 @@ function* shown({ at, message, outcome, source }: Tried, template: Template | un
 }
 
 export const tryDraftRule = Effect.fnUntraced(function* (
-  node: ManagedNode,
+  node: Parts<"currentSettings" | "services" | "trafficWatch">,
   draft: RuleDraft
 ): Effect.fn.Return<RuleDryRun, Invalid> {
   const failed = (error: RuleRemark): RuleDryRun => ({ faults: [error], warnings: [], topic_filters: [], messages: [] })
@@ -158,19 +167,21 @@ export const tableDialectOf = (type: SinkType) =>
     () => new Invalid({ message: `name: only a sink of the type ${typesWithTables.join(" or ")} has tables` })
   )
 
-export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode, draft: TableDraft) {
-  yield* requireTableName(draft.table)
-  const rule = readSql(node, draft.sql)
-  if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
-  const { tried } = yield* tryOnMessages(node, rule, draft.messages)
-  const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults) ?? [])
-  const dialect = yield* tableDialectOf(draft.type)
-  const proposal = proposeTable({ ...draft, dialect, splitsPayload: draft.split_payload }, rule.statement, results)
-  if (proposal === undefined) {
-    return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
+export const proposeDraftTable = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "services" | "trafficWatch">, draft: TableDraft) {
+    yield* requireTableName(draft.table)
+    const rule = readSql(node, draft.sql)
+    if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
+    const { tried } = yield* tryOnMessages(node, rule, draft.messages)
+    const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults) ?? [])
+    const dialect = yield* tableDialectOf(draft.type)
+    const proposal = proposeTable({ ...draft, dialect, splitsPayload: draft.split_payload }, rule.statement, results)
+    if (proposal === undefined) {
+      return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
+    }
+    return { create_table: proposal.createTable, template: proposal.template, columns: proposal.columns }
   }
-  return { create_table: proposal.createTable, template: proposal.template, columns: proposal.columns }
-})
+)
 
 interface RecentMessage {
   readonly source: TriedMessage["source"]
@@ -188,7 +199,10 @@ const newestFirst = (all: ReadonlyArray<RecentMessage>): ReadonlyArray<RecentMes
   all.toSorted((one, other) => other.message.receivedAt - one.message.receivedAt)
 
 /** Asking makes the topic tree count for a while. So the next request gets the messages that came meanwhile. */
-function* latestMessages(node: ManagedNode, filters: ReadonlyArray<string>): Work<ReadonlyArray<RecentMessage>> {
+function* latestMessages(
+  node: Parts<"trafficWatch">,
+  filters: ReadonlyArray<string>
+): Work<ReadonlyArray<RecentMessage>> {
   let found: ReadonlyArray<RecentMessage> = []
   let left = maxTopics
   for (const { last, topic } of node.trafficWatch.look().topics.values()) {
@@ -208,7 +222,7 @@ function* latestMessages(node: ManagedNode, filters: ReadonlyArray<string>): Wor
   return found
 }
 
-function* retainedMessages({ services }: ManagedNode, filter: string): Work<ReadonlyArray<RecentMessage>> {
+function* retainedMessages({ services }: Parts<"services">, filter: string): Work<ReadonlyArray<RecentMessage>> {
   const stepsAtOnce = 100
   const cursor = services.retainer.cursor(filter)
   const found: Array<RecentMessage> = []
@@ -221,7 +235,7 @@ function* retainedMessages({ services }: ManagedNode, filter: string): Work<Read
 }
 
 /** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
-const streamMessages = Effect.fnUntraced(function* (node: ManagedNode, filter: string) {
+const streamMessages = Effect.fnUntraced(function* (node: Parts<"services">, filter: string) {
   const { streams } = node.services
   const stream = streams.candidatesFor(filter)[0]?.name
   if (stream === undefined) return []
@@ -243,12 +257,14 @@ const streamMessages = Effect.fnUntraced(function* (node: ManagedNode, filter: s
  * Finds recent messages of some topic filters on this node: in streams, in the topic tree, and among the retained ones.
  * The search has a limit, however many topics the node has. The same message may come from several sources.
  */
-const recentMessages = Effect.fnUntraced(function* (node: ManagedNode, topicFilters: ReadonlyArray<string>) {
-  const filters = topicFilters.slice(0, maxFilters)
-  const found = [
-    ...yield* Effect.forEach(filters, (filter) => streamMessages(node, filter), { concurrency: "unbounded" }),
-    ...yield* Effect.forEach(filters, (filter) => runInSlices(node, () => retainedMessages(node, filter))),
-    yield* runInSlices(node, () => latestMessages(node, filters))
-  ]
-  return newestFirst(found.flat().filter(({ message }) => message.payloadLength <= largestPayload))
-})
+const recentMessages = Effect.fnUntraced(
+  function* (node: Parts<"services" | "trafficWatch">, topicFilters: ReadonlyArray<string>) {
+    const filters = topicFilters.slice(0, maxFilters)
+    const found = [
+      ...yield* Effect.forEach(filters, (filter) => streamMessages(node, filter), { concurrency: "unbounded" }),
+      ...yield* Effect.forEach(filters, (filter) => runInSlices(node, () => retainedMessages(node, filter))),
+      yield* runInSlices(node, () => latestMessages(node, filters))
+    ]
+    return newestFirst(found.flat().filter(({ message }) => message.payloadLength <= largestPayload))
+  }
+)

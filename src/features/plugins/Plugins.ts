@@ -30,7 +30,7 @@ import { findPlugins } from "./pluginFiles.ts"
 import { PluginStates } from "./PluginStates.ts"
 import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
 import { ThreadHost } from "./ThreadHost.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
 interface Entry {
   readonly name: string

@@ -3,12 +3,14 @@
 import { Effect } from "effect"
 import { asRefused } from "../../manage/errors.ts"
 import { changedOrNotFound, type Handlers, logChange, maySeePayloads } from "../../manage/server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import type { ListedPlugin, PluginsApi } from "./api.ts"
 import { withoutLastError } from "./checks.ts"
 import { PluginsService } from "./PluginsService.ts"
 
-export const handlers: Handlers<typeof PluginsApi> = (node) => ({
+type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
+
+export const handlers: Handlers<typeof PluginsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* () {
     return { node: nodeName(node), plugins: listPlugins(node, yield* maySeePayloads(node)) }
   }),
@@ -25,7 +27,7 @@ export const handlers: Handlers<typeof PluginsApi> = (node) => ({
 
 const noPlugin = (name: string): string => `plugins.directory has no plugin ${name}`
 
-const listPlugins = ({ extensions }: ManagedNode, withErrors: boolean): ReadonlyArray<ListedPlugin> =>
+const listPlugins = ({ extensions }: Parts<"extensions">, withErrors: boolean): ReadonlyArray<ListedPlugin> =>
   (extensions.get(PluginsService)?.list() ?? []).map(({ inProcess, results, ...plugin }) => ({
     ...plugin,
     reason: withErrors ? plugin.reason : withoutLastError(plugin.reason),

@@ -10,7 +10,7 @@ import { getOrInsert } from "../../base/std/collections.ts"
 import { settle } from "../../manage/web/dashboard/settle.ts"
 import { secretsInCookies } from "../../manage/web/loginCookie.ts"
 import { reportFailure } from "./ssoClientOf.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Sso } from "./SsoService.ts"
 
 /** A login that has not lapsed waits only this long for a slow provider. */

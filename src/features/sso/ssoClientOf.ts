@@ -6,7 +6,7 @@ import { SsoFailed } from "./SsoFailed.ts"
 import { ssoFailing } from "../../access/alerts.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Sso } from "./SsoService.ts"
 
 const keptMillis = 10 * 60_000

@@ -4,7 +4,7 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Scope } from "effect"
 import { enabledHttpListeners } from "../../config/httpListeners.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { setupProblem } from "../../metrics/generalAlerts.ts"
 import type { CheckAccessToken } from "../../access/accounts/LoginProvider.ts"
 

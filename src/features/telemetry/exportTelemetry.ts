@@ -7,7 +7,7 @@ import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability
 import packageJson from "../../../package.json" with { type: "json" }
 import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 import { telemetryFailing } from "../../manage/node/alerts.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Family, Sample } from "../../metrics/Family.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"

@@ -6,13 +6,15 @@ import { quotaNames } from "../../config/sections/quotas.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
 import { noTenant, refuse, Refused } from "../../manage/errors.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { atMost, pageResponse } from "../../manage/server/pageResponse.ts"
 import type { ListedTenant, QuotaChanges, TenantsApi } from "./api.ts"
 import { isTenantQuota, unknownQuota } from "./quotaUnits.ts"
 import { sharingError, sharingWarnings } from "./sharing.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
-export const handlers: Handlers<typeof TenantsApi> = (node) => ({
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
+
+export const handlers: Handlers<typeof TenantsApi, Needs> = (node) => ({
   list: ({ query }) => {
     const { tenants } = node.builtIn
     return pageResponse(node, "tenants", query, () => ({
@@ -28,7 +30,8 @@ export const handlers: Handlers<typeof TenantsApi> = (node) => ({
   change: ({ params: { name }, payload: { quotas = {}, suspended } }) => changeTenant(node, name, quotas, suspended)
 })
 
-const findTenant = ({ builtIn }: ManagedNode, name: string) => orNotFound(builtIn.tenants.find(name), noTenant(name))
+const findTenant = ({ builtIn }: Parts<"builtIn">, name: string) =>
+  orNotFound(builtIn.tenants.find(name), noTenant(name))
 
 const asListed = ({ createdAt, isSuspended, name, quotas }: Tenant): ListedTenant => ({
   name,
@@ -38,7 +41,7 @@ const asListed = ({ createdAt, isSuspended, name, quotas }: Tenant): ListedTenan
   quotas: definedIn(quotas)
 })
 
-const defaultQuotas = ({ services: { ledger } }: ManagedNode): Record<string, number> =>
+const defaultQuotas = ({ services: { ledger } }: Parts<"services">): Record<string, number> =>
   Object.fromEntries(quotaNames.map((quota) => [quota, ledger.defaultOfTenants(quota)]))
 
 const definedIn = (quotas: TenantQuotas | QuotaChanges): Record<string, number> =>
@@ -59,7 +62,7 @@ const changedQuotas = Effect.fnUntraced(function* (before: TenantQuotas, changes
 const quotasInLog = (changes: QuotaChanges): string | undefined =>
   Object.entries(changes).map(([name, value]) => `${name}=${value ?? "default"}`).join(" ") || undefined
 
-const addTenant = Effect.fnUntraced(function* (node: ManagedNode, name: string, changes: QuotaChanges) {
+const addTenant = Effect.fnUntraced(function* (node: Needs, name: string, changes: QuotaChanges) {
   yield* requireWritable(node)
   const { tenants } = node.builtIn
   const quotas = yield* changedQuotas({}, changes)
@@ -78,7 +81,7 @@ const addTenant = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
 })
 
 const changeTenant = Effect.fnUntraced(
-  function* (node: ManagedNode, name: string, changes: QuotaChanges, suspended: boolean | undefined) {
+  function* (node: Needs, name: string, changes: QuotaChanges, suspended: boolean | undefined) {
     yield* requireWritable(node)
     const before = yield* findTenant(node, name)
     const quotas = yield* changedQuotas(before.quotas, changes)

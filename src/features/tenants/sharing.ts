@@ -2,7 +2,7 @@
 import { listenersAmongTenants } from "../../access/tenants/sharedMounts.ts"
 import { tenantMountpoint, tenantsRoot } from "../../config/tenantNames.ts"
 import { mountpointFor } from "../../broker/session/mountpoint.ts"
-import type { Parts } from "../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 
 /** Refuses a name whose topics are the mount point of a stored user, a listener or a connected client. */
 export const sharingError = (

@@ -6,13 +6,15 @@ import { Tracer } from "./Tracer.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
 import { CurrentPrincipal, Forbidden } from "../../manage/Principal.ts"
 import { type Handlers, logRequest } from "../../manage/server/Handlers.ts"
-import { showsPayloads } from "../../manage/server/ManagedNode.ts"
+import { type Parts, showsPayloads } from "../../manage/server/NodeParts.ts"
 import type { TraceApi, TraceQuery } from "./api.ts"
+
+type Needs = Parts<"builtIn" | "currentSettings" | "recorders" | "services">
 
 const defaultSeconds = 600
 const maxSeconds = 3_600
 
-export const handlers: Handlers<typeof TraceApi> = (node) => {
+export const handlers: Handlers<typeof TraceApi, Needs> = (node) => {
   const { arena, scheduler, wheel } = node.services
   const tracer = new Tracer({
     arena,

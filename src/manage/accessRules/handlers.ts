@@ -27,12 +27,14 @@ import {
   orNotFound,
   requireWritable
 } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { AccessQuestion, KeptRule, NewRule, RuleChange, RulesApi } from "./api.ts"
+import type { Parts } from "../server/NodeParts.ts"
+
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "reloadRules" | "services">
 
 const rulesPerPage = 100
 
-export const handlers: Handlers<typeof RulesApi> = (node) => ({
+export const handlers: Handlers<typeof RulesApi, Needs> = (node) => ({
   list: () => Effect.map(flaggedRules(node, 0, Infinity), ({ rules }) => rules),
   page: ({ query: { skip = 0 } }) => flaggedRules(node, Math.max(0, Math.floor(skip)), rulesPerPage),
   change: ({ params, payload }) => changeRule(node, params.number, payload),
@@ -59,7 +61,7 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
 })
 
 /** Says why the cluster cannot take this access rule yet. */
-export const obstacleToRule = ({ clusteredNode }: ManagedNode, table: RuleTable): InputError | undefined => {
+export const obstacleToRule = ({ clusteredNode }: Parts<"clusteredNode">, table: RuleTable): InputError | undefined => {
   const restrictions = clusteredNode?.guard?.restrictions
   if (restrictions === undefined) return undefined
   const { claims, topics } = table
@@ -70,7 +72,7 @@ export const obstacleToRule = ({ clusteredNode }: ManagedNode, table: RuleTable)
 
 /** The audit log also gets the text, because it outlasts the rule. */
 export const logRule = (
-  node: ManagedNode,
+  node: Parts<"auditLog" | "builtIn" | "services">,
   change: string,
   number: number,
   more: LogFields = {}
@@ -83,7 +85,7 @@ export const logRule = (
   )
 }
 
-const flaggedRules = Effect.fnUntraced(function* (node: ManagedNode, skip: number, limit: number) {
+const flaggedRules = Effect.fnUntraced(function* (node: Parts<"builtIn">, skip: number, limit: number) {
   const { list } = node.builtIn.rules
   const covered = yield* inTimeSlices(findCovered(list.slice(0, skip + limit), skip))
   const rules = list.slice(skip, skip + limit).map(({ number, table }): KeptRule => {
@@ -94,7 +96,11 @@ const flaggedRules = Effect.fnUntraced(function* (node: ManagedNode, skip: numbe
 })
 
 /** Checks and changes without a pause, so that no other request comes between the two. */
-const applyChange = (node: ManagedNode, number: number, { before, expected, rule }: RuleChange) => {
+const applyChange = (
+  node: Parts<"builtIn" | "clusteredNode">,
+  number: number,
+  { before, expected, rule }: RuleChange
+) => {
   const { rules } = node.builtIn
   const { list } = rules
   const at = list.findIndex((one) => one.number === number)
@@ -108,7 +114,7 @@ const applyChange = (node: ManagedNode, number: number, { before, expected, rule
   return done instanceof InputError ? refuse(done.reason) : { ...done, wasBefore: list[at + 1]?.number ?? null }
 }
 
-const changeRule = Effect.fnUntraced(function* (node: ManagedNode, number: number, change: RuleChange) {
+const changeRule = Effect.fnUntraced(function* (node: Needs, number: number, change: RuleChange) {
   yield* requireWritable(node)
   const done = yield* orNotFound(applyChange(node, number, change), `there is no rule ${number}`)
   if (done instanceof Refused) return yield* done
@@ -119,18 +125,18 @@ const changeRule = Effect.fnUntraced(function* (node: ManagedNode, number: numbe
   return { number: done.number, was_before: done.wasBefore }
 })
 
-export const listRules = (node: ManagedNode): ReadonlyArray<KeptRule> =>
+export const listRules = (node: Parts<"builtIn">): ReadonlyArray<KeptRule> =>
   node.builtIn.rules.list.map(({ number, table }) => ({ number, rule: table }))
 
 /** False if authorization.sources has no "built_in". Then these rules have no effect. */
-export const asksBuiltInRules = ({ services }: ManagedNode): boolean => services.rules.authorization.asks(builtIn)
+export const asksBuiltInRules = ({ services }: Parts<"services">): boolean => services.rules.authorization.asks(builtIn)
 
 /**
  * Adds rules in their order and removes others, as one change. No packet is checked against a half-changed list. If
  * one of the rules has an error, nothing changes.
  */
 export const changeRules = Effect.fnUntraced(
-  function* (node: ManagedNode, removed: ReadonlyArray<number>, added: ReadonlyArray<NewRule>) {
+  function* (node: Needs, removed: ReadonlyArray<number>, added: ReadonlyArray<NewRule>) {
     yield* requireWritable(node)
     const { rules } = node.builtIn
     const numbers: Array<number> = []
@@ -156,7 +162,7 @@ export const changeRules = Effect.fnUntraced(
 )
 
 /** Asks the access rules in force what they would say to a client. Nothing is published or subscribed. */
-const testAccess = Effect.fnUntraced(function* (node: ManagedNode, question: AccessQuestion) {
+const testAccess = Effect.fnUntraced(function* (node: Parts<"builtIn" | "services">, question: AccessQuestion) {
   const { action, address = "127.0.0.1", client_id: clientId = "client", topic } = question
   const { tenant: tenantName, user_name: given } = question
   const tenant = tenantName === undefined ? undefined : node.builtIn.tenants.keyOf(tenantName)

@@ -26,6 +26,9 @@ import { pageResponse } from "../server/pageResponse.ts"
 import { verifyAccount } from "../server/verifyAccount.ts"
 import { withinShare } from "../server/withinShare.ts"
 import type { AccountsApi } from "./api.ts"
+import type { Parts } from "../server/NodeParts.ts"
+
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "requestLimits" | "services">
 
 const noAccount = (name: string): string => `there is no account ${name}`
 
@@ -36,7 +39,7 @@ const whyUnverified = {
   "wrong password": "the present password is wrong"
 } as const
 
-export const handlers: Handlers<typeof AccountsApi> = (node) => {
+export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
   const { accounts } = node.builtIn
   const hashed = Effect.fnUntraced(function* (password: string) {
     const error = accountPasswordError(password)

@@ -11,6 +11,7 @@ import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, print, printsJson } from "../ctl/subcommand.ts"
 import type { Activation, Subject } from "./api.ts"
+import { tenantEndpoints } from "../ctl/tenantEndpoints.ts"
 
 const words = {
   users: {
@@ -63,7 +64,9 @@ export const enableFlag = switchFlag("enable", "Also change the settings so that
 
 /** Runs after a user or a certificate was added without a tenant. The list fails for a tenant's own login. */
 export const warnWithoutTenant = Effect.gen(function* () {
-  const page = yield* ask((api) => Effect.orElseSucceed(api.tenants.list({ query: { limit: 0 } }), () => undefined))
+  const page = yield* ask((api) =>
+    Effect.orElseSucceed(tenantEndpoints(api).list({ query: { limit: 0 } }), () => undefined)
+  )
   if (page === undefined || page.total === 0) return
   const reach = "a client without a tenant can use the topics of all tenants, unless access rules forbid that"
   printNotice(`warning: ${reach}. Add the device of a customer with --tenant`, "warning")

@@ -4,11 +4,13 @@ import { treeToToml } from "../../config/renderSettings.ts"
 import { fixedAt, storedSource, valuesInEffect } from "../../config/stored/withStored.ts"
 import { readOnlyBecause } from "../config/draftChange.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { Activation, ActivationApi } from "./api.ts"
 import { namesShown, type Plan, planForAccessRules, planForUsers } from "./plans.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof ActivationApi> = (node) => ({
+export const handlers: Handlers<typeof ActivationApi, Parts<"builtIn" | "currentSettings" | "nodeSettings">> = (
+  node
+) => ({
   users: () => {
     const { users } = node.builtIn
     const names = users.page("", namesShown).map(({ name }) => name)
@@ -28,7 +30,7 @@ export const handlers: Handlers<typeof ActivationApi> = (node) => ({
   }
 })
 
-const obstacleTo = (node: ManagedNode, keys: ReadonlyArray<string>): string | undefined => {
+const obstacleTo = (node: Parts<"nodeSettings">, keys: ReadonlyArray<string>): string | undefined => {
   const { inForce: { base }, mode } = node.nodeSettings
   for (const key of keys) {
     const origin = fixedAt(base, key)
@@ -40,7 +42,7 @@ const obstacleTo = (node: ManagedNode, keys: ReadonlyArray<string>): string | un
   return `${reason} The settings file needs these lines:`
 }
 
-const activationOf = (node: ManagedNode, { consequences, forConnected, set }: Plan): Activation => {
+const activationOf = (node: Parts<"nodeSettings">, { consequences, forConnected, set }: Plan): Activation => {
   const keys = Object.keys(set)
   const change = { revision: node.nodeSettings.revisions.latest.number, set }
   if (keys.length === 0) return { active: true, change, toml: "", consequences: [] }

@@ -6,11 +6,13 @@ import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { noTenant, refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof BansApi> = (node) => ({
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "services">
+
+export const handlers: Handlers<typeof BansApi, Needs> = (node) => ({
   list: ({ query }) => {
     const { list } = node.services.bans
     return pageResponse(node, "bans", query, () => ({
@@ -32,7 +34,7 @@ const isInForce = ({ until }: Ban): boolean => Date.now() < until
 const isOfTenant = (ban: Ban, tenant: string): boolean =>
   ban.kind === "user_name" ? ban.value.startsWith(qualifiedUserName(tenant, "")) : shownBan(ban).tenant === tenant
 
-export const bansInForce = ({ services }: ManagedNode): ReadonlyArray<ListedBan> =>
+export const bansInForce = ({ services }: Parts<"services">): ReadonlyArray<ListedBan> =>
   [...services.bans.list.values()].filter(isInForce).map(asListed)
 
 /** A ban with fixed times, in ms since 1970. */
@@ -46,7 +48,7 @@ interface DatedBan extends Omit<NewBan, "milliseconds"> {
 }
 
 /** Adds a ban, or replaces the ban of the same client id, user name or address. */
-export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBan | DatedBan) {
+export const addBan = Effect.fnUntraced(function* (node: Needs, wanted: NewBan | DatedBan) {
   yield* requireWritable(node)
   const { bans } = node.services
   const { kind, reason, tenant, value: text } = wanted
@@ -74,7 +76,7 @@ export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: Ne
 
 /** Returns false if the ban does not exist. */
 export const removeBan = Effect.fnUntraced(
-  function* (node: ManagedNode, kind: Ban["kind"], text: string, tenant?: string) {
+  function* (node: Needs, kind: Ban["kind"], text: string, tenant?: string) {
     yield* requireWritable(node)
     const { bans } = node.services
     const value = banValue(kind, yield* inTenant(node, kind, text, tenant))
@@ -86,7 +88,7 @@ export const removeBan = Effect.fnUntraced(
 )
 
 const inTenant = Effect.fnUntraced(
-  function* ({ builtIn }: ManagedNode, kind: Ban["kind"], text: string, name?: string) {
+  function* ({ builtIn }: Parts<"builtIn">, kind: Ban["kind"], text: string, name?: string) {
     if (name === undefined) return text
     if (kind === "address") return yield* refuse("the ban of an address holds for all tenants")
     const tenant = builtIn.tenants.keyOf(name)

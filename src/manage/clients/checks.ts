@@ -8,7 +8,7 @@ import { briefRefusal, describeEvent, describeRefusal } from "../../metrics/desc
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import { counted, someOf, truncated } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { RecentEvent } from "./ClientTroubles.ts"
 
 const manyRefusals = 3

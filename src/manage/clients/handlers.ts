@@ -17,7 +17,7 @@ import { Invalid, NotFound } from "../errors.ts"
 import { clientEvents } from "../events/handlers.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, FirstRows, makePage, pageResponse } from "../server/pageResponse.ts"
 import type {
   Client,
@@ -30,10 +30,12 @@ import type {
   WaitingMessage
 } from "./api.ts"
 
+type Needs = Parts<"auditLog" | "builtIn" | "listeners" | "services" | "sessions" | "trafficWatch">
+
 const subscriptionsShown = 1_000
 const messagesShown = 100
 
-export const handlers: Handlers<typeof ClientsApi> = (node) => ({
+export const handlers: Handlers<typeof ClientsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const { clock } = node.services.scheduler
     const scope = yield* scopeOf(node, query)
@@ -77,7 +79,7 @@ export const handlers: Handlers<typeof ClientsApi> = (node) => ({
 
 /** Fails with the message `notFound` if the client is not connected and has no session. */
 export const showClient = Effect.fnUntraced(
-  function* (node: ManagedNode, scope: Scope, clientId: string, notFound: string) {
+  function* (node: Needs, scope: Scope, clientId: string, notFound: string) {
     const id = scope.idOf(clientId)
     const subscriptions = yield* runInSlices(node, () => {
       const all = node.sessions.ofClient(id)?.subscriptions
@@ -102,7 +104,7 @@ export const showClient = Effect.fnUntraced(
 
 /** Returns how many clients were disconnected. This includes clients whose CONNACK still waits for the store. */
 export const disconnectClients = (
-  { listeners }: ManagedNode,
+  { listeners }: Parts<"listeners">,
   concerns: (connection: Connection) => boolean
 ): number => {
   let count = 0

@@ -10,7 +10,7 @@ import {
 import { thisNode } from "../../metrics/Alerts.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 
 const dayMillis = 86_400_000
 

@@ -21,7 +21,6 @@ import type { Missing } from "../combining.ts"
 import { refuse, Refused } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { changedNothing, type Handlers, logChange } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import {
   type ClusterApi,
@@ -33,8 +32,11 @@ import {
 } from "./api.ts"
 import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof ClusterApi> = (node) => {
+type Needs = Parts<"auditLog" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "services">
+
+export const handlers: Handlers<typeof ClusterApi, Needs> = (node) => {
   const clustered = node.clusteredNode === undefined ? Effect.fail(noCluster) : Effect.succeed(node.clusteredNode)
   return {
     status: () => Effect.map(clustered, (clusteredNode) => clusterStatus(node, clusteredNode)),
@@ -120,7 +122,10 @@ const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, all: Set
   return yield* refuse(`${text}: no response in time, the node keeps trying`)
 })
 
-export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {
+export const clusterStatus = (
+  { engine, services }: Parts<"engine" | "services">,
+  clusteredNode: ClusteredNode
+): ClusterStatus => {
   const { scheduler: { clock: { toSystemTime } }, settings: { cluster: settings } } = services
   const { introductions, links, membership, retained, routes, takeover } = clusteredNode
   const { self, table } = membership
@@ -248,7 +253,7 @@ interface Responses {
  * Invariant: with `deliver`, nothing is removed before every living member has done so.
  */
 export const removeMembers = Effect.fnUntraced(function* (
-  node: ManagedNode,
+  node: Parts<"clusteredNode" | "engine" | "services">,
   clusteredNode: ClusteredNode,
   name: string,
   { deliver = false, dry_run = false }: Removal
@@ -277,7 +282,10 @@ export const removeMembers = Effect.fnUntraced(function* (
 })
 
 /** Nobody can count what the store of a dead member has. */
-const outcomesOfStores = ({ clusteredNode, engine, services }: ManagedNode, members: ReadonlyArray<string>) => {
+const outcomesOfStores = (
+  { clusteredNode, engine, services }: Parts<"clusteredNode" | "engine" | "services">,
+  members: ReadonlyArray<string>
+) => {
   const isAdopted = members.every((name) => leaseOf(engine)?.watch.row(name) !== undefined)
   const hasSchema = members.some((name) => clusteredNode?.introductions.details.get(name)?.schema)
   const own = {

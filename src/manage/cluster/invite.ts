@@ -24,9 +24,20 @@ import { isLoopback } from "../../base/platform/addresses.ts"
 import { hostPort, unixPath } from "../../base/platform/Tcp.ts"
 import { refuse } from "../errors.ts"
 import { auditChange } from "../server/Handlers.ts"
-import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
+
+type Needs = Parts<
+  | "auditLog"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "nodeSettings"
+  | "program"
+  | "requestLimits"
+  | "services"
+>
 
 const longestMillis = 7 * 24 * 3_600_000
 /** The new node tries the addresses of the line one after the other. */
@@ -35,12 +46,12 @@ const maxAddresses = 4
 const responseMillis = 100
 
 /** Only `emqttd ctl` can invite, so the log line names no author. */
-const record = (node: ManagedNode, message: string, fields: LogFields): Effect.Effect<void> => {
+const record = (node: Parts<"auditLog" | "services">, message: string, fields: LogFields): Effect.Effect<void> => {
   node.services.log.always("info", message, fields)
   return auditChange(node, message, fields)
 }
 
-export const respondToInvite = async (node: ManagedNode, request: Request): Promise<Response> =>
+export const respondToInvite = async (node: Needs, request: Request): Promise<Response> =>
   Schema.decodeEffect(InviteRequest)(await request.text()).pipe(
     Effect.flatMap((request) => invite(node, request)),
     Effect.match({
@@ -52,7 +63,7 @@ export const respondToInvite = async (node: ManagedNode, request: Request): Prom
 
 type Outcome = Effect.fn.Return<InviteResponse, { readonly message: string }>
 
-const invite = Effect.fnUntraced(function* (node: ManagedNode, request: InviteRequest): Outcome {
+const invite = Effect.fnUntraced(function* (node: Needs, request: InviteRequest): Outcome {
   const { clusteredNode, currentSettings: settings, program } = node
   const state = node.requestLimits.invitation
   if (request.lifetime_millis > longestMillis) return yield* refuse("--for: an invitation lasts 7d at most")
@@ -76,7 +87,7 @@ const invite = Effect.fnUntraced(function* (node: ManagedNode, request: InviteRe
 
 const addInvitation = Effect.fnUntraced(
   function* (
-    node: ManagedNode,
+    node: Needs,
     { cluster: actor, guard, links, membership }: ClusteredNode,
     request: InviteRequest
   ): Outcome {
@@ -131,7 +142,7 @@ const requireOneLine = (secrets: ReadonlyArray<string>) =>
     ? Effect.void
     : refuse("the cluster secret has a line break or outer spaces, so a file cannot keep it: change the secret first")
 
-const openClusterPort = Effect.fnUntraced(function* (node: ManagedNode, request: InviteRequest, hasPort: boolean) {
+const openClusterPort = Effect.fnUntraced(function* (node: Needs, request: InviteRequest, hasPort: boolean) {
   const { nodeSettings: { inForce: { base, revision } }, program: { previewReload, restart } } = node
   if (restart === undefined || base.membership === undefined) {
     return yield* refuse("this broker cannot restart itself: start it with cluster.listen and cluster.secret_file")

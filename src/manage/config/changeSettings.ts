@@ -15,11 +15,24 @@ import { unknownAddress } from "../../base/platform/Tcp.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { awaitDisk, changedNothing, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { unknownKeys } from "./checks.ts"
 import { fileWarnings } from "./stored/fileErrors.ts"
+
+type Needs = Parts<
+  | "auditLog"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "isClosing"
+  | "nodeSettings"
+  | "requestLimits"
+  | "services"
+  | "settingsPeers"
+>
 
 /** A change that names no revision waits for changes that run at the same time, and begins again. */
 const retries = { times: 40, pauseMillis: 100 }
@@ -31,7 +44,7 @@ export const revisionNamed = (node: Parts<"nodeSettings">, name: number | string
   )
 
 export const changeSettings = Effect.fnUntraced(function* (
-  node: ManagedNode,
+  node: Needs,
   change: ConfigChange
 ): Effect.fn.Return<ConfigChanged, Invalid | NotFound | Refused, CurrentPrincipal> {
   if (change.restore !== undefined && (change.set !== undefined || change.unset !== undefined)) {
@@ -71,7 +84,7 @@ const restoredValues = Effect.fnUntraced(
 )
 
 /** Returns undefined if another change has come first. */
-const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigChange, wasMember: boolean) {
+const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, wasMember: boolean) {
   yield* requireWritable(node)
   const { nodeSettings, services: { journal }, settingsPeers } = node
   const { revisions } = nodeSettings

@@ -5,7 +5,7 @@ import { fixedAt } from "../../config/stored/withStored.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
 import { someOf } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { reloadFailed, settingsDiffer, settingsNotApplied, settingsNotInForce, settingsWarning } from "./alerts.ts"
 import { insteadOfLatest } from "./stored/usableSettings.ts"
 

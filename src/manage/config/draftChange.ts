@@ -13,7 +13,7 @@ import { errorLine, fixedAt, withStored } from "../../config/stored/withStored.t
 import { clientLimit } from "../../metrics/generalAlerts.ts"
 import { Invalid, type KeyError, refuse, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
-import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { usableSettings } from "./stored/usableSettings.ts"
 import { guessMinutes } from "../server/RequestLimits.ts"
 
@@ -44,7 +44,7 @@ export const readOnlyBecause = ({ nodeSettings: { inForce, mode } }: Parts<"node
 
 /** `restored` replaces all stored values, before `change` applies. */
 export const draftChange = Effect.fnUntraced(function* (
-  node: ManagedNode,
+  node: Parts<"nodeSettings" | "requestLimits" | "services">,
   change: Change,
   restored?: StoredValues
 ): Effect.fn.Return<Draft, Invalid | Refused, CurrentPrincipal> {
@@ -101,25 +101,27 @@ const salt = randomBytes(32)
  * The response to a change shows whether a value equals the stored one, also in a dry run or a test. So each value for
  * a stored secret counts as a guess, whether it is right or not.
  */
-const limitGuesses = Effect.fnUntraced(function* (node: ManagedNode, { setKeys, values }: ChangedValues) {
-  const principal = yield* CurrentPrincipal
-  if (principal === ctlPrincipal) return
-  const { log, scheduler: { now } } = node.services
-  const guard = node.requestLimits.secretGuesses
-  const { catalog, latest } = node.nodeSettings.revisions
-  for (const key of setKeys) {
-    const stored = latest.values.get(key)
-    if (stored === undefined || !hasHiddenPart(shownValue(catalog, key, stored))) continue
-    const guesser = { address: "", clientId: key }
-    if (guard.pauseOf(guesser, now) !== undefined) {
-      const message =
-        `${key}: too many different values for this secret. Wait ${guessMinutes} minutes, or use emqttd ctl on the node.`
-      return yield* refuse(message)
+const limitGuesses = Effect.fnUntraced(
+  function* (node: Parts<"nodeSettings" | "requestLimits" | "services">, { setKeys, values }: ChangedValues) {
+    const principal = yield* CurrentPrincipal
+    if (principal === ctlPrincipal) return
+    const { log, scheduler: { now } } = node.services
+    const guard = node.requestLimits.secretGuesses
+    const { catalog, latest } = node.nodeSettings.revisions
+    for (const key of setKeys) {
+      const stored = latest.values.get(key)
+      if (stored === undefined || !hasHiddenPart(shownValue(catalog, key, stored))) continue
+      const guesser = { address: "", clientId: key }
+      if (guard.pauseOf(guesser, now) !== undefined) {
+        const message =
+          `${key}: too many different values for this secret. Wait ${guessMinutes} minutes, or use emqttd ctl on the node.`
+        return yield* refuse(message)
+      }
+      const fields = { key, by: principal.name, address: principal.subject.address }
+      const guess = createHmac("sha256", salt).update(JSON.stringify(values.get(key))).digest("base64")
+      if (guard.failed(guesser, guess, now).length > 0) {
+        log.warning("too many values for a stored secret", fields, clientLimit)
+      } else log.info("value for a stored secret received", fields)
     }
-    const fields = { key, by: principal.name, address: principal.subject.address }
-    const guess = createHmac("sha256", salt).update(JSON.stringify(values.get(key))).digest("base64")
-    if (guard.failed(guesser, guess, now).length > 0) {
-      log.warning("too many values for a stored secret", fields, clientLimit)
-    } else log.info("value for a stored secret received", fields)
   }
-})
+)

@@ -14,13 +14,26 @@ import { fixedAt, keepsWebSocket, storedSource, valuesInEffect, withStored } fro
 import { isFileOnly, isLive, paragraphsOf, type Section, type Setting, summaryOf } from "../../config/table.ts"
 import { ascending } from "../../base/std/collections.ts"
 import { type Handlers, notWritableBecause } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { Config, ConfigApi, RevisionEntry, SettingDeclaration, TableDeclaration } from "./api.ts"
 import { changeSettings, revisionNamed } from "./changeSettings.ts"
 import { readOnlyBecause } from "./draftChange.ts"
 import { maxRevisions } from "./stored/Revisions.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof ConfigApi> = (node) => {
+type Needs = Parts<
+  | "auditLog"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "isClosing"
+  | "nodeSettings"
+  | "requestLimits"
+  | "services"
+  | "settingsPeers"
+>
+
+export const handlers: Handlers<typeof ConfigApi, Needs> = (node) => {
   const { nodeSettings } = node
   const { revisions } = nodeSettings
   return {
@@ -46,7 +59,7 @@ export const handlers: Handlers<typeof ConfigApi> = (node) => {
   }
 }
 
-const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
+const configOf = (node: Needs): Omit<Config, "nodes"> => {
   const { inForce: { base, loaded }, revisions: { latest } } = node.nodeSettings
   const reason = readOnlyBecause(node) ?? notWritableBecause(node)
   return {
@@ -63,7 +76,7 @@ const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
   }
 }
 
-const historyOf = ({ nodeSettings: { revisions } }: ManagedNode): ReadonlyArray<RevisionEntry> => {
+const historyOf = ({ nodeSettings: { revisions } }: Parts<"nodeSettings">): ReadonlyArray<RevisionEntry> => {
   const { all, latest, lost } = revisions
   return all.filter((one, index) => index < maxRevisions || lost.includes(one)).map((one) => ({
     revision: one.number,

@@ -14,6 +14,7 @@ import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } f
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
 import type { ResourceLists } from "../Resource.ts"
+import { tenantEndpoints } from "./tenantEndpoints.ts"
 
 /** Sends the requests of the call that runs. */
 const Transport = Context.Reference<HttpClient.HttpClient>("emqttd/ctl/Transport", {
@@ -64,7 +65,7 @@ const refuseDotNames = (api: ApiClient): ApiClient => {
 /** On its socket, a node of an earlier release would ignore `tenant`, and act on what the operator has. */
 const requireTenants = (api: ApiClient): ApiClient => {
   const probe = Effect.catchIf(
-    Effect.suspend(() => api.tenants.list({ query: { limit: 0 } })),
+    Effect.suspend(() => tenantEndpoints(api).list({ query: { limit: 0 } })),
     (error) => error instanceof HttpClientError.HttpClientError && error.response?.status === 404,
     () => new Invalid({ message: "the release of the running node has no tenants" })
   )

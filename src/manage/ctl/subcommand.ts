@@ -9,6 +9,7 @@ import { aligned, plain } from "../../base/terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
 import type { Command } from "effect/cli"
 import { placed, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
+import { tenantEndpoints } from "./tenantEndpoints.ts"
 
 /** The help of `emqttd ctl` lists the subcommands by task, in this order. */
 export const helpGroups = [
@@ -48,7 +49,7 @@ export const ask = <A, E>(call: ApiCall<A, E>) => Effect.flatMap(nodeClient, (no
 
 /** A node of an earlier release would ignore the tenant, and make the change for the operator. */
 export const requireTenant = (name: string | undefined) =>
-  name === undefined ? Effect.void : Effect.asVoid(ask((api) => api.tenants.show({ params: { name } })))
+  name === undefined ? Effect.void : Effect.asVoid(ask((api) => tenantEndpoints(api).show({ params: { name } })))
 
 /** Prints the response itself with --json, and else its lines. */
 export const print = Effect.fnUntraced(function* <A>(response: A, linesOf: (response: A) => ReadonlyArray<string>) {

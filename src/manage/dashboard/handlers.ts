@@ -3,7 +3,10 @@ import { Effect } from "effect"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import type { DashboardApi } from "./api.ts"
 import { makeLoginLink } from "./makeLoginLink.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof DashboardApi> = (node) => ({
+type Needs = Parts<"auditLog" | "currentSettings" | "httpAddresses" | "loginLinks" | "services">
+
+export const handlers: Handlers<typeof DashboardApi, Needs> = (node) => ({
   link: () => Effect.tap(makeLoginLink(node), logChange(node, "login link made"))
 })

@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { linkMinutes } from "../../access/keys/LoginLinks.ts"
 import { refuse, type Refused } from "../errors.ts"
 import { localUrl } from "../server/localUrl.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { LoginLink } from "./api.ts"
 
 export const makeLoginLink = Effect.fnUntraced(

@@ -9,11 +9,11 @@ import { asRefused, Invalid, refuse } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
 import { ownScope, type Scope, scopeOf } from "../Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
 
-export const handlers: Handlers<typeof DelayedApi> = (node) => {
+export const handlers: Handlers<typeof DelayedApi, Parts<"auditLog" | "builtIn" | "services">> = (node) => {
   const { delayed } = node.services
   const find = Effect.fnUntraced(function* (id: string) {
     const [scope, found] = [yield* ownScope, delayed.get(id)]
@@ -78,7 +78,7 @@ const matcherOf = (scope: Scope, { filter, publisher, user_name }: DelayedFilter
 const cost = { look: 1, cancel: 8 }
 
 /** Returns the number of cancelled messages. */
-function* cancelling({ services: { delayed } }: ManagedNode, matches: Matcher): Work<number> {
+function* cancelling({ services: { delayed } }: Parts<"services">, matches: Matcher): Work<number> {
   let cancelled = 0
   for (const one of atMost(delayed.size, delayed.values())) {
     const isCancelled = matches(one) && delayed.cancel(one)
@@ -88,9 +88,9 @@ function* cancelling({ services: { delayed } }: ManagedNode, matches: Matcher): 
   return cancelled
 }
 
-const systemTime = ({ services }: ManagedNode, at: number): number => services.scheduler.clock.toSystemTime(at)
+const systemTime = ({ services }: Parts<"services">, at: number): number => services.scheduler.clock.toSystemTime(at)
 
-const rowOf = (node: ManagedNode, scope: Scope, message: DelayedMessage): ListedDelayed => ({
+const rowOf = (node: Parts<"services">, scope: Scope, message: DelayedMessage): ListedDelayed => ({
   id: message.id,
   topic: scope.shownTopic(message.topic),
   qos: message.qos,

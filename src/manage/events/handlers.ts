@@ -6,11 +6,13 @@ import { describeEvent } from "../../metrics/describeEvent.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { ClientEvent, EventsApi } from "./api.ts"
 import { KnownDevices } from "../clients/KnownDevices.ts"
 
-export const handlers: Handlers<typeof EventsApi> = (node) => ({
+type Needs = Parts<"builtIn" | "extensions" | "recorders" | "services">
+
+export const handlers: Handlers<typeof EventsApi, Needs> = (node) => ({
   ofClient: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const scope = yield* scopeOf(node, query)
     const id = scope.idOf(clientId)
@@ -23,8 +25,11 @@ export const handlers: Handlers<typeof EventsApi> = (node) => ({
 })
 
 /** The client may be offline, or the broker may have refused it. */
-export const clientEvents = (node: ManagedNode, scope: Scope, id: string): ReadonlyArray<ClientEvent> =>
-  rowsOf(node, scope, node.services.log.history.ofClient(id))
+export const clientEvents = (
+  node: Parts<"builtIn" | "services">,
+  scope: Scope,
+  id: string
+): ReadonlyArray<ClientEvent> => rowsOf(node, scope, node.services.log.history.ofClient(id))
 
 interface Listed extends Omit<RecordedEvent, "isKept"> {
   readonly clientId?: string
@@ -34,7 +39,10 @@ const keyOf = ({ by, cause, event, reason, userName }: EventInfo, clientId = "")
   JSON.stringify([event, reason, cause, by, userName, clientId])
 
 /** Returns the events of connections that had no client id yet, and all refusals that the overview counts. */
-export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray<ClientEvent> => {
+export const addressEvents = (
+  node: Parts<"builtIn" | "recorders" | "services">,
+  address: string
+): ReadonlyArray<ClientEvent> => {
   const refusals = new Map<string, Listed>()
   for (const { address: known, at, clientId, info } of node.recorders.troubles.refused.all) {
     if (known !== address) continue
@@ -58,7 +66,7 @@ const forTenant = (scope: Scope, { by, topic, ...info }: EventInfo): EventInfo =
 })
 
 const rowsOf = (
-  { builtIn, services: { scheduler: { clock } } }: ManagedNode,
+  { builtIn, services: { scheduler: { clock } } }: Parts<"builtIn" | "services">,
   scope: Scope,
   events: ReadonlyArray<Listed>
 ) =>

@@ -1,6 +1,6 @@
 // An extension is a part of a feature that runs in the broker: a scoped layer, and the condition under which its code
 // is loaded. The layer is built once. It asks for parts with `parts`, and joins in later events with `addHooks`.
-import type { CoreParts, ManagedNode, PartName, RestoredParts } from "../server/ManagedNode.ts"
+import type { CoreParts, NodeParts, PartName, RestoredParts } from "../server/NodeParts.ts"
 import { Context, Data, Effect, Layer } from "effect"
 import { type Part, parts } from "./parts.ts"
 import type { HandOvers, NodeState, Receivers } from "../../store/StoredState.ts"
@@ -23,9 +23,9 @@ export interface PartsOfPhase {
   /** Messages can flow, and no client can connect yet. Extensions of earlier phases get their settings now too. */
   readonly joined: RestoredParts
   /** Clients can connect, and the checks for alerts have not run yet. */
-  readonly listening: ManagedNode
+  readonly listening: NodeParts
   /** The alerts are up to date, and the API is about to open. */
-  readonly ready: ManagedNode
+  readonly ready: NodeParts
 }
 
 export type Phase = keyof PartsOfPhase

@@ -1,7 +1,7 @@
 // The extensions of one node. The start enters one phase after the other, and all later events loop over `hooks`.
 // Within a phase and within an event, the extensions follow the order of their list.
 import type { Extension, Hooks, PartsOfPhase, Phase } from "./Extension.ts"
-import type { CoreParts } from "../server/ManagedNode.ts"
+import type { CoreParts } from "../server/NodeParts.ts"
 import { reloadFailed } from "../config/alerts.ts"
 import { Context, Effect, Scope } from "effect"
 import { LazyExtension, type Surroundings } from "./LazyExtension.ts"
@@ -122,7 +122,7 @@ const configure = (extension: LazyExtension, { live, services: { log } }: CorePa
   )
 }
 
-declare module "../server/ManagedNode.ts" {
+declare module "../server/NodeParts.ts" {
   interface CoreParts {
     readonly extensions: Extensions
   }

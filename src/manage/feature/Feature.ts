@@ -33,7 +33,7 @@ export interface Feature {
   readonly extensions?: ReadonlyArray<Extension>
 }
 
-declare module "../server/ManagedNode.ts" {
+declare module "../server/NodeParts.ts" {
   interface CoreParts {
     readonly features: ReadonlyArray<Feature>
   }

@@ -14,7 +14,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { Context, Effect, Fiber, Layer, Scope, Semaphore } from "effect"
 import type { Part } from "./parts.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
-import type { PartName } from "../server/ManagedNode.ts"
+import type { PartName } from "../server/NodeParts.ts"
 
 export interface Surroundings {
   readonly node: PartsOfPhase[Phase]

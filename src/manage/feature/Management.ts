@@ -3,7 +3,7 @@ import type { Resource } from "../Resource.ts"
 import type { CommandHost, Commands } from "./Commands.ts"
 import type { LazySitePart } from "../web/LazySitePart.ts"
 import type { Effect } from "effect"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { NodeParts } from "../server/NodeParts.ts"
 import type { Settings } from "../../config/Settings.ts"
 
 /** A feature adds a field for what its pages need at once: the form of each type of its tables. */
@@ -18,5 +18,5 @@ export interface Management {
   /** The messages of the log lines whose `reason` may quote a payload. Not all viewers may read that. */
   readonly linesWithPayloads?: ReadonlyArray<string>
   /** Returns why an uploaded file must not be deleted. */
-  readonly whyFileStays?: (node: ManagedNode, file: string) => Effect.Effect<string | undefined>
+  readonly whyFileStays?: (node: NodeParts, file: string) => Effect.Effect<string | undefined>
 }

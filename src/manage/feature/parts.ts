@@ -1,6 +1,6 @@
 // Makes each part of a node a service of Effect. So the type of a layer lists the parts that it needs, and the
 // compiler checks that they exist in its phase.
-import type { PartName, Parts } from "../server/ManagedNode.ts"
+import type { PartName, Parts } from "../server/NodeParts.ts"
 import { Context, Effect } from "effect"
 
 /** The identifier of the service for each of these parts. */

@@ -15,10 +15,10 @@ import { ascending } from "../../base/std/collections.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { commitChange, type Handlers, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type NodeParts, type Parts, runInSlices } from "../server/NodeParts.ts"
 import type { FilesApi, ListedFile } from "./api.ts"
 
-export const handlers: Handlers<typeof FilesApi> = (node) => {
+export const handlers: Handlers<typeof FilesApi, NodeParts> = (node) => {
   const { uploads } = node.builtIn
   const find = (name: string) => orNotFound(uploads.find(name), `there is no upload ${name}`)
   return {
@@ -81,7 +81,7 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
 }
 
 /** A stored key counts even if this node does not apply it now. Other nodes may, and nobody could get a key back. */
-const usersIn = ({ builtIn, currentSettings, nodeSettings }: ManagedNode) => {
+const usersIn = ({ builtIn, currentSettings, nodeSettings }: Parts<"builtIn" | "currentSettings" | "nodeSettings">) => {
   const inForce = [...builtIn.uploads.namedIn(currentSettings)]
   const [all, { acme }] = [builtIn.uploads.all(), currentSettings]
   const served = servedCertificate(all, currentSettings, Date.now())

@@ -7,9 +7,9 @@ import { checks as ofNode } from "../node/checks.ts"
 import { checks as ofSessions } from "../sessions/checks.ts"
 import { checks as ofStore } from "../store/checks.ts"
 import type { AlertCheck } from "./AlertCheck.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { NodeParts } from "../server/NodeParts.ts"
 
-export const alertChecks = (): ReadonlyArray<AlertCheck<ManagedNode>> => [
+export const alertChecks = (): ReadonlyArray<AlertCheck<NodeParts>> => [
   ...ofStore,
   ...ofNode,
   ...ofClients, // The next checks read its result.

@@ -4,7 +4,7 @@ import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { type AlertRow, othersInRow } from "../../metrics/AlertRow.ts"
 import { type Alert, otherSubjects, thisNode } from "../../metrics/Alerts.ts"
 import type { Scope } from "../Scope.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { isInForce, silenceKind, silenceName } from "./Silence.ts"
 import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 

@@ -3,7 +3,7 @@
 // Invariant: the start and the end of one alert alternate, and a silence holds back only a start.
 import type { AlertRow } from "../../metrics/AlertRow.ts"
 import type { Alert } from "../../metrics/Alerts.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { alertRow } from "./alertRows.ts"
 
 /** Returns the function for each round. The alerts of an earlier run or of another member were announced there. */

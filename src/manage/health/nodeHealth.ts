@@ -1,7 +1,7 @@
 // The health of this node, as its active alerts show it: for /status, systemd and the metrics.
 import { severities, type Severity } from "../../metrics/AlertKind.ts"
 import { type AlertRow, healthOf, type HealthState } from "../../metrics/AlertRow.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { activeRows } from "./alertRows.ts"
 
 export interface AlertHealth {

@@ -13,8 +13,20 @@ import { localUrl } from "../server/localUrl.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import { withinShare } from "../server/withinShare.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof KeysApi> = (node) => {
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "httpAddresses"
+  | "requestLimits"
+  | "services"
+>
+
+export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
   const { keys } = node.builtIn
   const shared = { noun: "keys", records: keys, tenantOf: ({ tenant }: ApiKey) => tenant, limits: keyLimits }
   const remove = Effect.fnUntraced(function* (given: string) {

@@ -4,7 +4,7 @@ import { addressLimit, limitReached } from "../../broker/listener/alerts.ts"
 import { isLimitOfAddress } from "../../broker/listener/Overload.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
 export const checks: ReadonlyArray<AlertCheck<Parts<"overload" | "services">>> = [{
   kinds: [limitReached, addressLimit],

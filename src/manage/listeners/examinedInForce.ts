@@ -1,6 +1,6 @@
 // What a node knows about the TLS set-ups of its open ports.
 import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
 /** The open listeners for MQTT and HTTP. */
 export const listenersExamined = (

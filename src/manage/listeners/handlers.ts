@@ -4,8 +4,9 @@ import { asRefused, refuse } from "../errors.ts"
 import { listListeners } from "../node/nodeStatus.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { ListenersApi } from "./api.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof ListenersApi> = (node) => {
+export const handlers: Handlers<typeof ListenersApi, Parts<"auditLog" | "listeners" | "services">> = (node) => {
   const change = Effect.fnUntraced(function* (name: string, action: "start" | "stop") {
     yield* orNotFound(node.listeners.list().find((one) => one.name === name), `there is no listener ${name}`)
     const isChanged = yield* Effect.mapError(node.listeners[action](name), asRefused)

@@ -6,15 +6,17 @@ import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
 import { BodyError, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
 import type { MessagesApi, PublishedMessage } from "./api.ts"
 import { eventStream } from "./eventStream.ts"
 import { openStream } from "./openStream.ts"
 import { maxPublishList, type MessageError, type PublishedResult, publishMessages } from "./publishMessages.ts"
 import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof MessagesApi> = (node) => {
+type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services" | "streams">
+
+export const handlers: Handlers<typeof MessagesApi, Needs> = (node) => {
   const handlerOf = (respond: typeof publishRequest) => ({
     raw: Effect.fnUntraced(function* () {
       const principal = yield* CurrentPrincipal
@@ -26,7 +28,7 @@ export const handlers: Handlers<typeof MessagesApi> = (node) => {
   return { publish: handlerOf(publishRequest), receive: handlerOf(streamRequest) }
 }
 
-const streamRequest = async (node: ManagedNode, request: Request, principal: Principal): Promise<Response> => {
+const streamRequest = async (node: Needs, request: Request, principal: Principal): Promise<Response> => {
   const { searchParams } = new URL(request.url)
   const filters = searchParams.getAll("topic")
   if (filters.length === 0) {
@@ -38,7 +40,7 @@ const streamRequest = async (node: ManagedNode, request: Request, principal: Pri
   return eventStream(opened, (request.headers.get("accept") ?? "").includes("application/x-ndjson"), request.signal)
 }
 
-export const publishRequest = async (node: ManagedNode, request: Request, principal: Principal): Promise<Response> => {
+export const publishRequest = async (node: Needs, request: Request, principal: Principal): Promise<Response> => {
   const body = await readJsonBody(request, deepestMessages)
   if (body instanceof BodyError) {
     return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: body.message })

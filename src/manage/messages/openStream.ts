@@ -22,10 +22,12 @@ import { validateSubscription } from "../../broker/session/subscriptions/subscri
 import { subscriptionCost } from "../../broker/session/subscriptions/Subscriptions.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import type { Principal } from "../Principal.ts"
-import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { MessageStream } from "./MessageStream.ts"
 import { type MessageError, mountOf, settingsFor } from "./publishMessages.ts"
 import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
+
+type NodeNeeds = Parts<"builtIn" | "listeners" | "requestLimits" | "services" | "streams">
 
 type Needs = Parts<"builtIn" | "listeners" | "services" | "streams">
 
@@ -55,7 +57,7 @@ const refused = (reasonCode: number, message: string): { readonly error: Message
 
 /** With `retained`, the retained messages come first. */
 export const openStream = async (
-  node: ManagedNode,
+  node: NodeNeeds,
   request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
   principal: Principal
 ): Promise<StreamReader | { readonly error: MessageError }> => {

@@ -20,11 +20,13 @@ import { listenerMount, type Mount, mountedMessage, tenantMount } from "../../br
 import { sumOf } from "../../base/std/collections.ts"
 import { isOutOfCluster, leavingReason } from "../cluster/ClusteredNode.ts"
 import type { Principal } from "../Principal.ts"
-import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 import type { Excess } from "./PrincipalRates.ts"
 import type { RequestLimits } from "../server/RequestLimits.ts"
 import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
+
+type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services">
 
 /** The reason why a message was not published. `message` is written for people. */
 export interface MessageError {
@@ -50,7 +52,7 @@ type Outcome = { readonly results: ReadonlyArray<PublishedResult> } | {
  * received all acknowledgements. If one of them is not valid, none is published, and `index` says which one it is.
  */
 export const publishMessages = (
-  node: ManagedNode,
+  node: Needs,
   messages: ReadonlyArray<RequestedMessage>,
   principal: Principal
 ): Promise<Outcome> =>
@@ -101,7 +103,7 @@ class Publishing implements Task {
   private published = 0
   private waiting: number
 
-  constructor(node: ManagedNode, request: PublishRequest) {
+  constructor(node: Parts<"builtIn" | "requestLimits" | "services">, request: PublishRequest) {
     const { principal, requested, settings } = this.request = request
     this.parts = { services: node.services, ...node.requestLimits.publishers }
     this.origin = originOf(principal.subject, sessionIdOfPrincipal(principal))

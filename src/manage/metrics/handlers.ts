@@ -2,7 +2,8 @@
 import { Effect } from "effect"
 import type { Handlers } from "../server/Handlers.ts"
 import type { MetricsApi } from "./api.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof MetricsApi> = (node) => ({
+export const handlers: Handlers<typeof MetricsApi, Parts<"recorders">> = (node) => ({
   metrics: () => Effect.promise(node.recorders.metrics.read)
 })

@@ -13,7 +13,7 @@ import { usedMemory } from "../../base/platform/usedMemory.ts"
 import { watermarkShare } from "../../broker/session/memoryGuard.ts"
 import { activeRows } from "../health/alertRows.ts"
 import { expiriesOf } from "../listeners/examinedInForce.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { ProcessMetrics } from "./api.ts"
 
 type Needs = Parts<

@@ -1,7 +1,7 @@
 // Finds the alerts about the parts of the node, and about its clock.
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { clockNotSet, clockStepped, partDown } from "./alerts.ts"
 
 const dayMillis = 86_400_000

@@ -3,13 +3,30 @@ import { Effect } from "effect"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { withinLimit } from "../pages.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
-import { nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { NodeApi } from "./api.ts"
 import { nodeStatus } from "./nodeStatus.ts"
 
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "engine"
+  | "isClosing"
+  | "listeners"
+  | "losses"
+  | "monitor"
+  | "overload"
+  | "program"
+  | "recorders"
+  | "services"
+  | "sessions"
+  | "tree"
+>
+
 const defaultTreeLimit = 10
 
-export const handlers: Handlers<typeof NodeApi> = (node) => ({
+export const handlers: Handlers<typeof NodeApi, Needs> = (node) => ({
   status: () => Effect.map(noticeDisplacedFiles(node.engine, node.services.journal), () => nodeStatus(node)),
   tree: ({ query }) => Effect.succeed(node.tree(withinLimit(query.limit, defaultTreeLimit))),
   counters: () => Effect.succeed({ ...node.services.counters.snapshot() }),

@@ -5,7 +5,7 @@ import { runtimeName } from "../../base/platform/runtimeName.ts"
 import { lockReason } from "../../store/Losses.ts"
 import { alertHealth } from "../health/nodeHealth.ts"
 import type { ListenerStatus } from "../listeners/api.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { Status } from "./api.ts"
 import { partsDown } from "./checks.ts"
 

@@ -6,7 +6,7 @@ import type { Alert, Finding } from "../../metrics/Alerts.ts"
 import { alertRow } from "../health/alertRows.ts"
 import { reconnectingClients, refusedAddresses } from "../clients/checks.ts"
 import { wholeBroker } from "../Scope.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { Concern } from "./api.ts"
 import { type ConcernOfAlert, withDropsSummed } from "./dropConcerns.ts"
 

@@ -4,8 +4,11 @@ import { HttpServerResponse } from "effect/http"
 import type { Handlers } from "../server/Handlers.ts"
 import type { CurvesResponse, OverviewApi } from "./api.ts"
 import { concernsOf } from "./concernsOf.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof OverviewApi> = (node) => ({
+type Needs = Parts<"builtIn" | "monitor" | "recorders" | "services">
+
+export const handlers: Handlers<typeof OverviewApi, Needs> = (node) => ({
   load: () => Effect.succeed(node.recorders.load.current),
   // These two responses bypass the schema, which would check thousands of numbers.
   history: () => Effect.succeed(HttpServerResponse.jsonUnsafe(node.recorders.load.history)),

@@ -1,5 +1,5 @@
 // Reads the figures for the curves of a node. Each is a number that some part keeps, so clients cost no time.
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { NodeFigures } from "./LoadRecorder.ts"
 import type { Sample } from "./Curves.ts"
 

@@ -8,19 +8,19 @@ import { sessionResources } from "../../broker/session/SessionTallies.ts"
 import { increment } from "../../base/std/collections.ts"
 import { withinLimit } from "../pages.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Amount, amountNames, noAmounts } from "./amounts.ts"
 import { maxQueueOwners, type Owners, type OwnersApi, type QueueOwners } from "./api.ts"
 
-export const handlers: Handlers<typeof OwnersApi> = (node) => ({
+export const handlers: Handlers<typeof OwnersApi, Parts<"services" | "sessions">> = (node) => ({
   list: ({ query: { limit, owner, sort = "sessions" } }) =>
     runInSlices(node, () => largestOwners(node, sort, withinLimit(limit), owner)),
   queued: () => runInSlices(node, () => largestQueueOwners(node))
 })
 
 /** The overview repeats this request, so it reads only the ledger and no session. */
-function* largestQueueOwners({ services: { ledger } }: ManagedNode): Work<QueueOwners> {
+function* largestQueueOwners({ services: { ledger } }: Parts<"services">): Work<QueueOwners> {
   const { byOwner } = ledger.held.queued_bytes
   const { rows } = yield* makePage({ limit: maxQueueOwners }, {
     entries: atMost(byOwner.size, byOwner),
@@ -43,7 +43,12 @@ function* largestQueueOwners({ services: { ledger } }: ManagedNode): Work<QueueO
 const costOfEntry = 2
 
 /** The first pass keeps one number for each owner. The second one fills the rows of the largest. */
-function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: string | undefined): Work<Owners> {
+function* largestOwners(
+  node: Parts<"services" | "sessions">,
+  sort: Amount,
+  limit: number,
+  only: string | undefined
+): Work<Owners> {
   const memory = memoryByOwner(node.services)
   const sizes = new Map<Owner, number>()
   yield* eachAmount(node, memory, (owner, name, amount) => {
@@ -69,7 +74,7 @@ function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: st
 }
 
 function* eachAmount(
-  { services: { ledger, tallies }, sessions }: ManagedNode,
+  { services: { ledger, tallies }, sessions }: Parts<"services" | "sessions">,
   memory: ReadonlyMap<Owner, number>,
   visit: (owner: Owner, name: Amount, amount: number) => void
 ): Work<void> {

@@ -17,7 +17,7 @@ import { propertyFields, shownPayload } from "../messages/messageFields.ts"
 import { Author } from "../Principal.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { awaitDisk, changedNothing, type Handlers, logRequest } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { QueueDeletionQuery, QueuedMessage, QueueQuery, QueuesApi } from "./api.ts"
 import {
@@ -31,6 +31,8 @@ import {
   startAgain,
   walkQueue
 } from "./walkQueue.ts"
+
+type Needs = Parts<"auditLog" | "builtIn" | "services" | "sessions">
 
 const defaultLimit = 100
 /** A page ends with the message that reaches this size. */
@@ -48,7 +50,7 @@ interface NamedQueue extends Queue {
 /** The audit entries of deletions that a further request may continue. */
 type Deletions = BoundedMap<string, { readonly key: string; readonly messages: number }>
 
-export const handlers: Handlers<typeof QueuesApi> = (node) => {
+export const handlers: Handlers<typeof QueuesApi, Needs> = (node) => {
   const deletions: Deletions = new BoundedMap(100)
   const ofSession = (clientId: string, query: QueueQuery) =>
     Effect.map(scopeOf(node, query), (scope) => sessionQueue(node, scope, scope.idOf(clientId)))
@@ -65,7 +67,7 @@ export const handlers: Handlers<typeof QueuesApi> = (node) => {
   }
 }
 
-const sessionQueue = (node: ManagedNode, scope: Scope, clientId: string): NamedQueue => ({
+const sessionQueue = (node: Parts<"sessions">, scope: Scope, clientId: string): NamedQueue => ({
   fields: { client_id: clientId },
   scope,
   isWhole: true,
@@ -89,7 +91,7 @@ const sessionQueue = (node: ManagedNode, scope: Scope, clientId: string): NamedQ
   })
 })
 
-const groupQueue = (node: ManagedNode, scope: Scope, group: string): Effect.Effect<NamedQueue, NotFound> => {
+const groupQueue = (node: Parts<"services">, scope: Scope, group: string): Effect.Effect<NamedQueue, NotFound> => {
   const key = groupKeyOf(scope.filter(group))
   if (key === undefined) {
     return new NotFound({ message: `${JSON.stringify(group)} is not a shared group such as $share/workers/jobs` })
@@ -110,7 +112,7 @@ const matching = (scope: Scope, filter: string | undefined): Effect.Effect<(one:
     : new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` })
 
 /** Null if this node has reached the end of its part. */
-const cursorOf = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, after: string | undefined) {
+const cursorOf = Effect.fnUntraced(function* (node: Parts<"services">, queue: NamedQueue, after: string | undefined) {
   const cursor = after === undefined ? start : yield* readCursor(node, after)
   return cursor === null && queue.isWhole ? yield* startAgain() : cursor
 })
@@ -118,7 +120,7 @@ const cursorOf = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQue
 const sizeOf = (queue: Queue) =>
   queue.inTurn((subQueues) => sumOf(subQueues, ({ inflight, queuedMessages }) => queuedMessages + inflight.size))
 
-const show = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, query: QueueQuery) {
+const show = Effect.fnUntraced(function* (node: Parts<"services">, queue: NamedQueue, query: QueueQuery) {
   const { after, filter, limit = defaultLimit } = query
   const isMatch = yield* matching(queue.scope, filter)
   const total = yield* sizeOf(queue)
@@ -141,7 +143,7 @@ const show = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, 
 
 /** All requests of a deletion share one audit entry. Each updates it, so one that ends halfway is audited too. */
 const remove = Effect.fnUntraced(
-  function* (node: ManagedNode, queue: NamedQueue, query: QueueDeletionQuery, deletions: Deletions) {
+  function* (node: Parts<"auditLog" | "services">, queue: NamedQueue, query: QueueDeletionQuery, deletions: Deletions) {
     const { after, all, dry_run, filter, id } = query
     if ([all, filter, id].filter((one) => one !== undefined).length !== 1) {
       return yield* new Invalid({ message: "expected exactly one of id, filter and all=true" })
@@ -191,7 +193,12 @@ const remove = Effect.fnUntraced(
   }
 )
 
-const rowOf = ({ services }: ManagedNode, scope: Scope, subQueue: Outgoing, one: WaitingMessage): QueuedMessage => {
+const rowOf = (
+  { services }: Parts<"services">,
+  scope: Scope,
+  subQueue: Outgoing,
+  one: WaitingMessage
+): QueuedMessage => {
   const { expiresAt, payload, payloadLength, properties, publisher, receivedAt, topic } = one.message
   const { toSystemTime } = services.scheduler.clock
   return {

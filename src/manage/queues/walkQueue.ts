@@ -9,7 +9,7 @@ import { type Position, type WaitingMessage, waitingMessages } from "../../broke
 import { type DeliveryPage, hasMore } from "../../store/Engine.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 
 const walkMillis = 700
 const readSeconds = 5

@@ -4,7 +4,7 @@ import { sessionIdOf, tenantOfSession } from "../../config/sessionIds.ts"
 import { isTenantKey, type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
 import { messageOwner, tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"builtIn" | "currentSettings">
 

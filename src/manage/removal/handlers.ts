@@ -12,12 +12,26 @@ import { refuse } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { Scope } from "../Scope.ts"
 import { auditInBulk, commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { RemovalApi } from "./api.ts"
 import { type NamedChange, namingTenant, namingUser } from "./named.ts"
 import { removalProgress } from "./purge.ts"
 import { Sweep } from "./Sweep.ts"
 import { Target } from "./Target.ts"
+
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "extensions"
+  | "features"
+  | "requestLimits"
+  | "services"
+  | "sessions"
+  | "trafficWatch"
+>
 
 const waitMillis = 5_000
 const pollMillis = 50
@@ -25,7 +39,7 @@ const pollMillis = 50
 // oxlint-disable-next-line no-restricted-properties -- Other nodes compare a marker with their system clocks.
 const systemTime = () => Date.now()
 
-export const handlers: Handlers<typeof RemovalApi> = (node) => ({
+export const handlers: Handlers<typeof RemovalApi, Needs> = (node) => ({
   previewTenant: Effect.fnUntraced(function* ({ params: { name } }) {
     const key = yield* findTenant(node, name)
     return {
@@ -75,7 +89,7 @@ export const handlers: Handlers<typeof RemovalApi> = (node) => ({
 /** Each removal makes all nodes search their data. */
 const removalsPerMinute = 30
 
-const takeRemoval = (node: ManagedNode, tenant: TenantKey): boolean => {
+const takeRemoval = (node: Parts<"requestLimits" | "services">, tenant: TenantKey): boolean => {
   const [minute, { now }] = [node.requestLimits.removalMinute, node.services.scheduler]
   if (now >= minute.endsAt) Object.assign(minute, { endsAt: now + 60_000, removals: new Map() })
   increment(minute.removals, tenant)
@@ -86,11 +100,11 @@ const unconfirmed = Effect.suspend(() =>
   refuse("nothing was removed. Ask for the preview, and pass its value of confirm.")
 )
 
-const findTenant = ({ builtIn }: ManagedNode, name: string) =>
+const findTenant = ({ builtIn }: Parts<"builtIn">, name: string) =>
   orNotFound(builtIn.tenants.keyOf(name), `there is no tenant ${name}`)
 
 /** The user may be deleted already. The first level of its name then tells its tenant. */
-const findUser = Effect.fnUntraced(function* (node: ManagedNode, given: string) {
+const findUser = Effect.fnUntraced(function* (node: Parts<"auditLog" | "builtIn" | "services">, given: string) {
   const { tenants, users } = node.builtIn
   const { tenant: own } = yield* CurrentPrincipal
   const name = new Scope(own).qualified(given)
@@ -104,7 +118,7 @@ const findUser = Effect.fnUntraced(function* (node: ManagedNode, given: string) 
   return { name, tenant, changes: yield* namingUser(node, name, tenant, own === undefined) }
 })
 
-const count = Effect.fnUntraced(function* (node: ManagedNode, target: Target, changes: ReadonlyArray<NamedChange>) {
+const count = Effect.fnUntraced(function* (node: Needs, target: Target, changes: ReadonlyArray<NamedChange>) {
   // Only a deletion waits for the store.
   const counts = yield* Effect.orDie(new Sweep(node, target, "count").run)
   for (const { item } of changes) increment(counts, item)
@@ -112,7 +126,7 @@ const count = Effect.fnUntraced(function* (node: ManagedNode, target: Target, ch
 })
 
 const commit = (
-  node: ManagedNode,
+  node: Parts<"auditLog" | "services">,
   changes: ReadonlyArray<NamedChange>,
   message: string,
   fields: Record<string, string>
@@ -123,7 +137,7 @@ const commit = (
 }
 
 /** Returns the nodes that have not finished in time. */
-const awaitNodes = Effect.fnUntraced(function* (node: ManagedNode) {
+const awaitNodes = Effect.fnUntraced(function* (node: Parts<"clusteredNode" | "services">) {
   const { clusteredNode, services: { removals } } = node
   const peers = new Set([...clusteredNode?.otherNodes.workers ?? [], ...clusteredNode?.otherNodes.members() ?? []])
   const pending = new Map<string, Missing>(

@@ -9,7 +9,7 @@ import { logRule } from "../accessRules/handlers.ts"
 import { silenceKind } from "../health/Silence.ts"
 import { Author } from "../Principal.ts"
 import { logChange } from "../server/Handlers.ts"
-import { type ManagedNode, type Parts, selectInSlices } from "../server/ManagedNode.ts"
+import { type Parts, selectInSlices } from "../server/NodeParts.ts"
 import { atMost } from "../server/pageResponse.ts"
 import type { Item } from "./items.ts"
 import { tenantIn } from "./recordsOfTenants.ts"
@@ -32,7 +32,10 @@ const userNamesIn = (who: Who): ReadonlyArray<string> =>
     ? [who.commonName]
     : []
 
-const ruleChanges = (node: ManagedNode, own: Omit<Parameters<typeof ownRules>[1], "clientId">) => {
+const ruleChanges = (
+  node: Parts<"auditLog" | "builtIn" | "services">,
+  own: Omit<Parameters<typeof ownRules>[1], "clientId">
+) => {
   const { rules } = node.builtIn
   // No client id has U+0000.
   return ownRules(rules.list, { ...own, clientId: "\0" }).map(({ number, rest }): NamedChange => ({
@@ -61,32 +64,39 @@ const banChanges = Effect.fnUntraced(function* (node: Parts<"services">, isOwn: 
   }))
 })
 
-export const namingTenant = Effect.fnUntraced(function* (node: ManagedNode, key: TenantKey) {
-  const { records, rules, users } = node.builtIn
-  const name = tenantNameOf(key)
-  // The operator may have a user with such a name.
-  const isOwn = (userName: string) =>
-    userName.startsWith(qualifiedUserName(name, "")) && (users.find(userName) ?? { tenant: key }).tenant !== undefined
-  const silences = records.of(silenceKind)
-  const isSilenced = (subject: string) => subject === `tenant ${name}` || subject.endsWith(` (tenant ${name})`)
-  const bans = yield* banChanges(node, isOwn)
-  return [
-    ...bans,
-    ...ruleChanges(node, {
-      names: rules.list.flatMap(({ rule }) => userNamesIn(rule.who)).filter(isOwn),
-      tenants: [name],
-      isLockedOut: true
-    }),
-    ...[...silences.all()].filter(({ subject }) => isSilenced(subject ?? "")).map((silence): NamedChange => ({
-      item: "silences",
-      apply: () => void silences.remove(silence.name)
-    }))
-  ]
-})
+export const namingTenant = Effect.fnUntraced(
+  function* (node: Parts<"auditLog" | "builtIn" | "services">, key: TenantKey) {
+    const { records, rules, users } = node.builtIn
+    const name = tenantNameOf(key)
+    // The operator may have a user with such a name.
+    const isOwn = (userName: string) =>
+      userName.startsWith(qualifiedUserName(name, "")) && (users.find(userName) ?? { tenant: key }).tenant !== undefined
+    const silences = records.of(silenceKind)
+    const isSilenced = (subject: string) => subject === `tenant ${name}` || subject.endsWith(` (tenant ${name})`)
+    const bans = yield* banChanges(node, isOwn)
+    return [
+      ...bans,
+      ...ruleChanges(node, {
+        names: rules.list.flatMap(({ rule }) => userNamesIn(rule.who)).filter(isOwn),
+        tenants: [name],
+        isLockedOut: true
+      }),
+      ...[...silences.all()].filter(({ subject }) => isSilenced(subject ?? "")).map((silence): NamedChange => ({
+        item: "silences",
+        apply: () => void silences.remove(silence.name)
+      }))
+    ]
+  }
+)
 
 /** `hasOperatorRecords` adds the access rules and bans. */
 export const namingUser = Effect.fnUntraced(
-  function* (node: ManagedNode, name: string, tenant: TenantKey | undefined, hasOperatorRecords: boolean) {
+  function* (
+    node: Parts<"auditLog" | "builtIn" | "services">,
+    name: string,
+    tenant: TenantKey | undefined,
+    hasOperatorRecords: boolean
+  ) {
     const { builtIn: { clientCertificates, users }, services: { scheduler: { clock } } } = node
     const issued = yield* selectInSlices(
       node,

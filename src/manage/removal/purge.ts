@@ -10,7 +10,7 @@ import { defect } from "../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { backoffMillis } from "../../base/std/backoff.ts"
 import { storeTrouble } from "../../store/alerts.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<
   "builtIn" | "features" | "clusteredNode" | "currentSettings" | "extensions" | "services" | "sessions" | "trafficWatch"

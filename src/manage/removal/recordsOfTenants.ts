@@ -7,7 +7,7 @@ import { keyKind } from "../../access/keys/ApiKeys.ts"
 import { userKind } from "../../access/users/User.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { Item } from "./items.ts"
 
 interface RecordsOfTenants {

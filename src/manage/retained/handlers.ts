@@ -13,7 +13,7 @@ import { Invalid, refuse, Refused } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
 import { ownScope, type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import { changedNothing, changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { type Listing, makePage, pageResponse } from "../server/pageResponse.ts"
 import type { ListedRetained, RetainedApi, RetainedFilter, RetainedMessage, RetainedQuery } from "./api.ts"
 
@@ -22,7 +22,7 @@ const deletedAtOnce = 200
 /** Nodes of the tree in one step (otp/inSlices.ts), about 0.5 µs. */
 const nodesPerStep = 10
 
-export const handlers: Handlers<typeof RetainedApi> = (node) => ({
+export const handlers: Handlers<typeof RetainedApi, Parts<"auditLog" | "builtIn" | "services">> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
     const filter = scope.topic(yield* checkFilter(query.filter))
@@ -42,7 +42,7 @@ type Selection = RetainedFilter & { readonly publisher?: string; readonly scope?
 const noMessage = (topic: string): string => `topic ${topic} has no retained message`
 
 const listing = (
-  node: ManagedNode,
+  node: Parts<"services">,
   filter: string,
   query: RetainedQuery & { readonly scope: Scope }
 ): Listing<Message, ListedRetained> => ({
@@ -58,19 +58,23 @@ const listing = (
 })
 
 /** Returns the first topic that matches a valid filter. */
-export const firstRetainedTopic = (node: ManagedNode, filter: string): Effect.Effect<string | undefined> =>
+export const firstRetainedTopic = (node: Parts<"services">, filter: string): Effect.Effect<string | undefined> =>
   Effect.map(
     runInSlices(node, () => makePage({ limit: 1 }, listing(node, filter, { scope: wholeBroker }))),
     ({ rows }) => rows[0]?.topic
   )
 
-export const showRetained = (node: ManagedNode, topic: string, scope = wholeBroker): RetainedMessage | undefined => {
+export const showRetained = (
+  node: Parts<"services">,
+  topic: string,
+  scope = wholeBroker
+): RetainedMessage | undefined => {
   const message = node.services.retainer.get(topic)
   return message && { ...rowOf(node, scope, message), ...shownPayload(message.payload) }
 }
 
 /** Returns false if the topic has no retained message. */
-export const removeRetained = Effect.fnUntraced(function* (node: ManagedNode, topic: string) {
+export const removeRetained = Effect.fnUntraced(function* (node: Parts<"auditLog" | "services">, topic: string) {
   if (node.services.retainer.get(topic) === undefined) return false
   yield* publishEmpty(node, [topic])
   yield* logChange(node, "retained message deleted by the administrator", { topic })
@@ -79,7 +83,7 @@ export const removeRetained = Effect.fnUntraced(function* (node: ManagedNode, to
 
 /** Deletes nothing unless `confirm` is the number of messages that match, or "any". */
 export const removeAllRetained = Effect.fnUntraced(
-  function* (node: ManagedNode, query: Selection, confirm: number | "any" | undefined) {
+  function* (node: Parts<"auditLog" | "services">, query: Selection, confirm: number | "any" | undefined) {
     const { retainer } = node.services
     const filter = (query.scope ?? wholeBroker).topic(yield* checkFilter(query.filter))
     if (isSystemTopic(filter)) return yield* new Invalid({ message: "filter: the broker itself keeps $SYS topics" })
@@ -117,7 +121,7 @@ export const removeAllRetained = Effect.fnUntraced(
 )
 
 const rowOf = (
-  { services: { retainer, scheduler: { clock } } }: ManagedNode,
+  { services: { retainer, scheduler: { clock } } }: Parts<"services">,
   scope: Scope,
   message: Message
 ): ListedRetained => {
@@ -132,7 +136,7 @@ const rowOf = (
   }
 }
 
-const matching = ({ services: { scheduler } }: ManagedNode, filter: Selection) => {
+const matching = ({ services: { scheduler } }: Parts<"services">, filter: Selection) => {
   const { max_age_seconds = Infinity, max_bytes = Infinity, min_age_seconds = 0, min_bytes = 0, qos } = filter
   const now = scheduler.refresh()
   const { scope = wholeBroker } = filter
@@ -147,7 +151,7 @@ const matching = ({ services: { scheduler } }: ManagedNode, filter: Selection) =
 }
 
 /** Completes when the deletions are on disk. */
-const publishEmpty = ({ services }: ManagedNode, topics: ReadonlyArray<string>): Effect.Effect<void, Refused> =>
+const publishEmpty = ({ services }: Parts<"services">, topics: ReadonlyArray<string>): Effect.Effect<void, Refused> =>
   Effect.callback<void, Refused>((resume) => {
     const queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, topics.length)
     let waiting = topics.length

@@ -10,7 +10,7 @@ import { isInMinority } from "../cluster/ClusteredNode.ts"
 import { declarationOf, type ResourceApi } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 import { Author, CurrentPrincipal } from "../Principal.ts"
-import { type ManagedNode, type Parts, showsPayloads } from "./ManagedNode.ts"
+import { type Parts, showsPayloads } from "./NodeParts.ts"
 
 /** The scope ends when the response is sent. */
 type Services = CurrentPrincipal | HttpServerRequest.HttpServerRequest | Scope.Scope
@@ -20,7 +20,8 @@ export type Handler<E extends HttpApiEndpoint.Constraint> =
   | HttpApiEndpoint.Handler<E, never, Services>
   | { readonly raw: HttpApiEndpoint.HandlerRaw<E, never, Services> }
 
-export type Handlers<Api extends ResourceApi> = (node: ManagedNode) => {
+/** `Needs` are the `Parts` of the node that the handlers use. */
+export type Handlers<Api extends ResourceApi, Needs> = (node: Needs) => {
   readonly [Name in keyof Api["group"]["endpoints"]]: Handler<Api["group"]["endpoints"][Name]>
 }
 
@@ -35,12 +36,15 @@ export const changedOrNotFound = <E>(
 ): Effect.Effect<void, E | NotFound> =>
   Effect.flatMap(change, (isFound) => isFound ? Effect.void : new NotFound({ message }))
 
-export const maySeePayloads = (node: ManagedNode): Effect.Effect<boolean, never, CurrentPrincipal> =>
+export const maySeePayloads = (node: Parts<"currentSettings">): Effect.Effect<boolean, never, CurrentPrincipal> =>
   CurrentPrincipal.useSync(({ role }) => showsPayloads(node, role))
 
 /** For a request that changes nothing. The limit of equal lines does not apply. */
-export const logRequest = ({ services }: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
-  Author.useSync((by) => services.log.always("info", message, { ...fields, by }))
+export const logRequest = (
+  { services }: Parts<"services">,
+  message: string,
+  fields: LogFields = {}
+): Effect.Effect<void> => Author.useSync((by) => services.log.always("info", message, { ...fields, by }))
 
 /** The number of changes that the present request has made, by their message. */
 const ChangeCounts = Context.Reference<Map<string, number> | undefined>("emqttd/manage/ChangeCounts", {
@@ -60,7 +64,11 @@ export const changedNothing: Effect.Effect<void> = AuditDuty.useSync((duty) => v
  * The audit log is bounded, so only administrators get entries.
  */
 export const audited = Effect.fnUntraced(
-  function* <A, E, R>(node: ManagedNode, endpoint: HttpApiEndpoint.Top, handler: Effect.Effect<A, E, R>) {
+  function* <A, E, R>(
+    node: Parts<"auditLog" | "services">,
+    endpoint: HttpApiEndpoint.Top,
+    handler: Effect.Effect<A, E, R>
+  ) {
     const { summary, unaudited } = declarationOf(endpoint)
     const { role } = yield* CurrentPrincipal
     const { params } = yield* HttpRouter.RouteContext
@@ -73,7 +81,7 @@ export const audited = Effect.fnUntraced(
   }
 )
 
-export const auditChange = Effect.fnUntraced(function* (node: ManagedNode, message: string, fields: LogFields) {
+export const auditChange = Effect.fnUntraced(function* (node: Parts<"auditLog">, message: string, fields: LogFields) {
   const duty = yield* AuditDuty
   duty.isDue = false
   const counts = yield* ChangeCounts
@@ -85,7 +93,10 @@ export const auditChange = Effect.fnUntraced(function* (node: ManagedNode, messa
  * For a request that may make many changes, such as an import. The first ones of each kind get entries in the audit log,
  * and one entry counts the others. So the request cannot displace the former entries.
  */
-export const auditInBulk = <A, E, R>(node: ManagedNode, request: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+export const auditInBulk = <A, E, R>(
+  node: Parts<"auditLog">,
+  request: Effect.Effect<A, E, R>
+): Effect.Effect<A, E, R> =>
   Effect.suspend(() => {
     const counts = new Map<string, number>()
     const auditOthers = Effect.gen(function* () {
@@ -96,8 +107,11 @@ export const auditInBulk = <A, E, R>(node: ManagedNode, request: Effect.Effect<A
     return Effect.ensuring(Effect.provideService(request, ChangeCounts, counts), auditOthers)
   })
 
-export const logChange = (node: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
-  Effect.andThen(logRequest(node, message, fields), auditChange(node, message, fields))
+export const logChange = (
+  node: Parts<"auditLog" | "services">,
+  message: string,
+  fields: LogFields = {}
+): Effect.Effect<void> => Effect.andThen(logRequest(node, message, fields), auditChange(node, message, fields))
 
 /** If this fails, the change is still in force, but a crash now would lose it. The administrator is told so. */
 export const awaitDisk = (
@@ -111,8 +125,12 @@ export const awaitDisk = (
   )
 
 /** The last step of a change that adds or removes something. By default it waits for all batches so far. */
-export const commitChange = (node: ManagedNode, message: string, fields: LogFields, batch?: number) =>
-  Effect.andThen(logChange(node, message, fields), () => awaitDisk(node, batch))
+export const commitChange = (
+  node: Parts<"auditLog" | "services">,
+  message: string,
+  fields: LogFields,
+  batch?: number
+) => Effect.andThen(logChange(node, message, fields), () => awaitDisk(node, batch))
 
 /**
  * Decides if this node may change the records that all nodes share, such as stored settings, users and access rules.
@@ -126,7 +144,7 @@ export const notWritableBecause = (
   return `This node sees no majority of its cluster, and cluster.minority is "refuse". Make the change on another node.`
 }
 
-export const requireWritable = (node: ManagedNode): Effect.Effect<void, Refused> =>
+export const requireWritable = (node: Parts<"catchUp" | "clusteredNode" | "services">): Effect.Effect<void, Refused> =>
   Effect.suspend(() => {
     const message = notWritableBecause(node)
     return message === undefined ? Effect.void : new Refused({ message, code: "cannot_apply" })

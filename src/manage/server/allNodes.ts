@@ -19,14 +19,14 @@ import {
   responseOf,
   workersHeader
 } from "./jointResponse.ts"
-import { type ManagedNode, nodeName, runInSlices } from "./ManagedNode.ts"
+import { nodeName, type Parts, runInSlices } from "./NodeParts.ts"
 import { type JointNodeResponse, type OtherNodes, passedPrincipal } from "./OtherNodes.ts"
 import { jsonOfBody } from "./readJsonBody.ts"
 
 /** `own` responds for this node alone. */
 export const allNodes = (
   own: ApiHandler,
-  node: ManagedNode,
+  node: Parts<"api" | "clusteredNode" | "services">,
   nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
 ): ApiHandler =>
 async (request, principal) => {
@@ -89,7 +89,8 @@ async (request, principal) => {
 
 /** Passes a request of `emqttd ctl` on to the other nodes. ctl asks the workers of this node on their own sockets. */
 export const withOtherNodes =
-  (own: ApiHandler, node: ManagedNode, nodes: OtherNodes): ApiHandler => async (request, principal) => {
+  (own: ApiHandler, node: Parts<"api" | "clusteredNode" | "services">, nodes: OtherNodes): ApiHandler =>
+  async (request, principal) => {
     const others = ofOtherNodes(nodes)
     const asked = request.headers.get(workersHeader)
     if (asked === null || others.length === 0 || isAboutMembership(request)) return own(request, principal)

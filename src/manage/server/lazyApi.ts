@@ -1,7 +1,7 @@
 // Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
 import { Array as Arrays } from "effect"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { ManagedNode } from "./ManagedNode.ts"
+import type { NodeParts } from "./NodeParts.ts"
 import type { NodeApi } from "./NodeApi.ts"
 import type { ApiDefinition } from "../Api.ts"
 import type { Feature } from "../feature/Feature.ts"
@@ -30,7 +30,7 @@ const loadInStages = async (features: ReadonlyArray<Feature>): Promise<ApiDefini
 const definitions = new Map<ReadonlyArray<Feature>, Promise<ApiDefinition>>()
 
 /** It reads nothing of the node before the first request. */
-export const lazyApi = (node: ManagedNode): NodeApi => {
+export const lazyApi = (node: NodeParts): NodeApi => {
   const definition = () => getOrInsert(definitions, node.features, () => loadInStages(node.features))
   const load = async () => {
     await definition()

@@ -20,7 +20,7 @@ import {
   writeCursor
 } from "../pages.ts"
 import { bytesResponse } from "./bytesResponse.ts"
-import { type Parts, runInSlices } from "./ManagedNode.ts"
+import { type Parts, runInSlices } from "./NodeParts.ts"
 
 export interface Listing<Entry, Row> {
   /** An undefined item stands for a step that found no entry. */

@@ -5,7 +5,7 @@ import { processMetrics } from "../metrics/processMetrics.ts"
 import { Curves } from "../overview/Curves.ts"
 import { LoadRecorder } from "../overview/LoadRecorder.ts"
 import { readFigures } from "../overview/readFigures.ts"
-import type { Parts } from "./ManagedNode.ts"
+import type { Parts } from "./NodeParts.ts"
 import { KnownDevices } from "../clients/KnownDevices.ts"
 
 type Needs = Parts<
@@ -51,8 +51,8 @@ interface Recorders {
   readonly metrics: ReturnType<typeof processMetrics>
 }
 
-declare module "./ManagedNode.ts" {
-  interface ManagedNode {
+declare module "./NodeParts.ts" {
+  interface NodeParts {
     readonly recorders: Recorders
   }
 }

@@ -10,7 +10,29 @@ import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { hasPrivateSockets, probeSocket, removeSocket } from "../../base/platform/unixSocket.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { type ApiHandler, ctlPrincipal } from "../Principal.ts"
-import type { ManagedNode } from "./ManagedNode.ts"
+import type { Parts } from "./NodeParts.ts"
+
+type Needs = Parts<
+  | "api"
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "isClosing"
+  | "listeners"
+  | "losses"
+  | "monitor"
+  | "nodeSettings"
+  | "overload"
+  | "program"
+  | "recorders"
+  | "requestLimits"
+  | "services"
+  | "sessions"
+  | "tree"
+>
 
 /** The socket cannot be used. The message is one line for the operator. */
 export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")<{ readonly message: string }> {}
@@ -45,7 +67,7 @@ export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (
 /** Serves requests until the scope ends. */
 const serveAdmin = (
   socketPath: string,
-  node: ManagedNode
+  node: Needs
 ): Effect.Effect<void, AdminSocketUnusable, Scope.Scope> =>
   Effect.mapError(
     serveOnSocket(socketPath, asOwner(node)),
@@ -56,7 +78,7 @@ const serveAdmin = (
 const isForAllNodes = ({ method, url }: Request): boolean =>
   method !== "GET" || new URL(url).pathname.startsWith("/api/v1/alerts")
 
-const asOwner = (node: ManagedNode) => {
+const asOwner = (node: Needs) => {
   const own = node.api.handler("ignore")
   const api: ApiHandler = async (request, principal) => {
     const nodes = node.clusteredNode?.otherNodes
@@ -88,7 +110,7 @@ const asOwner = (node: ManagedNode) => {
 export const startAdmin = Effect.fnUntraced(function* (
   root: Supervisor,
   socketPath: string,
-  node: ManagedNode
+  node: Needs
 ): Effect.fn.Return<void, AdminSocketUnusable> {
   const opened = yield* Deferred.make<void, AdminSocketUnusable>()
   const start = Effect.flatMap(

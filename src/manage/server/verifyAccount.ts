@@ -6,7 +6,7 @@ import { chainFor, credentialsKey } from "../../access/authentication/Authentica
 import { type Credentials, wrongPassword } from "../../access/authentication/Authenticator.ts"
 import { formatPasswordHash } from "../../access/authentication/passwords/PasswordHash.ts"
 import { applicantOf, CurrentApplicant, loginWaitMillis } from "../../access/whenAdmitted.ts"
-import type { Parts } from "./ManagedNode.ts"
+import type { Parts } from "./NodeParts.ts"
 
 export const verifyAccount = Effect.fnUntraced(function* (
   { builtIn: { accounts, passwords, settings }, services: { authentication } }: Parts<"builtIn" | "services">,

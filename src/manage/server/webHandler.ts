@@ -22,7 +22,7 @@ import {
 } from "../Principal.ts"
 import { resourcesOf } from "../resources.ts"
 import { audited, type Handler } from "./Handlers.ts"
-import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
+import { type NodeParts, showsPayloads } from "./NodeParts.ts"
 import { BodyError, readJsonBody } from "./readJsonBody.ts"
 import type { NodeApi, UnknownFields } from "./NodeApi.ts"
 import type { Resource } from "../Resource.ts"
@@ -41,7 +41,7 @@ const oneInEachRound = () => {
 type AnyHandlers = Readonly<Record<string, Handler<HttpApiEndpoint.Top>>>
 
 /** Loads the handlers of one group. `resource` has checked that they fit its endpoints. */
-const served = (node: ManagedNode, api: HttpApi.Top, identifier: string, resources: ReadonlyArray<Resource>) =>
+const served = (node: NodeParts, api: HttpApi.Top, identifier: string, resources: ReadonlyArray<Resource>) =>
   Layer.unwrap(Effect.promise(async () => {
     const modules = await Promise.all(resources.map(({ loadHandlers }) => loadHandlers()))
     return HttpApiBuilder.group(api, identifier, (builder) => {
@@ -54,7 +54,7 @@ const served = (node: ManagedNode, api: HttpApi.Top, identifier: string, resourc
   }))
 
 export const webHandler = async (
-  node: ManagedNode,
+  node: NodeParts,
   resources = resourcesOf(node.features)
 ): Promise<NodeApi["handler"]> => {
   const definition = await node.api.definition()
@@ -93,7 +93,7 @@ export const webHandler = async (
   }
 }
 
-const roleCheck = (principalOf: (request: object) => Principal | undefined, node: ManagedNode) =>
+const roleCheck = (principalOf: (request: object) => Principal | undefined, node: NodeParts) =>
   Layer.succeed(
     RoleCheck,
     RoleCheck.of(Effect.fnUntraced(function* (response, { endpoint }) {

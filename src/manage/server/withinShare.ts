@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { refuse, type Refused } from "../errors.ts"
-import { type ManagedNode, runInSlices } from "./ManagedNode.ts"
+import { type Parts, runInSlices } from "./NodeParts.ts"
 import { atMost } from "./pageResponse.ts"
 
 interface Shared<A> {
@@ -37,7 +37,7 @@ function* refusalOf<A>(
 
 /** Runs `add` if there is room for one more record. Requests take turns, so several at once cannot pass the limit. */
 export const withinShare = <A, B, E>(
-  node: ManagedNode,
+  node: Parts<"requestLimits" | "services">,
   shared: Shared<A>,
   tenant: TenantKey | undefined,
   add: Effect.Effect<B, E>

@@ -6,7 +6,7 @@ import { abandonedQueue, jobStuck, longQueue } from "../../broker/session/alerts
 import type { Session } from "../../broker/session/Session.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
 const dayMillis = 86_400_000
 const abandonedMillis = 7 * dayMillis

@@ -8,12 +8,14 @@ import { secondsOf, showClient } from "../clients/handlers.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
 import { SessionSteps } from "./SessionSteps.ts"
 
-export const handlers: Handlers<typeof SessionsApi> = (node) => ({
+type Needs = Parts<"auditLog" | "builtIn" | "listeners" | "services" | "sessions" | "trafficWatch">
+
+export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
     const { clock } = node.services.scheduler
@@ -53,7 +55,7 @@ const endedByAdministrator = "ended by the administrator"
 
 type Filter = Omit<DeletionQuery, "dry_run">
 
-const matching = ({ services: { scheduler } }: ManagedNode, filter: Filter) => {
+const matching = ({ services: { scheduler } }: Parts<"services">, filter: Filter) => {
   const { connected, offline_for_seconds, prefix = "", user_name } = filter
   const leftBy = offline_for_seconds === undefined ? undefined : scheduler.refresh() - offline_for_seconds * 1000
   return (session: Session): boolean =>
@@ -64,7 +66,7 @@ const matching = ({ services: { scheduler } }: ManagedNode, filter: Filter) => {
     (prefix === "" || shownId(session.clientId).startsWith(prefix))
 }
 
-const endMatching = Effect.fnUntraced(function* (node: ManagedNode, { dry_run, ...filter }: DeletionQuery) {
+const endMatching = Effect.fnUntraced(function* (node: Needs, { dry_run, ...filter }: DeletionQuery) {
   const { connected, offline_for_seconds, prefix = "", user_name } = filter
   if (prefix === "" && [connected, offline_for_seconds, user_name].every((value) => value === undefined)) {
     return yield* new Invalid({ message: "expected a filter: offline_for_seconds, user_name, prefix or connected" })
@@ -82,38 +84,40 @@ const endMatching = Effect.fnUntraced(function* (node: ManagedNode, { dry_run, .
 /** The cost of one step (otp/inSlices.ts). */
 const cost = { look: 1, end: 40 }
 
-const endEach = Effect.fnUntraced(function* (node: ManagedNode, scope: Scope, filter: Filter, isDryRun: boolean) {
-  const matches = matching(node, filter)
-  // A leaving or outdated session holds messages for a client that has connected to another node.
-  const isDue = (session: Session) => matches(session) && !session.isLeaving && session.inCluster?.isOutdated !== true
-  const ended = { sessions: 0, connected: 0, messages: 0 }
-  const end = (session: Session): void => {
-    // The client may have returned before the turn of its session.
-    if (!isDue(session)) return
-    ended.sessions++
-    ended.messages += session.pending
-    if (isConnected(session)) ended.connected++
-    if (isDryRun) return
-    session.forget()
-    session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
-  }
-  const steps = new SessionSteps()
-  yield* runInSlices(node, function* () {
-    for (const session of scope.sessions(node)) {
-      if (session !== undefined && isDue(session)) {
-        steps.add(session, end)
-        yield cost.end
-      } else yield cost.look
+const endEach = Effect.fnUntraced(
+  function* (node: Parts<"services" | "sessions">, scope: Scope, filter: Filter, isDryRun: boolean) {
+    const matches = matching(node, filter)
+    // A leaving or outdated session holds messages for a client that has connected to another node.
+    const isDue = (session: Session) => matches(session) && !session.isLeaving && session.inCluster?.isOutdated !== true
+    const ended = { sessions: 0, connected: 0, messages: 0 }
+    const end = (session: Session): void => {
+      // The client may have returned before the turn of its session.
+      if (!isDue(session)) return
+      ended.sessions++
+      ended.messages += session.pending
+      if (isConnected(session)) ended.connected++
+      if (isDryRun) return
+      session.forget()
+      session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
     }
-  })
-  yield* steps.done
-  return ended
-})
+    const steps = new SessionSteps()
+    yield* runInSlices(node, function* () {
+      for (const session of scope.sessions(node)) {
+        if (session !== undefined && isDue(session)) {
+          steps.add(session, end)
+          yield cost.end
+        } else yield cost.look
+      }
+    })
+    yield* steps.done
+    return ended
+  }
+)
 
 export const noSession = (id: string): string => `client ${shownId(id)} has no session on this node`
 
 /** `id` comes from `Scope.idOf`. */
-export const findSession = ({ sessions }: ManagedNode, id: string): Effect.Effect<Session, NotFound> => {
+export const findSession = ({ sessions }: Parts<"sessions">, id: string): Effect.Effect<Session, NotFound> => {
   const session = sessions.ofClient(id)
   return orNotFound(session?.isFinished ? undefined : session, noSession(id))
 }

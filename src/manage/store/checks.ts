@@ -14,7 +14,7 @@ import {
 } from "../../store/alerts.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 
 /** Abandoned sessions fill the disk on purpose, and give way when the space is needed. */
 const spareBytes = ({ services: { budget, ledger, log, settings } }: Parts<"services">): number =>

@@ -3,12 +3,14 @@ import { Effect, Record } from "effect"
 import { stateKinds } from "../../store/StoredState.ts"
 import { asRefused } from "../errors.ts"
 import { awaitDisk, changedNothing, type Handlers, logChange } from "../server/Handlers.ts"
-import { nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { StoreApi } from "./api.ts"
+
+type Needs = Parts<"auditLog" | "losses" | "services" | "state">
 
 const maxLosses = 1_000
 
-export const handlers: Handlers<typeof StoreApi> = (node) => ({
+export const handlers: Handlers<typeof StoreApi, Needs> = (node) => ({
   status: Effect.fnUntraced(function* () {
     const bytes = yield* Effect.all(Record.map(node.state, ({ size }) => size))
     const { all, isLocked } = node.losses

@@ -7,7 +7,7 @@ import { writeJson } from "../../base/platform/json/writeJson.ts"
 import { tryOr } from "../../base/std/errors.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
 import { Invalid } from "../errors.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import type { ExportQuery } from "./api.ts"
 import { type Column, columnOf, commonFilter, FieldTable } from "./fieldTable.ts"
 import { openRange } from "./openRange.ts"
@@ -79,21 +79,23 @@ const checked = ({ column = [], filter, format, time_zone, ...style }: ExportQue
   return table === undefined ? "time_zone: expected a name such as Europe/Berlin or UTC" : { columns, table }
 }
 
-export const openColumns = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ExportQuery) {
-  const chosen = checked(query)
-  if (typeof chosen === "string") return yield* new Invalid({ message: chosen })
-  const { columns, table } = chosen
-  const filter = commonFilter(columns.map(({ topic }) => topic))
-  // As a filter, "#" would leave out the topics that begin with "$".
-  const cursor = yield* openRange(node, name, { ...query, filter: filter === "#" ? undefined : filter })
-  const readersAt = yield* Effect.forEach(columns, (column) => valueReaders(node, name, column, cursor.until))
-  const write = Effect.fnUntraced(function* (messages: ReadonlyArray<StreamMessage>, onGap: Rows["onGap"]) {
-    const rows: Rows = { table, columns, parts: [], onGap }
-    for (let index = 0; index < messages.length;) {
-      const readers = yield* Effect.forEach(readersAt, (readerAt) => readerAt(messages[index]?.time ?? 0))
-      index = yield* runInSlices(node, () => writeRows(rows, messages, index, readers))
-    }
-    return rows.parts
-  })
-  return { cursor, format: "csv" as const, head: table.head(columns), write }
-})
+export const openColumns = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: ExportQuery) {
+    const chosen = checked(query)
+    if (typeof chosen === "string") return yield* new Invalid({ message: chosen })
+    const { columns, table } = chosen
+    const filter = commonFilter(columns.map(({ topic }) => topic))
+    // As a filter, "#" would leave out the topics that begin with "$".
+    const cursor = yield* openRange(node, name, { ...query, filter: filter === "#" ? undefined : filter })
+    const readersAt = yield* Effect.forEach(columns, (column) => valueReaders(node, name, column, cursor.until))
+    const write = Effect.fnUntraced(function* (messages: ReadonlyArray<StreamMessage>, onGap: Rows["onGap"]) {
+      const rows: Rows = { table, columns, parts: [], onGap }
+      for (let index = 0; index < messages.length;) {
+        const readers = yield* Effect.forEach(readersAt, (readerAt) => readerAt(messages[index]?.time ?? 0))
+        index = yield* runInSlices(node, () => writeRows(rows, messages, index, readers))
+      }
+      return rows.parts
+    })
+    return { cursor, format: "csv" as const, head: table.head(columns), write }
+  }
+)

@@ -10,7 +10,7 @@ import type { CursorPage } from "../../broker/stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { downloadHeaders } from "../server/jointResponse.ts"
-import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import type { ExportQuery, KeptMessage } from "./api.ts"
 import { openColumns } from "./exportColumns.ts"
 import { controlCharacter, textCell } from "./fieldTable.ts"
@@ -26,17 +26,24 @@ const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): stri
   return absent && `${absent.node} does not respond: ${absent.reason}`
 }
 
-const openMessages = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ExportQuery) {
-  const { format = "jsonl" } = query
-  const { head: names, line } = exportFormats[format]
-  const head = query.bom === "true" ? `\ufeff${names}` : names
-  const write = (messages: ReadonlyArray<StreamMessage>) => runInSlices(node, () => writeMessages(messages, line))
-  return { cursor: yield* openRange(node, name, query), format, head, write }
-})
+const openMessages = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: ExportQuery) {
+    const { format = "jsonl" } = query
+    const { head: names, line } = exportFormats[format]
+    const head = query.bom === "true" ? `\ufeff${names}` : names
+    const write = (messages: ReadonlyArray<StreamMessage>) => runInSlices(node, () => writeMessages(messages, line))
+    return { cursor: yield* openRange(node, name, query), format, head, write }
+  }
+)
 
 /** The scope of the request ends with its response, so the cursor stays open while the response is sent. */
 export const exportRange = Effect.fnUntraced(
-  function* (node: ManagedNode, name: string, query: ExportQuery, appendsGap: boolean) {
+  function* (
+    node: Parts<"currentSettings" | "requestLimits" | "services">,
+    name: string,
+    query: ExportQuery,
+    appendsGap: boolean
+  ) {
     const isTable = (query.column ?? query.decimal ?? query.separator ?? query.time_zone) !== undefined
     const principal = yield* CurrentPrincipal
     const opened = isTable ? yield* openColumns(node, name, query) : yield* openMessages(node, name, query)

@@ -9,7 +9,7 @@ import { withinLimit } from "../pages.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { bytesResponse } from "../server/bytesResponse.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
+import { nodeName, type Parts, runInSlices } from "../server/NodeParts.ts"
 import type { MessagesPage, MessagesQuery, StreamsApi } from "./api.ts"
 import { exportRange } from "./exportRange.ts"
 import { listStreams } from "./listStreams.ts"
@@ -17,7 +17,9 @@ import { findStream, nextPageCursor, openRange, ownMountpoint } from "./openRang
 import { reduceRange } from "./reduceRange.ts"
 import { writeMessages } from "./writeMessages.ts"
 
-export const handlers: Handlers<typeof StreamsApi> = (node) => ({
+type Needs = Parts<"auditLog" | "currentSettings" | "requestLimits" | "services">
+
+export const handlers: Handlers<typeof StreamsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query: { covering } }) {
     const { tenant } = yield* CurrentPrincipal
     const streams = yield* runInSlices(node, () => listStreams(node.services.streams, nodeName(node), tenant))
@@ -46,19 +48,21 @@ export const handlers: Handlers<typeof StreamsApi> = (node) => ({
 const jsonResponse = (bytes: Uint8Array) =>
   HttpServerResponse.raw(bytesResponse(bytes, { headers: { "content-type": "application/json" } }))
 
-const readPage = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: MessagesQuery) {
-  const cursor = yield* openRange(node, name, query)
-  const { isAtEnd, losses, messages, missing } = yield* cursor.next(Math.max(1, withinLimit(query.limit)))
-  const head: Omit<MessagesPage, "messages"> = {
-    next: isAtEnd ? null : nextPageCursor(cursor),
-    cursor: cursor.position.toString(),
-    lost: losses,
-    missing
+const readPage = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: MessagesQuery) {
+    const cursor = yield* openRange(node, name, query)
+    const { isAtEnd, losses, messages, missing } = yield* cursor.next(Math.max(1, withinLimit(query.limit)))
+    const head: Omit<MessagesPage, "messages"> = {
+      next: isAtEnd ? null : nextPageCursor(cursor),
+      cursor: cursor.position.toString(),
+      lost: losses,
+      missing
+    }
+    const parts = yield* runInSlices(
+      node,
+      () => writeMessages(messages, (message, index) => (index === 0 ? "" : ",") + JSON.stringify(message))
+    )
+    const start = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"messages":[`)
+    return jsonResponse(Buffer.concat([start, ...parts, Buffer.from("]}")]))
   }
-  const parts = yield* runInSlices(
-    node,
-    () => writeMessages(messages, (message, index) => (index === 0 ? "" : ",") + JSON.stringify(message))
-  )
-  const start = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"messages":[`)
-  return jsonResponse(Buffer.concat([start, ...parts, Buffer.from("]}")]))
-})
+)

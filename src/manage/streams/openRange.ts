@@ -14,7 +14,7 @@ import { tenantStreamName } from "../../broker/stream/tenantStreamNames.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
-import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { MessagesQuery } from "./api.ts"
 
 /** A tenant finds only its own part of a stream. */
@@ -70,16 +70,24 @@ const rangeOf = Effect.fnUntraced(
   }
 )
 
-const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, principal: Principal) {
-  const { totals } = yield* findStream(node, name)
-  const open = node.requestLimits.openRanges
-  const share = shareOf(principal)
-  if (admitsPrincipal(open, share, node.currentSettings.http.maxStreams)) return open.add(share.name, 1)
-  totals.readersRefused++
-  const fields = { stream: name, caller: principal.name, limit: "http.max_streams" }
-  node.services.log.about(principal.name, "warning", "stream: request refused, too many readers", fields, harmlessLimit)
-  return yield* refuse(`${principal.name} has no share for a further range (http.max_streams). Try again later.`)
-})
+const takeShare = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, principal: Principal) {
+    const { totals } = yield* findStream(node, name)
+    const open = node.requestLimits.openRanges
+    const share = shareOf(principal)
+    if (admitsPrincipal(open, share, node.currentSettings.http.maxStreams)) return open.add(share.name, 1)
+    totals.readersRefused++
+    const fields = { stream: name, caller: principal.name, limit: "http.max_streams" }
+    node.services.log.about(
+      principal.name,
+      "warning",
+      "stream: request refused, too many readers",
+      fields,
+      harmlessLimit
+    )
+    return yield* refuse(`${principal.name} has no share for a further range (http.max_streams). Try again later.`)
+  }
+)
 
 /** Opens a cursor until the scope ends. It takes no share, so the caller has to limit its requests. */
 export const openCursor = (
@@ -91,18 +99,20 @@ export const openCursor = (
     (cursor) => Effect.sync(() => cursor.close())
   )
 
-export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: MessagesQuery) {
-  yield* findStream(node, name)
-  const { filter = allTopics } = query
-  if (query.filter !== undefined && !validateTopicFilter(filter)) {
-    return yield* invalid("filter", filter, "a topic filter")
+export const openRange = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: MessagesQuery) {
+    yield* findStream(node, name)
+    const { filter = allTopics } = query
+    if (query.filter !== undefined && !validateTopicFilter(filter)) {
+      return yield* invalid("filter", filter, "a topic filter")
+    }
+    const located = yield* locate(node, name, filter)
+    const range = yield* rangeOf(node, located.subject.stream, query)
+    const principal = yield* CurrentPrincipal
+    yield* Effect.acquireRelease(
+      takeShare(node, name, principal),
+      () => Effect.sync(() => node.requestLimits.openRanges.add(shareOf(principal).name, -1))
+    )
+    return yield* openCursor(node, { ...located, ...range, principal: principal.name })
   }
-  const located = yield* locate(node, name, filter)
-  const range = yield* rangeOf(node, located.subject.stream, query)
-  const principal = yield* CurrentPrincipal
-  yield* Effect.acquireRelease(
-    takeShare(node, name, principal),
-    () => Effect.sync(() => node.requestLimits.openRanges.add(shareOf(principal).name, -1))
-  )
-  return yield* openCursor(node, { ...located, ...range, principal: principal.name })
-})
+)

@@ -8,7 +8,7 @@ import type { StreamLoss } from "../../broker/stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import { type ManagedNode, type Parts, runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { chartedNumber, chartedState } from "../topicTree/chartedNumber.ts"
 import type { Chart, ChartPoint, ChartQuery, ChartState } from "./api.ts"
 import { findStream, locate, openCursor, openRange } from "./openRange.ts"
@@ -64,37 +64,41 @@ const statesBefore = Effect.fnUntraced(
   }
 )
 
-export const reduceRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ChartQuery) {
-  const { intervals: most = defaultIntervals, since, topic, until } = query
-  yield* findStream(node, name)
-  if (!validateTopicName(topic)) return yield* new Invalid({ message: "topic: expected a topic without wildcards" })
-  if (!Number.isInteger(most) || most < 1 || most > maxIntervals) {
-    return yield* new Invalid({ message: `intervals: expected a whole number from 1 to ${maxIntervals}, not ${most}` })
-  }
-  const cursor = yield* openRange(node, name, { filter: topic, since, until })
-  const readerAt = yield* valueReaders(node, name, query, cursor.until)
-  const lost: Array<StreamLoss> = []
-  let intervals: Intervals | undefined
-  for (;;) {
-    const { isAtEnd, losses, messages, missing } = yield* cursor.next(messagesAtOnce)
-    // A range from the earliest message on begins with that message, and not in 1970.
-    const filling = intervals ??= new Intervals(
-      cursor.position.since || (messages[0]?.correctedTime ?? Infinity),
-      cursor.until,
-      most
-    )
-    for (let index = 0; index < messages.length;) {
-      const reader = yield* readerAt(messages[index]?.time ?? 0)
-      index = yield* runInSlices(node, (): Work<number> => add(filling, messages, index, reader))
+export const reduceRange = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: ChartQuery) {
+    const { intervals: most = defaultIntervals, since, topic, until } = query
+    yield* findStream(node, name)
+    if (!validateTopicName(topic)) return yield* new Invalid({ message: "topic: expected a topic without wildcards" })
+    if (!Number.isInteger(most) || most < 1 || most > maxIntervals) {
+      return yield* new Invalid({
+        message: `intervals: expected a whole number from 1 to ${maxIntervals}, not ${most}`
+      })
     }
-    lost.push(...losses)
-    if (!isAtEnd) continue
-    const result = filling.result()
-    const looksBack = cursor.position.since > 0 && (result.states !== undefined || result.points.length === 0)
-    const earlier = looksBack ? yield* statesBefore(node, name, query, result.since) : []
-    return { ...result, ...(earlier.length > 0 && { earlier_states: earlier }), lost, missing } satisfies Chart
+    const cursor = yield* openRange(node, name, { filter: topic, since, until })
+    const readerAt = yield* valueReaders(node, name, query, cursor.until)
+    const lost: Array<StreamLoss> = []
+    let intervals: Intervals | undefined
+    for (;;) {
+      const { isAtEnd, losses, messages, missing } = yield* cursor.next(messagesAtOnce)
+      // A range from the earliest message on begins with that message, and not in 1970.
+      const filling = intervals ??= new Intervals(
+        cursor.position.since || (messages[0]?.correctedTime ?? Infinity),
+        cursor.until,
+        most
+      )
+      for (let index = 0; index < messages.length;) {
+        const reader = yield* readerAt(messages[index]?.time ?? 0)
+        index = yield* runInSlices(node, (): Work<number> => add(filling, messages, index, reader))
+      }
+      lost.push(...losses)
+      if (!isAtEnd) continue
+      const result = filling.result()
+      const looksBack = cursor.position.since > 0 && (result.states !== undefined || result.points.length === 0)
+      const earlier = looksBack ? yield* statesBefore(node, name, query, result.since) : []
+      return { ...result, ...(earlier.length > 0 && { earlier_states: earlier }), lost, missing } satisfies Chart
+    }
   }
-})
+)
 
 type Point = { -readonly [Field in keyof ChartPoint]: ChartPoint[Field] }
 

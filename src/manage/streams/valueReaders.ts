@@ -16,7 +16,7 @@ import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts
 import { shownStream } from "../../broker/stream/tenantStreamNames.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { ChartQuery } from "./api.ts"
 import { keysOf } from "./fieldTable.ts"
 import { locate, openCursor, ownMountpoint } from "./openRange.ts"

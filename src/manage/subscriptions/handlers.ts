@@ -9,12 +9,14 @@ import { subscriptionRow } from "../clients/handlers.ts"
 import { NotFound, refuse, type Refused } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { ListedSubscription, SubscriptionsApi } from "./api.ts"
 
-export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
+type Needs = Parts<"auditLog" | "builtIn" | "services" | "sessions">
+
+export const handlers: Handlers<typeof SubscriptionsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const { client_id, group, qos, sort, topic_filter } = query
     const scope = yield* scopeOf(node, query)
@@ -111,7 +113,11 @@ interface Subscribed {
 }
 
 /** `only` is a client id. */
-const sessionsOfClients = (node: ManagedNode, scope: Scope, only: string | undefined): Iterable<Session | undefined> =>
+const sessionsOfClients = (
+  node: Parts<"sessions">,
+  scope: Scope,
+  only: string | undefined
+): Iterable<Session | undefined> =>
   only === undefined ? scope.sessions(node) : [node.sessions.ofClient(scope.idOf(only))]
 
 /** A session may have a million subscriptions, so each of them is a step. */

@@ -10,7 +10,7 @@ import { increment } from "../../base/std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import { nodeName, type Parts } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { AuditEntry, maxAuditEntries } from "./AuditEntry.ts"
 
 type Needs = Parts<"clusteredNode" | "engine" | "losses" | "services">
@@ -115,8 +115,8 @@ export class AuditLog {
   }
 }
 
-declare module "../server/ManagedNode.ts" {
-  interface ManagedNode {
+declare module "../server/NodeParts.ts" {
+  interface NodeParts {
     readonly auditLog: AuditLog
   }
 }

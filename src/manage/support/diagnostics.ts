@@ -11,8 +11,24 @@ import { openFileLimit } from "../../base/platform/openFileLimit.ts"
 import { alertRow } from "../health/alertRows.ts"
 import { clusterStatus } from "../cluster/handlers.ts"
 import { nodeStatus } from "../node/nodeStatus.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { Diagnostics, ListedSetting } from "./api.ts"
+
+type Needs = Parts<
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "engine"
+  | "isClosing"
+  | "listeners"
+  | "losses"
+  | "monitor"
+  | "overload"
+  | "recorders"
+  | "services"
+  | "sessions"
+  | "tree"
+>
 
 const contains = [
   "version and runtime",
@@ -39,7 +55,7 @@ const jsonOf = (value: unknown): Schema.Json => {
 }
 
 export const diagnostics = (
-  node: ManagedNode,
+  node: Needs,
   settings: ReadonlyArray<ListedSetting>,
   withNames: boolean
 ): Diagnostics => {

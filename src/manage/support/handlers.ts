@@ -4,11 +4,32 @@ import { HttpServerResponse } from "effect/http"
 import { listSettings } from "../../config/listSettings.ts"
 import { refuse } from "../errors.ts"
 import { type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { ListedSetting, SupportApi } from "./api.ts"
 import { diagnostics } from "./diagnostics.ts"
 
-export const handlers: Handlers<typeof SupportApi> = (node) => ({
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "features"
+  | "isClosing"
+  | "listeners"
+  | "losses"
+  | "monitor"
+  | "nodeSettings"
+  | "overload"
+  | "program"
+  | "recorders"
+  | "services"
+  | "sessions"
+  | "tree"
+>
+
+export const handlers: Handlers<typeof SupportApi, Needs> = (node) => ({
   log: Effect.fnUntraced(function* () {
     const all = node.program.logTail.all.map((line) => ({ node: nodeName(node), ...line }))
     const lines = (yield* maySeePayloads(node)) ? all : all.map((line) => withoutPayload(node, line))
@@ -39,7 +60,7 @@ export const handlers: Handlers<typeof SupportApi> = (node) => ({
 })
 
 const withoutPayload = <A extends { readonly message: string; readonly fields: unknown }>(
-  { features }: ManagedNode,
+  { features }: Parts<"features">,
   line: A
 ): A =>
   features.some(({ management }) => management?.linesWithPayloads?.includes(line.message))
@@ -47,7 +68,7 @@ const withoutPayload = <A extends { readonly message: string; readonly fields: u
     : line
 
 const settingsInForce = (
-  { currentSettings, nodeSettings, services: { log } }: ManagedNode
+  { currentSettings, nodeSettings, services: { log } }: Parts<"currentSettings" | "nodeSettings" | "services">
 ): ReadonlyArray<ListedSetting> =>
   listSettings(currentSettings, nodeSettings.loaded).map((setting) =>
     setting.key === "log.level" && setting.value !== log.level

@@ -12,7 +12,7 @@ import { type KeptTopic, type KeptValue, shortValueBytes } from "../../broker/st
 import { clockStepMillis } from "../../broker/stream/log/StreamLog.ts"
 import { ownScope, type Scope } from "../Scope.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
-import { runInSlices } from "../server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Branch, maxBranches, type TopicTreeApi } from "./api.ts"
 import { nearMiss } from "./nearMiss.ts"
@@ -56,7 +56,9 @@ const containing = (search: string, isLoose: boolean): Matcher => {
   }
 }
 
-export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
+export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "services" | "trafficWatch">> = (
+  node
+) => {
   const { publish: { hooks }, retainer, scheduler, settings, streams } = node.services
   const watch = node.trafficWatch
   const timeOf = (at: number) => Math.round(scheduler.clock.toSystemTime(at))

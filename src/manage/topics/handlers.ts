@@ -11,12 +11,12 @@ import { getOrInsert } from "../../base/std/collections.ts"
 import { Invalid } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
+import { nodeName, type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import { subscriptionsOf } from "../subscriptions/handlers.ts"
 import type { ListedTopic, TopicsApi } from "./api.ts"
 
-export const handlers: Handlers<typeof TopicsApi> = (node) => {
+export const handlers: Handlers<typeof TopicsApi, Parts<"builtIn" | "services" | "sessions">> = (node) => {
   const { services: { router, topics }, sessions } = node
   return {
     list: Effect.fnUntraced(function* ({ query }) {
@@ -75,7 +75,7 @@ export const handlers: Handlers<typeof TopicsApi> = (node) => {
 const filterOf = ({ filter, local }: Subscription): string => local ? `$local/${filter}` : filter
 
 /** The router's counts include the operator's subscribers. */
-function* filtersOfTenant(node: ManagedNode, scope: Scope): Work<Iterable<ListedTopic>> {
+function* filtersOfTenant(node: Parts<"sessions">, scope: Scope): Work<Iterable<ListedTopic>> {
   const rows = new Map<string, { topic_filter: string; subscribers: number; shared_subscribers: number }>()
   for (const one of subscriptionsOf(scope.sessions(node))) {
     yield 1

@@ -9,8 +9,10 @@ import { draftChange } from "../config/draftChange.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { ChannelDraft } from "./api.ts"
+
+type Needs = Parts<"currentSettings" | "nodeSettings" | "requestLimits" | "services">
 
 const maxDryRuns = 16
 
@@ -21,7 +23,7 @@ export const longestStepMillis = 10_000
 
 /** Limits the number of concurrent dry runs, and their duration. */
 export const bounded = <A, E, R>(
-  node: ManagedNode,
+  node: Parts<"api" | "services">,
   dryRun: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E | Refused, R> => {
   const running = node.api.dryRuns
@@ -47,7 +49,7 @@ export const hasChange = ({ set = {}, unset = [] }: Omit<ChannelDraft, "name">):
 
 /** A table without a change can be tried even if stored settings are switched off. */
 export const settingsOf = (
-  node: ManagedNode,
+  node: Needs,
   draft: Omit<ChannelDraft, "name">
 ): Effect.Effect<Settings, Invalid | Refused, CurrentPrincipal> =>
   hasChange(draft)

@@ -20,13 +20,13 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { asksBuiltInRules } from "../accessRules/handlers.ts"
 import { Invalid } from "../errors.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { TokenDraft, TokenDryRun } from "./api.ts"
 
 const maxRules = 100
 
 export const tryToken = Effect.fnUntraced(
-  function* (node: ManagedNode, settings: Settings, draft: TokenDraft) {
+  function* (node: Parts<"builtIn" | "currentSettings" | "services">, settings: Settings, draft: TokenDraft) {
     const { client_id: clientId, token: text, topic = "#" } = draft
     if (!validateTopicFilter(topic)) return yield* new Invalid({ message: "topic: expected a topic or a topic filter" })
     const warnings = asksForTokens(settings) ? [] : [`no client can use a token, because ${notAsked}`]
@@ -101,7 +101,7 @@ const ruleText = ({ action, effect, topics }: Rule): string =>
     .replace(/ for all clients$/, "")
 
 /** The access rules of the token, and the built-in ones that concern its client. */
-const rulesOf = (node: ManagedNode, subject: Subject): ReadonlyArray<string> => {
+const rulesOf = (node: Parts<"builtIn" | "services">, subject: Subject): ReadonlyArray<string> => {
   const isConcerned = ({ effect, who }: Rule) => concerns(who, subject, effect === "deny")
   const own = (subject.rules?.rules ?? []).filter(isConcerned).map((rule) => `token: ${ruleText(rule)}`)
   const stored = (asksBuiltInRules(node) ? node.builtIn.rules.list : []).filter(({ rule }) => isConcerned(rule))
@@ -109,7 +109,7 @@ const rulesOf = (node: ManagedNode, subject: Subject): ReadonlyArray<string> => 
   return [...own, ...stored].slice(0, maxRules)
 }
 
-const decisionsOf = (node: ManagedNode, subject: Subject, topic: string) => {
+const decisionsOf = (node: Parts<"services">, subject: Subject, topic: string) => {
   const permissions = new Permissions(node.services.rules, subject, 0)
   const actions = validateTopicName(topic) ? ["publish", "subscribe"] as const : ["subscribe"] as const
   return Effect.forEach(actions, (action) =>

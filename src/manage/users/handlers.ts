@@ -23,12 +23,16 @@ import {
   logChange,
   requireWritable
 } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
-export const handlers: Handlers<typeof UsersApi> = (node) => {
+type Needs = Parts<
+  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "requestLimits" | "services"
+>
+
+export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
   /** Runs a change of the stored user that the principal means. To a tenant, the users of others do not exist. */
   const ofUser = <E>(given: string, change: (name: string, scope: Scope) => Effect.Effect<boolean, E>) =>
     Effect.flatMap(ownScope, (scope) => {
@@ -85,13 +89,13 @@ export const handlers: Handlers<typeof UsersApi> = (node) => {
 }
 
 /** The sorted names of a tenant's users. */
-const namesIn = ({ builtIn: { users } }: ManagedNode, scope: Scope, search = ""): ReadonlyArray<string> => {
+const namesIn = ({ builtIn: { users } }: Parts<"builtIn">, scope: Scope, search = ""): ReadonlyArray<string> => {
   const prefix = scope.qualified("")
   return users.namesWith(search).filter((name) => name.startsWith(prefix) && users.find(name)?.tenant === scope.tenant)
 }
 
 /** Says why a tenant's principal cannot add this many users. The operator may give a tenant more. */
-const shareError = (node: ManagedNode, scope: Scope, count: number): string | undefined => {
+const shareError = (node: Parts<"builtIn" | "currentSettings">, scope: Scope, count: number): string | undefined => {
   const { users } = node.builtIn
   const { maxUsers } = node.currentSettings.tenants
   if (users.size + count > maxUsers && namesIn(node, scope).length + count > maxUsers) {
@@ -113,7 +117,7 @@ const asListed = ({ clientId, isDisabled, name, scram, superuser, tenant }: User
 
 /** Lists the users in the order of their names. It starts after the name `after` and omits the next `skip` users. */
 export const listUsers = (
-  { builtIn: { users } }: ManagedNode,
+  { builtIn: { users } }: Parts<"builtIn">,
   after: string,
   limit: number,
   skip?: number,
@@ -123,12 +127,12 @@ export const listUsers = (
   return { total: names.length, users: users.page(after, limit, skip, names).map(asListed) }
 }
 
-export const findUser = ({ builtIn }: ManagedNode, name: string): KeptUser | undefined => {
+export const findUser = ({ builtIn }: Parts<"builtIn">, name: string): KeptUser | undefined => {
   const user = builtIn.users.find(name)
   return user && asListed(user)
 }
 
-export const addUser = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewUser) {
+export const addUser = Effect.fnUntraced(function* (node: Needs, wanted: NewUser) {
   const { name, own_topics: ownTopics = false, password, superuser = false } = wanted
   yield* requireWritable(node)
   const error = userError(name, password)
@@ -138,16 +142,18 @@ export const addUser = Effect.fnUntraced(function* (node: ManagedNode, wanted: N
 })
 
 /** Gives a new user its tenant and its qualified name. */
-const inTenant = Effect.fnUntraced(function* ({ builtIn }: ManagedNode, tenantName: string | undefined, user: User) {
-  if (tenantName === undefined) return user
-  const tenant = builtIn.tenants.keyOf(tenantName)
-  if (tenant === undefined) return yield* refuse(noTenant(tenantName))
-  const name = qualifiedUserName(tenantName, user.name)
-  const error = nameError(name)
-  return error === undefined ? { ...user, name, tenant } : yield* refuse(error)
-})
+const inTenant = Effect.fnUntraced(
+  function* ({ builtIn }: Parts<"builtIn">, tenantName: string | undefined, user: User) {
+    if (tenantName === undefined) return user
+    const tenant = builtIn.tenants.keyOf(tenantName)
+    if (tenant === undefined) return yield* refuse(noTenant(tenantName))
+    const name = qualifiedUserName(tenantName, user.name)
+    const error = nameError(name)
+    return error === undefined ? { ...user, name, tenant } : yield* refuse(error)
+  }
+)
 
-const generateUsers = Effect.fnUntraced(function* (node: ManagedNode, wanted: UsersToGenerate) {
+const generateUsers = Effect.fnUntraced(function* (node: Needs, wanted: UsersToGenerate) {
   const { names, own_topics: ownTopics = false, superuser = false } = wanted
   yield* requireWritable(node)
   if (names.length === 0 || names.length > maxGeneratedUsers) return yield* refuse("a request takes 1 to 1,000 names")
@@ -167,7 +173,7 @@ const generateUsers = Effect.fnUntraced(function* (node: ManagedNode, wanted: Us
 })
 
 /** Adds all users, or none. */
-const storeNewUsers = Effect.fnUntraced(function* (node: ManagedNode, made: ReadonlyArray<User>, ownTopics: boolean) {
+const storeNewUsers = Effect.fnUntraced(function* (node: Needs, made: ReadonlyArray<User>, ownTopics: boolean) {
   const principal = Option.getOrUndefined(yield* Effect.serviceOption(CurrentPrincipal))
   const error = principal?.tenant && shareError(node, new Scope(principal.tenant, true), made.length)
   if (error !== undefined) return yield* refuse(error)
@@ -206,7 +212,7 @@ interface UserChange {
 }
 
 /** Says why the user cannot be bound to this client id. */
-export const bindingError = ({ builtIn }: ManagedNode, name: string, clientId: string): string | undefined => {
+export const bindingError = ({ builtIn }: Parts<"builtIn">, name: string, clientId: string): string | undefined => {
   const { auth_users, connection } = builtIn.settings()
   if (clientId === "" || clientId.includes("\0") || !clientId.isWellFormed()) {
     return "a client id is text without U+0000"
@@ -220,12 +226,12 @@ export const bindingError = ({ builtIn }: ManagedNode, name: string, clientId: s
 }
 
 /** Says why no user can be disabled or bound now. */
-export const obstacleToRestriction = ({ clusteredNode }: ManagedNode): string | undefined =>
+export const obstacleToRestriction = ({ clusteredNode }: Parts<"clusteredNode">): string | undefined =>
   clusteredNode?.guard?.restrictions.obstacleTo(restrictedUsers)
 
 /** `kick` also disconnects the clients of this user. Returns false if the user does not exist. */
 export const changeUser = Effect.fnUntraced(
-  function* (node: ManagedNode, name: string, change: UserChange, kick = false, scope = wholeBroker) {
+  function* (node: Needs, name: string, change: UserChange, kick = false, scope = wholeBroker) {
     yield* requireWritable(node)
     const { clientId, isDisabled, password, superuser } = change
     const { users } = node.builtIn
@@ -259,7 +265,7 @@ export const changeUser = Effect.fnUntraced(
 
 /** Returns false if the user does not exist. */
 export const removeUser = Effect.fnUntraced(
-  function* (node: ManagedNode, name: string, kick = false, scope = wholeBroker) {
+  function* (node: Needs, name: string, kick = false, scope = wholeBroker) {
     yield* requireWritable(node)
     const removed = node.builtIn.users.remove(name)
     // Another node of the cluster may have removed the user already, but these clients are connected to this node.
@@ -271,7 +277,7 @@ export const removeUser = Effect.fnUntraced(
 )
 
 export const hashed = (
-  node: ManagedNode,
+  node: Parts<"builtIn" | "requestLimits">,
   name: string,
   password: NewPassword,
   superuser: boolean
@@ -282,7 +288,7 @@ export const hashed = (
   )
 
 /** Returns how many clients were disconnected. */
-const disconnectUser = (node: ManagedNode, scope: Scope, name: string): number => {
+const disconnectUser = (node: Parts<"builtIn" | "listeners">, scope: Scope, name: string): number => {
   const byClientId = node.builtIn.settings().auth_users.key === "client_id"
   return disconnectClients(
     node,

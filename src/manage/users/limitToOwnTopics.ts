@@ -5,7 +5,7 @@ import { shortUserName, type TenantKey } from "../../config/tenantNames.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { obstacleToRule } from "../accessRules/handlers.ts"
-import type { ManagedNode, Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
 export interface Grant {
   readonly names: ReadonlyArray<string>
@@ -24,7 +24,7 @@ export const asksStoreFirst = ({ builtIn }: Parts<"builtIn">): boolean =>
 
 /** Returns the numbers of the new access rules. After an error nothing has changed. */
 export const limitToOwnTopics = (
-  node: ManagedNode,
+  node: Parts<"builtIn" | "clusteredNode">,
   name: string,
   tenant?: TenantKey
 ): ReadonlyArray<number> | InputError => {
@@ -53,7 +53,10 @@ export const placeOfLimits = (node: Parts<"builtIn">, names: ReadonlyArray<strin
 }
 
 /** Adds one access rule for each grant, and one that denies the rest. Returns the same as `limitToOwnTopics`. */
-export const limitToTopics = (node: ManagedNode, grants: ReadonlyArray<Grant>): ReadonlyArray<number> | InputError => {
+export const limitToTopics = (
+  node: Parts<"builtIn" | "clusteredNode">,
+  grants: ReadonlyArray<Grant>
+): ReadonlyArray<number> | InputError => {
   const { rules } = node.builtIn
   const { list } = rules
   const { key } = ruleWords(node)

@@ -5,7 +5,7 @@ import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { HttpRemote } from "../../broker/http/HttpServer.ts"
 import type { ApiHandler, Principal } from "../Principal.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { NodeParts } from "../server/NodeParts.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 
@@ -32,7 +32,7 @@ export interface SiteServices {
   readonly log: EventLog
   readonly loginLinks: LoginLinks
   readonly logins: Logins
-  readonly node: ManagedNode
+  readonly node: NodeParts
   /** Returns the settings in force. */
   readonly settings: () => Settings
 }

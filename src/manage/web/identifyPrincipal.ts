@@ -40,7 +40,7 @@ import { loginsOf, refuseCookie } from "./loginCookie.ts"
 import { isLoginToken } from "./LoginTokens.ts"
 import { refuseAmbientLogin } from "./pageGuard.ts"
 import { errorResponse } from "./responses.ts"
-import type { Parts } from "../server/ManagedNode.ts"
+import type { Parts } from "../server/NodeParts.ts"
 
 export interface IdentifyParts extends KnownPrincipalsParts {
   readonly known: KnownPrincipals

@@ -12,7 +12,7 @@ import { changesForJoin } from "../../../src/app/cluster/changesForJoin.ts"
 import { uploadRecord } from "../../../src/access/uploads/Upload.ts"
 import type { Ca } from "../../../src/features/certificates/caApi.ts"
 import { ownCaChecks } from "../../../src/features/certificates/ownCaChecks.ts"
-import type { ManagedNode } from "../../../src/manage/server/ManagedNode.ts"
+import type { NodeParts } from "../../../src/manage/server/NodeParts.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "../../cluster/BrokerCluster.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -250,7 +250,7 @@ it("an expiring certificate raises an alert while it is in use, also after its e
       listeners: { open: [{ connections }] },
       services: { scheduler: { clock } }
     }
-    const work = ownCaChecks.flatMap((check) => "scan" in check ? check.scan(node as unknown as ManagedNode) : [])[0]!
+    const work = ownCaChecks.flatMap((check) => "scan" in check ? check.scan(node as unknown as NodeParts) : [])[0]!
     for (;;) {
       const { done, value } = work.next()
       if (done) return [...value].map(({ subject }) => subject?.split(" ").at(-1)).join()

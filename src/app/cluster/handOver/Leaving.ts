@@ -8,7 +8,7 @@ import {
   leavingReason,
   type RestoredNode
 } from "../../../manage/cluster/ClusteredNode.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { callerIsTold, nothingIsLost } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../base/otp/until.ts"

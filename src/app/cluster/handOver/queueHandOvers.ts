@@ -10,7 +10,7 @@ import type { Session } from "../../../broker/session/Session.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import type { HandOver, Receivers } from "../../../store/StoredState.ts"
-import type { Core } from "../../startCore.ts"
+import type { Core } from "../../start/startCore.ts"
 import { handOverBridges } from "../bridgesOfCluster.ts"
 import type { StartedBroker } from "./Leaving.ts"
 

@@ -49,7 +49,7 @@ export interface Channel {
   readonly refreshMillis?: number
 }
 
-/** The node of a channel. A `ManagedNode` is one. */
+/** The node of a channel. A `NodeParts` is one. */
 export interface ChannelHost {
   readonly currentSettings: Pick<Settings, "alerts" | "cluster">
   /** `emqttd check` has none, and sends nothing. */

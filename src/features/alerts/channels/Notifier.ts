@@ -27,7 +27,7 @@ import { type Attempt, type Rival, Sender } from "./Sender.ts"
 import { StoredLogs } from "./StoredLogs.ts"
 import type { NodeView } from "./viewRequest.ts"
 import type { Supervisor } from "../../../base/otp/Supervisor.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 /** The parts of a node that has started. */
 interface StartedNode {

@@ -7,7 +7,7 @@ import type { Journal } from "../../../store/Journal.ts"
 import { notificationLogKind } from "../../../store/StoredState.ts"
 import type { LogState, NotificationLog } from "./NotificationLog.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 type Logs = ReadonlyMap<string, { readonly sender: { readonly log: NotificationLog } }>
 

@@ -7,6 +7,11 @@ import type { Handlers } from "../../../manage/server/Handlers.ts"
 import { dryRunChannel } from "./dryRun/handlers.ts"
 import type { ChannelsApi, ListedChannel } from "./api.ts"
 import { NotifierService } from "./NotifierService.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
+
+type Needs = Parts<
+  "api" | "auditLog" | "currentSettings" | "extensions" | "nodeSettings" | "requestLimits" | "services"
+>
 
 const targetOf = ({ chatId, to, topic, url }: ChannelSettings): string =>
   to.join(", ") || topic || chatId || shownSecretAddress(url)
@@ -30,7 +35,7 @@ const listed = (channel: ChannelSettings, status: ChannelStatus | undefined): Li
   }
 }
 
-export const handlers: Handlers<typeof ChannelsApi> = (node) => ({
+export const handlers: Handlers<typeof ChannelsApi, Needs> = (node) => ({
   list: () =>
     Effect.sync(() => {
       const statuses = new Map(node.extensions.get(NotifierService)?.list().map((status) => [status.name, status]))

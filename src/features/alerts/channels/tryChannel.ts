@@ -5,7 +5,7 @@ import type { Settings } from "../../../config/Settings.ts"
 import type { ChannelSettings } from "../settings/channels.ts"
 import type { ChannelFailed } from "./Channel.ts"
 import { openChannel } from "./types/openChannel.ts"
-import { type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { DryRunStep, SinkDryRun } from "../../../manage/trials/api.ts"
 
 const failedStep = (step: string) => ({ message, response }: ChannelFailed): DryRunStep => ({
@@ -15,7 +15,7 @@ const failedStep = (step: string) => ({ message, response }: ChannelFailed): Dry
 })
 
 export const tryChannel = Effect.fnUntraced(function* (
-  node: ManagedNode,
+  node: Parts<"services">,
   currentSettings: Settings,
   channel: ChannelSettings
 ): Effect.fn.Return<SinkDryRun> {

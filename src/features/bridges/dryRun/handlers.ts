@@ -8,12 +8,14 @@ import { shownAddress } from "../../../config/shownAddress.ts"
 import { validateTopicName } from "../../../mqtt/Topic.ts"
 import { Invalid } from "../../../manage/errors.ts"
 import { type Handlers, logChange } from "../../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import type { DryRunStep } from "../../../manage/trials/api.ts"
 import type { BridgeDraft, BridgeDryRun, BridgeTrialApi } from "./api.ts"
 import { bounded, longestStepMillis, named, settingsOf } from "../../../manage/trials/dryRun.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 
-const dryRunBridge = Effect.fnUntraced(function* (node: ManagedNode, draft: BridgeDraft) {
+type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services" | "sessions">
+
+const dryRunBridge = Effect.fnUntraced(function* (node: Needs, draft: BridgeDraft) {
   if (draft.publish !== undefined && !validateTopicName(draft.publish)) {
     return yield* new Invalid({ message: "publish: expected a topic without + and #" })
   }
@@ -34,7 +36,7 @@ const failedStep = (failure: StepFailed, dryRun: AddressDryRun): DryRunStep => {
 
 /** Tries all addresses of a bridge at the same time, and describes the steps as `emqttd bridge test` does. */
 const tryBridge = Effect.fnUntraced(function* (
-  { currentSettings, sessions }: ManagedNode,
+  { currentSettings, sessions }: Parts<"currentSettings" | "sessions">,
   bridge: BridgeSettings,
   publish: string | undefined
 ): Effect.fn.Return<BridgeDryRun> {
@@ -61,6 +63,6 @@ const tryBridge = Effect.fnUntraced(function* (
   return { ok: addresses.every(({ ok }) => ok), addresses }
 })
 
-export const handlers: Handlers<typeof BridgeTrialApi> = (node) => ({
+export const handlers: Handlers<typeof BridgeTrialApi, Needs> = (node) => ({
   bridge: ({ payload }) => bounded(node, dryRunBridge(node, payload))
 })

@@ -1,6 +1,6 @@
 // The state of the renewal of certificates, for alerts, metrics and health checks.
 import { Context } from "effect"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 export interface RenewalFailure {
   readonly file: string

@@ -8,7 +8,7 @@ import { defaultListener } from "../../../config/Settings.ts"
 import { HttpServer } from "../../../broker/http/HttpServer.ts"
 import { bind } from "../../../broker/listener/bind.ts"
 import { plainTransport } from "../../../broker/listener/transport.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { NodeParts } from "../../../manage/server/NodeParts.ts"
 import { defect as defectAlert } from "../../../metrics/generalAlerts.ts"
 
 export class OrderFailed extends Error {
@@ -53,7 +53,7 @@ const limits = {
 /** Returns the scope whose end closes the port. */
 export const serveChallenges = Effect.fnUntraced(function* (
   { httpAddress: address, httpPort: port }: AcmeSettings,
-  { counters, log, settings }: ManagedNode["services"],
+  { counters, log, settings }: NodeParts["services"],
   thumbprint: () => string | undefined
 ) {
   const respond = ({ method, url }: Request): Response => {

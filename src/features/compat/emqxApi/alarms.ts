@@ -1,7 +1,7 @@
 // EMQX's endpoints for alarms, which are the alerts here.
 import { Effect } from "effect"
 import { systemNow } from "../../../manage/health/alertRows.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { alarmOf } from "../../../metrics/alarmOf.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import type { AskApi } from "./askApi.ts"
@@ -11,7 +11,7 @@ import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
 import { invalidParameter, textParameter } from "./parameters.ts"
 import type { ActiveAlerts } from "../../alerts/index.ts"
 
-const asEmqx = (node: ManagedNode) => (row: AlertRow) => ({
+const asEmqx = (node: Parts<"clusteredNode" | "services">) => (row: AlertRow) => ({
   node: nodeNames(node)(row.node),
   ...alarmOf(row),
   duration: Math.max(0, (row.ended_at ?? systemNow(node)) - row.started_at),
@@ -19,7 +19,7 @@ const asEmqx = (node: ManagedNode) => (row: AlertRow) => ({
   deactivate_at: row.ended_at === null ? undefined : new Date(row.ended_at).toISOString()
 })
 
-export const alarmsRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => ({
+export const alarmsRoutes = (node: Parts<"clusteredNode" | "services">, ask: AskApi): EmqxRoutes => ({
   "/alarms": {
     GET: Effect.fnUntraced(function* ({ principal, query }) {
       const asked = yield* pageAsked(query)

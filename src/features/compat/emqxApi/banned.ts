@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer"
 import { banValue } from "../../../access/bans/Ban.ts"
 import type { Ban } from "../../../manage/bans/api.ts"
 import { addBan, bansInForce, removeBan } from "../../../manage/bans/handlers.ts"
-import { type ManagedNode, runInSlices } from "../../../manage/server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { compileRegex, type Regex } from "../../../base/platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../../base/platform/regex/parseRegex.ts"
@@ -13,6 +13,8 @@ import { catching } from "../../../base/std/errors.ts"
 import { badRequest, EmqxError, type EmqxRoutes, noContent, notFound, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter, timeOf } from "./parameters.ts"
+
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "services">
 
 const Time = Schema.Union([Schema.String, Schema.Finite])
 const NewBan = Schema.Struct({
@@ -53,7 +55,7 @@ const timeIn = (field: string, time: string | number): Effect.Effect<number, Emq
   )
 }
 
-export const bannedRoutes = (node: ManagedNode): EmqxRoutes => ({
+export const bannedRoutes = (node: Needs): EmqxRoutes => ({
   "/banned": {
     GET: Effect.fnUntraced(function* ({ query }) {
       const asked = yield* pageAsked(query)
@@ -106,7 +108,7 @@ const filters = [...banKinds.keys()].flatMap((as) => [as, `${like}${as}`])
  * Applies the filters of `GET /api/v5/banned`. The filters `like_…` are regular expressions, as in EMQX. An expression
  * takes time in proportion to the names, and the broker serves its clients meanwhile.
  */
-const filteredBans = Effect.fnUntraced(function* (node: ManagedNode, query: URLSearchParams) {
+const filteredBans = Effect.fnUntraced(function* (node: Parts<"services">, query: URLSearchParams) {
   const [filter, other] = filters.filter((name) => query.has(name))
   if (filter === undefined) return bansInForce(node)
   if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)

@@ -6,7 +6,7 @@ import type { Settings } from "../../../config/Settings.ts"
 import { nodeOfWorker } from "../../../config/workerSettings.ts"
 import type { Client, ClientDetails } from "../../../manage/clients/api.ts"
 import type { Principal } from "../../../manage/Principal.ts"
-import { type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { ListedSession } from "../../../manage/sessions/api.ts"
 import type { ApiReply, AskApi } from "./askApi.ts"
 import { badRequest, EmqxError, type EmqxRequest, type EmqxRoutes, noContent } from "./EmqxRoute.ts"
@@ -39,7 +39,11 @@ export const askAboutClient = <A>(
   )
 }
 
-export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Settings): EmqxRoutes => {
+export const clientsRoutes = (
+  node: Parts<"clusteredNode" | "services">,
+  ask: AskApi,
+  settings: () => Settings
+): EmqxRoutes => {
   const nameOf = nodeNames(node)
   const shown = (principal: Principal, clientId: string) =>
     Effect.map(

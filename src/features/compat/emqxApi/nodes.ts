@@ -2,14 +2,14 @@
 import { Effect } from "effect"
 import { loadavg } from "node:os"
 import { combinedStatus, type Counts, type JointStatus, type Status } from "../../../manage/node/api.ts"
-import { type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import { getOrInsert, sumOf } from "../../../base/std/collections.ts"
 import { RateMeter } from "../../../base/std/RateMeter.ts"
 import type { AskApi } from "./askApi.ts"
 import { type EmqxRequest, type EmqxRoutes, notFound } from "./EmqxRoute.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
 
-export const nodesRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => {
+export const nodesRoutes = (node: Parts<"clusteredNode" | "recorders" | "services">, ask: AskApi): EmqxRoutes => {
   const nameOf = nodeNames(node)
   const all = ({ principal }: EmqxRequest) =>
     Effect.map(ask<JointStatus>(principal, "GET", "/status"), ({ body }) => {

@@ -11,7 +11,7 @@ import {
   removeRetained,
   showRetained
 } from "../../../manage/retained/handlers.ts"
-import { type ManagedNode, showsPayloads } from "../../../manage/server/ManagedNode.ts"
+import { type Parts, showsPayloads } from "../../../manage/server/NodeParts.ts"
 import { hasWildcard, validateTopicFilter } from "../../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { badRequest, EmqxError, type EmqxRoutes, noContent, notFound } from "./EmqxRoute.ts"
@@ -37,7 +37,7 @@ const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Ef
 
 const noMessage = (topic: string): EmqxError => notFound(`There is no retained message for ${quoted(topic)}.`)
 
-export const retainedRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => ({
+export const retainedRoutes = (node: Parts<"auditLog" | "currentSettings" | "services">, ask: AskApi): EmqxRoutes => ({
   "/mqtt/retainer/messages": {
     GET: Effect.fnUntraced(function* ({ principal, query }) {
       const asked = yield* pageAsked(query)

@@ -7,7 +7,7 @@ import type { RuleTable } from "../../../access/rules/RuleDatabase.ts"
 import { TopicTemplate } from "../../../config/TopicTemplate.ts"
 import type { NewRule } from "../../../manage/accessRules/api.ts"
 import { asksBuiltInRules, changeRules, listRules } from "../../../manage/accessRules/handlers.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import {
@@ -24,6 +24,8 @@ import {
 } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter } from "./parameters.ts"
+
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "reloadRules" | "services">
 
 /** EMQX has these further conditions. Without them a rule would apply to more clients. */
 const conditions = {
@@ -131,7 +133,7 @@ const noSource = notFound(
 /** The kinds of owners in the order in which their rules are asked. */
 const order = ["client", "user", "all"] as const
 
-export const rulesRoutes = (node: ManagedNode): EmqxRoutes => ({
+export const rulesRoutes = (node: Needs): EmqxRoutes => ({
   ...ownedRoutes(node, "users", "user", "username"),
   ...ownedRoutes(node, "clients", "client", "clientid"),
   [`${path}/all`]: ifAsked(node, {
@@ -149,7 +151,7 @@ const everybody: RuleOwner = { kind: "all", name: "" }
 
 /** `key` is the field with the name of the user or client. */
 const ownedRoutes = (
-  node: ManagedNode,
+  node: Needs,
   folder: string,
   kind: "user" | "client",
   key: "username" | "clientid"
@@ -205,11 +207,11 @@ const ownedRoutes = (
 }
 
 /** The HTTP client must learn that a rule has no effect, or it would rely on the rule. */
-const ifAsked = (node: ManagedNode, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute =>
+const ifAsked = (node: Parts<"services">, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute =>
   Record.map(methods, (handler): EmqxHandler => (asked) => asksBuiltInRules(node) ? handler(asked) : noSource)
 
 /** Returns the rules of each user or client that has some. */
-const allRules = (node: ManagedNode, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
+const allRules = (node: Parts<"builtIn">, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
   const found = new Map<string, Array<EmqxRule>>()
   for (const { rule } of listRules(node)) {
     const owner = ruleOwnerOf(rule)
@@ -219,7 +221,7 @@ const allRules = (node: ManagedNode, kind: RuleOwner["kind"]): ReadonlyMap<strin
   return found
 }
 
-const rulesOf = (node: ManagedNode, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
+const rulesOf = (node: Parts<"builtIn">, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
   listRules(node).flatMap(({ rule }) => isSame(ruleOwnerOf(rule), owner) ? asEmqxRule(rule) : [])
 
 const isSame = (one: RuleOwner | undefined, other: RuleOwner): boolean =>
@@ -246,7 +248,7 @@ const entriesAtATime = 50
 const rulesAtATime = 100
 
 /** Adds the rules of many users or clients. If they do not all fit, none is added. */
-const addAll = (node: ManagedNode, kind: RuleOwner["kind"], entries: ReadonlyArray<Owned>) => {
+const addAll = (node: Needs, kind: RuleOwner["kind"], entries: ReadonlyArray<Owned>) => {
   const tables = entries.flatMap((one) => one.tables)
   const names = new Set(entries.map(({ name }) => name))
   const removeAdded = Effect.suspend(() => {
@@ -265,7 +267,7 @@ const addAll = (node: ManagedNode, kind: RuleOwner["kind"], entries: ReadonlyArr
 }
 
 /** Returns the number of the first rule that EMQX would ask after all rules of this kind. */
-const firstAfter = (node: ManagedNode, kind: RuleOwner["kind"]): number | undefined => {
+const firstAfter = (node: Parts<"builtIn">, kind: RuleOwner["kind"]): number | undefined => {
   const later = order.slice(order.indexOf(kind) + 1)
   return listRules(node).find(({ rule }) => {
     const owner = ruleOwnerOf(rule)
@@ -274,7 +276,7 @@ const firstAfter = (node: ManagedNode, kind: RuleOwner["kind"]): number | undefi
 }
 
 const replaceRules = Effect.fnUntraced(
-  function* (node: ManagedNode, owner: RuleOwner, wanted: ReadonlyArray<EmqxRule>) {
+  function* (node: Needs, owner: RuleOwner, wanted: ReadonlyArray<EmqxRule>) {
     const tables = yield* checkRules(owner, wanted)
     const former = listRules(node).filter(({ rule }) => isSame(ruleOwnerOf(rule), owner))
     const before = firstAfter(node, owner.kind)

@@ -1,7 +1,7 @@
 // EMQX's lists of subscriptions: of all clients, and of one.
 import { Effect } from "effect"
 import type { ClientDetails } from "../../../manage/clients/api.ts"
-import { type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { ListedSubscription } from "../../../manage/subscriptions/api.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
@@ -14,7 +14,7 @@ import { choiceParameter, invalidParameter, quoted, refuseParameters, textParame
 /** The list of one client has no pages. */
 const maxOfClient = 10_000
 
-export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => {
+export const subscriptionsRoutes = (node: Parts<"clusteredNode" | "services">, ask: AskApi): EmqxRoutes => {
   const nameOf = nodeNames(node)
   const asEmqx = (one: ListedSubscription) => ({
     node: nameOf(one.node ?? nodeName(node)),

@@ -1,6 +1,6 @@
 // Implements EMQX's endpoints for the users of its built-in database. They use the built-in users of this broker.
 import { Effect, Schema } from "effect"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { KeptUser } from "../../../manage/users/api.ts"
 import { addUser, changeUser, findUser, listUsers, removeUser } from "../../../manage/users/handlers.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
@@ -9,6 +9,10 @@ import { badRequest, type EmqxError, type EmqxRoutes, noContent, notFound, readB
 import { type PageAsked, pageAsked, pageResponse } from "./pages.ts"
 import { booleanParameter, textParameter } from "./parameters.ts"
 import { type ImportedUser, NewUser, readImport } from "./readImport.ts"
+
+type Needs = Parts<
+  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "requestLimits" | "services"
+>
 
 const path = "/authentication/password_based:built_in_database"
 
@@ -21,7 +25,7 @@ const asEmqx = ({ name, superuser }: KeptUser) => ({ user_id: name, is_superuser
 
 const noUser = (name: string): EmqxError => notFound(`There is no user ${name}.`)
 
-export const usersRoutes = (node: ManagedNode, log: EventLog): EmqxRoutes => {
+export const usersRoutes = (node: Needs, log: EventLog): EmqxRoutes => {
   const shown = (name: string): Effect.Effect<Response, EmqxError> => {
     const user = findUser(node, name)
     return user === undefined ? Effect.fail(noUser(name)) : Effect.succeed(Response.json(asEmqx(user)))
@@ -73,7 +77,7 @@ export const usersRoutes = (node: ManagedNode, log: EventLog): EmqxRoutes => {
 }
 
 /** A user that exists already gets the new password. */
-const imported = Effect.fnUntraced(function* (node: ManagedNode, row: ImportedUser) {
+const imported = Effect.fnUntraced(function* (node: Needs, row: ImportedUser) {
   const { is_superuser: superuser = false, password, user_id: name } = row
   if (findUser(node, name) === undefined) {
     return yield* Effect.as(addUser(node, { name, password, superuser }), "success" as const)
@@ -83,7 +87,7 @@ const imported = Effect.fnUntraced(function* (node: ManagedNode, row: ImportedUs
 
 const usersAtATime = 1_000
 
-const listed = Effect.fnUntraced(function* (node: ManagedNode, asked: PageAsked, query: URLSearchParams) {
+const listed = Effect.fnUntraced(function* (node: Parts<"builtIn">, asked: PageAsked, query: URLSearchParams) {
   const from = (asked.page - 1) * asked.limit
   const like = (yield* textParameter(query, "like_user_id")) ?? ""
   const superuser = yield* booleanParameter(query, "is_superuser")

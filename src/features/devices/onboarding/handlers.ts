@@ -19,7 +19,6 @@ import type { DeviceLabel } from "../DeviceLabel.ts"
 import { labelError } from "../labelError.ts"
 import { refuse } from "../../../manage/errors.ts"
 import { changedNothing, commitChange, type Handlers, requireWritable } from "../../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import { bindingError, hashed, obstacleToRestriction } from "../../../manage/users/handlers.ts"
 import {
   asksStoreFirst,
@@ -34,8 +33,11 @@ import { batchesOf } from "./importFiles.ts"
 import { readDevices } from "./readDevices.ts"
 import { devicesOn } from "../DevicesService.ts"
 import { clientNameRule, isClientName } from "../../certificates/index.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 
-export const handlers: Handlers<typeof OnboardingApi> = (node) => ({
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "requestLimits" | "services">
+
+export const handlers: Handlers<typeof OnboardingApi, Needs> = (node) => ({
   plan: ({ payload }) => Effect.andThen(changedNothing, inTimeSlices(planImport(node, payload))),
   import: ({ payload }) => importDevices(node, payload)
 })
@@ -45,7 +47,7 @@ const maxBatch = 500
 const maxTopics = 100
 const userExists = "this user exists already"
 
-const topicsError = (node: ManagedNode, { name, topics = [] }: NewDevice): string | undefined => {
+const topicsError = (node: Parts<"builtIn">, { name, topics = [] }: NewDevice): string | undefined => {
   if (topics.length === 0) return undefined
   if (topics.length > maxTopics) return `a device has at most ${maxTopics} topics`
   const wrong = topics.findIndex((topic) => !validateTopicFilter(topic))
@@ -62,7 +64,7 @@ const topicsError = (node: ManagedNode, { name, topics = [] }: NewDevice): strin
  * A user that is not bound is expected to connect with its name as client id. A device without a label gets its name as
  * display name, so that the list has it before its first connection. Undefined if there is nothing to write.
  */
-const labelOf = (node: ManagedNode, device: NewDevice): DeviceLabel | undefined => {
+const labelOf = (node: Parts<"builtIn" | "extensions">, device: NewDevice): DeviceLabel | undefined => {
   const { client_id, display_name, note, tags } = device
   const name = client_id ?? node.builtIn.users.find(device.name)?.clientId ?? device.name
   const former = devicesOn(node).labels.find(name)
@@ -78,7 +80,11 @@ const labelOf = (node: ManagedNode, device: NewDevice): DeviceLabel | undefined 
   }
 }
 
-const deviceError = (node: ManagedNode, device: NewDevice, mayUpdate: boolean): string | undefined => {
+const deviceError = (
+  node: Parts<"builtIn" | "extensions">,
+  device: NewDevice,
+  mayUpdate: boolean
+): string | undefined => {
   const { client_id, name, password } = device
   const user = node.builtIn.users.find(name)
   const exists = user !== undefined
@@ -93,7 +99,7 @@ const deviceError = (node: ManagedNode, device: NewDevice, mayUpdate: boolean): 
 }
 
 /** Devices share an access rule if their topics differ only in their own names. */
-const grantsOf = (node: ManagedNode, devices: ReadonlyArray<NewDevice>): ReadonlyArray<Grant> => {
+const grantsOf = (node: Parts<"builtIn">, devices: ReadonlyArray<NewDevice>): ReadonlyArray<Grant> => {
   const { own } = ruleWords(node)
   const grants = new Map<string, Grant & { names: Array<string> }>()
   for (const { name, topics: given = [] } of devices) {
@@ -108,7 +114,10 @@ const grantsOf = (node: ManagedNode, devices: ReadonlyArray<NewDevice>): Readonl
   return [...grants.values()]
 }
 
-const obstaclesTo = (node: ManagedNode, batches: ReadonlyArray<ReadonlyArray<NewDevice>>): ReadonlyArray<string> => {
+const obstaclesTo = (
+  node: Parts<"builtIn" | "clusteredNode" | "extensions">,
+  batches: ReadonlyArray<ReadonlyArray<NewDevice>>
+): ReadonlyArray<string> => {
   const { rules, users } = node.builtIn
   const { labels } = devicesOn(node)
   const devices = batches.flat()
@@ -129,14 +138,17 @@ const obstaclesTo = (node: ManagedNode, batches: ReadonlyArray<ReadonlyArray<New
 }
 
 /** Slow hashes and long rows make a batch smaller, so that its request is short and fits `http.max_body`. */
-const weightOf = ({ builtIn }: ManagedNode, device: NewDevice): number => {
+const weightOf = ({ builtIn }: Parts<"builtIn">, device: NewDevice): number => {
   const { auth_scram: { iterations, mechanisms }, http } = builtIn.settings()
   const rounds = device.password === undefined ? 0 : (device.generated ? 0 : 100_000) + mechanisms.length * iterations
   const share = Buffer.byteLength(JSON.stringify(device)) / (Math.min(http.maxBody, 2 ** 20) / 2)
   return Math.max(1, rounds / 2_000, share * maxBatch)
 }
 
-function* planImport(node: ManagedNode, { certificates, existing, file }: PlanRequest): Steps<ImportPlan> {
+function* planImport(
+  node: Parts<"builtIn" | "clusteredNode" | "extensions">,
+  { certificates, existing, file }: PlanRequest
+): Steps<ImportPlan> {
   const read = readDevices(Buffer.from(file, "base64"))
   if ("message" in read) {
     const row = { line: read.line, result: "error", error: read.message, device: { name: "" } } as const
@@ -196,7 +208,7 @@ function* planImport(node: ManagedNode, { certificates, existing, file }: PlanRe
   return { rows, warnings, obstacles: obstaclesTo(node, batches), separator: read.separator === ";" ? ";" : "," }
 }
 
-const importDevices = Effect.fnUntraced(function* (node: ManagedNode, { devices, update = false }: ImportRequest) {
+const importDevices = Effect.fnUntraced(function* (node: Needs, { devices, update = false }: ImportRequest) {
   const { users } = node.builtIn
   if (devices.length === 0 || devices.length > maxBatch) {
     return yield* refuse(`a request takes 1 to ${maxBatch} devices`)

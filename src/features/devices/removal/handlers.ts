@@ -27,7 +27,7 @@ import {
   logChange,
   requireWritable
 } from "../../../manage/server/Handlers.ts"
-import { type ManagedNode, selectInSlices } from "../../../manage/server/ManagedNode.ts"
+import { type Parts, selectInSlices } from "../../../manage/server/NodeParts.ts"
 import { jsonOf, requestOf, whyRefused } from "../../../manage/server/OtherNodes.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import type { DeviceRemovalApi, DeviceTraces, RemovalItem, RemovalQuery, RemovalStep } from "./api.ts"
@@ -36,7 +36,19 @@ import { takeStep } from "./takeStep.ts"
 import { ownRules } from "../../../access/rules/ownRules.ts"
 import { devicesOn } from "../DevicesService.ts"
 
-export const handlers: Handlers<typeof DeviceRemovalApi> = (node) => ({
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "extensions"
+  | "listeners"
+  | "services"
+  | "sessions"
+>
+
+export const handlers: Handlers<typeof DeviceRemovalApi, Needs> = (node) => ({
   // A removal outlasts the time limit of its request, so that it is complete and audited.
   remove: ({ params, query }) => Effect.uninterruptible(auditInBulk(node, removeDevice(node, params.clientId, query))),
   step: Effect.fnUntraced(function* ({ params: { clientId }, payload, query }) {
@@ -54,7 +66,7 @@ export const handlers: Handlers<typeof DeviceRemovalApi> = (node) => ({
 })
 
 /** Returns a function that runs a step on all nodes. It adds those that do not respond to `missing`. */
-const onAllNodes = (node: ManagedNode, scope: Scope, clientId: string, missing: Map<string, Missing>) =>
+const onAllNodes = (node: Needs, scope: Scope, clientId: string, missing: Map<string, Missing>) =>
   Effect.fnUntraced(function* (step: RemovalStep["step"], names: ReadonlyArray<string> = []) {
     const all = [yield* takeStep(node, scope, clientId, { step, names })]
     const nodes = node.clusteredNode?.otherNodes
@@ -98,7 +110,7 @@ const describeTraces = (all: ReadonlyArray<DeviceTraces>, hasRecord = false): Re
   return items
 }
 
-const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: string, query: RemovalQuery) {
+const removeDevice = Effect.fnUntraced(function* (node: Needs, clientId: string, query: RemovalQuery) {
   const [isDryRun, deletesRetained] = [query.dry_run === "true", query.retained === "true"]
   const scope = yield* scopeOf(node, query)
   const { tenant } = scope

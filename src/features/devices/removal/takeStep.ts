@@ -6,7 +6,7 @@ import type { Work } from "../../../base/otp/inSlices.ts"
 import type { DelayedMessage } from "../../../broker/publish/delayed/DelayedMessage.ts"
 import { disconnectClients } from "../../../manage/clients/handlers.ts"
 import type { Scope } from "../../../manage/Scope.ts"
-import { type ManagedNode, type Parts, runInSlices } from "../../../manage/server/ManagedNode.ts"
+import { type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import { askSession } from "../../../manage/sessions/handlers.ts"
 import type { Device } from "../Device.ts"
@@ -14,13 +14,15 @@ import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 import { devicesOn } from "../DevicesService.ts"
 import { dropWill, endSession } from "../../../manage/sessions/endSession.ts"
 
+type NodeNeeds = Parts<"extensions" | "listeners" | "services" | "sessions">
+
 type Needs = Parts<"extensions" | "listeners" | "services" | "sessions">
 
 /** A node names this many other devices for each name. */
 const maxOthers = 5
 
 export const takeStep = Effect.fnUntraced(
-  function* (node: ManagedNode, scope: Scope, shown: string, wanted: RemovalStep) {
+  function* (node: NodeNeeds, scope: Scope, shown: string, wanted: RemovalStep) {
     const clientId = scope.idOf(shown)
     const { names, step } = wanted
     const traces = yield* runInSlices(node, () => findTraces(node, scope, clientId, step === "look" ? names : []))

@@ -5,7 +5,7 @@ import { shownClient } from "../../../config/sessionIds.ts"
 import type { AlertKind } from "../../../metrics/AlertKind.ts"
 import { type Finding, maxSubjects, otherSubjects } from "../../../metrics/Alerts.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 export const timeText = ({ services }: Parts<"services">, at: number): string =>
   `${new Date(services.scheduler.clock.toSystemTime(at)).toISOString().slice(0, 19).replace("T", " ")} UTC`

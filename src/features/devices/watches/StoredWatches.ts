@@ -7,7 +7,7 @@ import { TokenBucket } from "../../../base/std/TokenBucket.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { jsonCodec } from "../../../store/RecordKind.ts"
 import { loader, recordState, watchedTopicsKind, watchStateKind } from "../../../store/StoredState.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import { topicEvents, type TopicRow, type WatchedTopics } from "./WatchedTopics.ts"
 

@@ -2,7 +2,7 @@
 import { counted } from "../../../base/std/text.ts"
 import type { AlertCheck } from "../../../manage/health/AlertCheck.ts"
 import { absentMembers } from "../../../manage/cluster/checks.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { deviceMissing, topicSilent, watchIncomplete } from "./alerts.ts"
 import { isPattern } from "./selection.ts"
 import type { Watcher } from "./Watcher.ts"

@@ -7,10 +7,13 @@ import { pageResponse } from "../../../manage/server/pageResponse.ts"
 import type { WatchesApi } from "./api.ts"
 import { topicSelector } from "./selection.ts"
 import { WatcherService } from "./WatcherService.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
+
+type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
 
 const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
 
-export const handlers: Handlers<typeof WatchesApi> = (node) => ({
+export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* () {
     const watcher = node.extensions.get(WatcherService)
     if (watcher !== undefined) yield* watcher.look()

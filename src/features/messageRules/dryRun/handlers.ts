@@ -6,12 +6,16 @@ import { columnsError, createTableSql } from "../sinks/sql/proposeTable.ts"
 import { readOnlyBecause } from "../../../manage/config/draftChange.ts"
 import { Invalid, Refused } from "../../../manage/errors.ts"
 import { type Handlers, logChange } from "../../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import type { NewTable, RuleTrialApi } from "./api.ts"
 import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } from "../tryDraftRule.ts"
 import { bounded, limited, named, settingsOf } from "../../../manage/trials/dryRun.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 
-const createTable = Effect.fnUntraced(function* (node: ManagedNode, draft: NewTable) {
+type Needs = Parts<
+  "api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services" | "trafficWatch"
+>
+
+const createTable = Effect.fnUntraced(function* (node: Needs, draft: NewTable) {
   const message = readOnlyBecause(node)
   if (message !== undefined) return yield* new Refused({ message, code: "switched_off" })
   yield* requireTableName(draft.table)
@@ -28,7 +32,7 @@ const createTable = Effect.fnUntraced(function* (node: ManagedNode, draft: NewTa
   yield* logChange(node, "table created", { sink: sink.name, table: draft.table })
 })
 
-export const handlers: Handlers<typeof RuleTrialApi> = (node) => ({
+export const handlers: Handlers<typeof RuleTrialApi, Needs> = (node) => ({
   rule: ({ payload }) => bounded(node, tryDraftRule(node, payload)),
   table: ({ payload }) => bounded(node, proposeDraftTable(node, payload)),
   createTable: ({ payload }) => bounded(node, createTable(node, payload))

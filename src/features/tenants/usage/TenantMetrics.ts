@@ -5,7 +5,7 @@ import { type TenantKey, tenantNameOf } from "../../../config/tenantNames.ts"
 import { noTraffic, type Traffic } from "../../../metrics/ledger/TenantTraffic.ts"
 import { counter, type Family, gauge } from "../../../metrics/Family.ts"
 import { ascending, increment } from "../../../base/std/collections.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { addTraffic } from "./UsageRecord.ts"
 
 type Needs = Parts<"builtIn" | "currentSettings">

@@ -7,7 +7,7 @@ import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { Signal } from "../../../base/std/hooks.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { usageKind, usageStoreKind } from "../../../store/StoredState.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { type Day, dayOfKey, decodeUsage, encodeUsage, type UsageRecord } from "./UsageRecord.ts"
 
 type Needs = Parts<"currentSettings" | "engine" | "services">

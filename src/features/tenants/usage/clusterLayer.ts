@@ -2,7 +2,7 @@
 // They never keep a node from leaving. A record keeps its key, so a repeated or interrupted move counts nothing twice.
 import { Effect, Layer } from "effect"
 import { asRefused } from "../../../manage/errors.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { dayOf, type UsageRecord } from "./UsageRecord.ts"
 import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"

@@ -9,11 +9,13 @@ import { Invalid } from "../../../manage/errors.ts"
 import { CurrentPrincipal } from "../../../manage/Principal.ts"
 import type { Handlers } from "../../../manage/server/Handlers.ts"
 import { downloadHeaders } from "../../../manage/server/jointResponse.ts"
-import { type ManagedNode, nodeName } from "../../../manage/server/ManagedNode.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { UsageApi, UsagePage, UsageQuery, UsageRow } from "./api.ts"
 import { csvHead, csvLines } from "./usageCsv.ts"
 import { type DailyUsage, type Day, dayOf, isDay, sumsByTenant } from "./UsageRecord.ts"
 import { ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
+
+type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services">
 
 /** A page ends with the day that reaches this number. It is above the days of one tenant. */
 const rowsPerPage = 5_000
@@ -21,7 +23,7 @@ const rowsPerPage = 5_000
 /** The nodes are the operator's concern. */
 const missingForTenants: ReadonlyArray<Missing> = [{ node: "", reason: "a part of the broker has not responded" }]
 
-export const handlers: Handlers<typeof UsageApi> = (node) => ({
+export const handlers: Handlers<typeof UsageApi, Needs> = (node) => ({
   list: ({ query }) => Effect.flatMap(selectionOf(node, query), (selection) => readPage(node, selection)),
   export: Effect.fnUntraced(function* ({ query: { bom, separator, ...query } }) {
     const selection = yield* selectionOf(node, query)
@@ -53,7 +55,7 @@ interface Selection {
 }
 
 const selectionOf = Effect.fnUntraced(function* (
-  { services: { scheduler: { clock } } }: ManagedNode,
+  { services: { scheduler: { clock } } }: Parts<"services">,
   { from, tenant, until }: UsageQuery
 ) {
   for (const [name, day] of Object.entries({ from, until })) {
@@ -77,7 +79,7 @@ const selectionOf = Effect.fnUntraced(function* (
 })
 
 const readPage = Effect.fnUntraced(function* (
-  node: ManagedNode,
+  node: Needs,
   { from, isOperator, prefix, until }: Selection
 ): Effect.fn.Return<UsagePage> {
   const missing: Array<Missing> = []
@@ -99,7 +101,7 @@ const readPage = Effect.fnUntraced(function* (
   return { usage, next, complete, ...!complete && { missing: isOperator ? missing : missingForTenants } }
 })
 
-const rowOf = ({ builtIn: { tenants } }: ManagedNode, day: Day, key: TenantKey, sums: DailyUsage) => ({
+const rowOf = ({ builtIn: { tenants } }: Parts<"builtIn">, day: Day, key: TenantKey, sums: DailyUsage) => ({
   day,
   tenant: tenantNameOf(key),
   generation: Number(key.slice(key.lastIndexOf("@") + 1)),
@@ -111,14 +113,14 @@ interface Question<Request, Item> {
   readonly kind: RequestKind<Request, ReadonlyArray<Item>>
   readonly request: Request
   readonly own: (
-    node: ManagedNode,
+    node: Parts<"clusteredNode" | "extensions">,
     request: Request
   ) => Effect.Effect<ReadonlyArray<Item>, { readonly message: string }>
 }
 
 /** Joins the responses of all members. One that fails joins `missing`, and is not asked again. */
 const askAll = <Request, Item>(
-  node: ManagedNode,
+  node: Parts<"clusteredNode" | "extensions" | "services">,
   missing: Array<Missing>,
   { kind, own, request }: Question<Request, Item>
 ): Effect.Effect<ReadonlyArray<Item>> => {

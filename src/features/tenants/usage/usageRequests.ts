@@ -1,7 +1,7 @@
 // Declares the requests about usage between nodes, and responds to them.
 import { Effect } from "effect"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
-import type { Parts } from "../../../manage/server/ManagedNode.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { Day, UsageRecord } from "./UsageRecord.ts"
 import { UsageLogService } from "./UsageLogService.ts"
 

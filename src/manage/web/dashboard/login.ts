@@ -13,7 +13,7 @@ import {
 import type { Settings } from "../../../config/Settings.ts"
 import { tenantNameOf } from "../../../config/tenantNames.ts"
 import type { Principal, PrincipalRole } from "../../Principal.ts"
-import { showsPayloads } from "../../server/ManagedNode.ts"
+import { showsPayloads } from "../../server/NodeParts.ts"
 import { isObject, jsonOfBody } from "../../server/readJsonBody.ts"
 import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
 import { html, htmlPage } from "../htmlPage.ts"

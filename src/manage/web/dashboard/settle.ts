@@ -1,7 +1,7 @@
 // Makes a login or a logout count on all nodes.
 import { Effect } from "effect"
 import { awaitReplicas } from "../../cluster/awaitReplicas.ts"
-import type { Parts } from "../../server/ManagedNode.ts"
+import type { Parts } from "../../server/NodeParts.ts"
 import { storeFailing } from "../../../store/alerts.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 

@@ -8,7 +8,7 @@ import type { HttpRemote } from "../../../broker/http/HttpServer.ts"
 import { upgradeResponse } from "../../../broker/http/Upgrade.ts"
 import type { Listener } from "../../../broker/listener/Listener.ts"
 import { webSocketHandlers } from "../../../broker/listener/websocket/WebSocketSocket.ts"
-import type { ManagedNode } from "../../server/ManagedNode.ts"
+import type { Parts } from "../../server/NodeParts.ts"
 import type { TcpHandlers, TcpSocket } from "../../../base/platform/Tcp.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
@@ -17,7 +17,7 @@ import { checkMillis } from "../whileAllowed.ts"
 const handshake = ["upgrade", "connection", "sec-websocket-key", "sec-websocket-version", "sec-websocket-protocol"]
 
 export const testClient = (
-  node: ManagedNode,
+  node: Parts<"currentSettings" | "listeners" | "services">,
   { isStillAllowed, remote, request, url }: SiteRequest,
   tenant: TenantKey | undefined
 ): Response => {

@@ -4,7 +4,7 @@ import type { HttpSettings } from "../../../config/Settings.ts"
 import { comesFromElsewhere } from "../../../broker/http/forwardedClient.ts"
 import type { ProcessMetrics } from "../../metrics/api.ts"
 import { closedToTenants } from "../../Principal.ts"
-import type { ManagedNode } from "../../server/ManagedNode.ts"
+import type { Parts } from "../../server/NodeParts.ts"
 import { askWorkers } from "../../server/OtherNodes.ts"
 import { combineFamilies, type Family, gauge, type WorkerFamilies } from "../../../metrics/Family.ts"
 import { prometheusContentType, prometheusText } from "../../../metrics/prometheusText.ts"
@@ -59,7 +59,7 @@ const isOpenFor = ({ remote, request }: SiteRequest, http: HttpSettings): boolea
  * Returns the metrics of this node. A node with workers shows the sum of all workers, because only the first one
  * responds over HTTP.
  */
-export const nodeMetrics = (node: ManagedNode): () => Promise<ReadonlyArray<Family>> => {
+export const nodeMetrics = (node: Parts<"clusteredNode" | "recorders">): () => Promise<ReadonlyArray<Family>> => {
   const metrics = node.recorders.metrics.read
   const nodes = node.clusteredNode?.otherNodes
   const others = nodes?.workers ?? []

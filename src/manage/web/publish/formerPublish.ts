@@ -20,7 +20,7 @@ import {
   utf8Of
 } from "../../messages/readMessages.ts"
 import type { Principal } from "../../Principal.ts"
-import type { ManagedNode } from "../../server/ManagedNode.ts"
+import type { Parts } from "../../server/NodeParts.ts"
 import { BodyError, deepestMessages, type Fields, isObject, jsonOfBody } from "../../server/readJsonBody.ts"
 import { reasonName } from "../../../mqtt/ReasonCode.ts"
 import { writeJson } from "../../../base/platform/json/writeJson.ts"
@@ -28,13 +28,15 @@ import { catching } from "../../../base/std/errors.ts"
 import { textResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 
+type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services">
+
 /** The first error or refusal, or the results. */
 type Outcome = { readonly refused: MessageError | undefined; readonly results: ReadonlyArray<PublishedResult> }
 
 /** `maxBody` is `http.max_body`. */
 export const formerPublish = async (
   { principal: identify, request, url }: SiteRequest,
-  node: ManagedNode,
+  node: Needs,
   maxBody: number
 ): Promise<Response> => {
   const principal = await identify()
@@ -61,7 +63,7 @@ export const formerPublish = async (
 type Publish = (messages: ReadonlyArray<RequestedMessage>) => Promise<Outcome>
 
 const publishAll = async (
-  node: ManagedNode,
+  node: Needs,
   messages: ReadonlyArray<RequestedMessage>,
   principal: Principal
 ): Promise<Outcome> => {

@@ -4,14 +4,18 @@ import { dialLimitsOf } from "../../../../config/guard/dialLimitsOf.ts"
 import { unknownKinds } from "../unknownKinds.ts"
 import { invalid } from "../../../../manage/config/draftChange.ts"
 import { type Handlers, logChange, orNotFound } from "../../../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../../../manage/server/ManagedNode.ts"
 import type { ChannelDraft } from "../../../../manage/trials/api.ts"
 import { tryChannel } from "../tryChannel.ts"
 import { bounded, hasChange, settingsOf } from "../../../../manage/trials/dryRun.ts"
 import type { ChannelTrialApi } from "./api.ts"
 import { NotifierService } from "../NotifierService.ts"
+import type { Parts } from "../../../../manage/server/NodeParts.ts"
 
-export const dryRunChannel = Effect.fnUntraced(function* (node: ManagedNode, draft: ChannelDraft) {
+type Needs = Parts<
+  "api" | "auditLog" | "currentSettings" | "extensions" | "nodeSettings" | "requestLimits" | "services"
+>
+
+export const dryRunChannel = Effect.fnUntraced(function* (node: Needs, draft: ChannelDraft) {
   const settings = yield* settingsOf(node, draft)
   const channel = yield* orNotFound(
     settings.channels.find(({ name }) => name === draft.name),
@@ -26,6 +30,6 @@ export const dryRunChannel = Effect.fnUntraced(function* (node: ManagedNode, dra
   return tested
 }, (dryRun, node) => bounded(node, dryRun))
 
-export const handlers: Handlers<typeof ChannelTrialApi> = (node) => ({
+export const handlers: Handlers<typeof ChannelTrialApi, Needs> = (node) => ({
   channel: ({ payload }) => dryRunChannel(node, payload)
 })

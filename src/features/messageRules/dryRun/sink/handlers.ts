@@ -5,12 +5,14 @@ import type { SinkSettings } from "../../settings/sinks.ts"
 import { fullReason, type SinkFailed, type SinkHost } from "../../Sink.ts"
 import type { TemplateInvalid } from "../../template.ts"
 import { type Handlers, logChange } from "../../../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../../../manage/server/ManagedNode.ts"
 import type { DryRunStep, SinkDryRun } from "../../../../manage/trials/api.ts"
 import type { SinkDraft, SinkTrialApi } from "./api.ts"
 import { bounded, limited, named, settingsOf } from "../../../../manage/trials/dryRun.ts"
+import type { Parts } from "../../../../manage/server/NodeParts.ts"
 
-const dryRunSink = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDraft) {
+type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
+
+const dryRunSink = Effect.fnUntraced(function* (node: Needs, draft: SinkDraft) {
   const settings = yield* settingsOf(node, draft)
   const sink = yield* named("sinks", settings.sinks, draft.name)
   yield* logChange(node, "sink tested", { sink: sink.name })
@@ -51,6 +53,6 @@ export const trySink = Effect.fnUntraced(function* (
   return { ok: steps.every(({ ok }) => ok), steps }
 })
 
-export const handlers: Handlers<typeof SinkTrialApi> = (node) => ({
+export const handlers: Handlers<typeof SinkTrialApi, Needs> = (node) => ({
   sink: ({ payload }) => bounded(node, dryRunSink(node, payload))
 })

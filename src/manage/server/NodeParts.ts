@@ -115,7 +115,8 @@ export interface RestoredParts extends CoreParts {
   readonly catchUp: { readonly closedBecause: string | undefined }
 }
 
-export interface ManagedNode extends RestoredParts {
+/** Only the start and the hosts of features take all parts. */
+export interface NodeParts extends RestoredParts {
   readonly listeners: Listeners
   readonly httpAddresses: ReadonlyArray<HttpAddress>
   /** Makes the listeners of MQTT and HTTP look at their certificates. */
@@ -133,10 +134,10 @@ export interface ManagedNode extends RestoredParts {
   readonly settingsPeers: SettingsPeers
 }
 
-export type PartName = keyof ManagedNode
+export type PartName = keyof NodeParts
 
 /** Some parts are getters, such as `currentSettings`. So keep this object, and do not spread it. */
-export type Parts<Name extends PartName> = Pick<ManagedNode, Name>
+export type Parts<Name extends PartName> = Pick<NodeParts, Name>
 
 export const nodeName = ({ services }: Parts<"services">): string => services.settings.node.name
 
@@ -147,19 +148,6 @@ export const showsPayloads = ({ currentSettings }: Parts<"currentSettings">, rol
 /** Runs the long work of a request without holding the event loop. */
 export const runInSlices = <A>({ services }: Parts<"services">, work: () => Work<A>): Effect.Effect<A> =>
   inSlices(services.scheduler, work)
-
-/**
- * Makes state of a resource at its first use. The admin socket, the HTTP listeners and the requests of other nodes each
- * have their own handlers, and all of them get the same state.
- */
-export const oncePerNode = <A extends object>(make: (node: ManagedNode) => A): (node: ManagedNode) => A => {
-  const made = new WeakMap<ManagedNode, A>()
-  return (node) => {
-    const state = made.get(node) ?? make(node)
-    made.set(node, state)
-    return state
-  }
-}
 
 export const selectInSlices = <A>(node: Parts<"services">, all: Iterable<A>, isWanted: (one: A) => boolean) =>
   runInSlices(node, function* () {
