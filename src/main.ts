@@ -1,11 +1,11 @@
 // The program's entry point. `emqttd pub`, `sub`, `bench` and the health check of a container do not load the rest of
 // the program, so that they start quickly. Everything else runs the command line of cli/Emqttd.ts.
-import { isClientCommand } from "./cli/client/options.ts"
-import { printError } from "./base/terminal/StandardOutput.ts"
-import { exactArguments } from "./cli/exactArguments.ts"
 import { deferCompiler, resumeCompiler } from "./base/platform/compiler.ts"
 import { restoreDefaultSignals } from "./base/platform/firstProcess.ts"
 import { addPriorities } from "./base/platform/journalStream.ts"
+import { printError } from "./base/terminal/StandardOutput.ts"
+import { isClientCommand } from "./cli/client/options.ts"
+import { exactArguments } from "./cli/exactArguments.ts"
 
 const runEmqttd = async (command: string): Promise<void> => {
   deferCompiler()

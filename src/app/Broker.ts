@@ -1,15 +1,15 @@
 // The broker. `Broker.start` goes through the phases of a start in their order, and the features join in each. When the
 // scope of the start ends, all parts end, the last one first. If one part crashes, the others go on.
-import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
-import type { OpenEngine } from "../store/Engine.ts"
-import type { Settings } from "../config/Settings.ts"
-import { makeCore } from "./start/makeCore.ts"
-import { joinCluster, restoreNode } from "./start/restoreNode.ts"
 import { Data, Effect } from "effect"
+import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
+import type { Settings } from "../config/Settings.ts"
+import { type HostProgram, noProgram } from "../manage/feature/HostProgram.ts"
+import type { OpenEngine } from "../store/Engine.ts"
+import { makeCore } from "./start/makeCore.ts"
 import { makeRunningNode, type RunningNode } from "./start/makeRunningNode.ts"
 import { openListeners, openManagement, startMonitor } from "./start/openListeners.ts"
-import { type HostProgram, noProgram } from "../manage/feature/HostProgram.ts"
 import { openNode } from "./start/openNode.ts"
+import { joinCluster, restoreNode } from "./start/restoreNode.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,

@@ -1,16 +1,16 @@
 // The graceful shutdown of a broker. A signal can ask for it during the start too, as soon as other nodes or bridges
 // can bring messages. The store has the last changes before the node says goodbye to its cluster.
 import { Effect } from "effect"
+import { until } from "../base/otp/until.ts"
+import { SetOnce, Signal } from "../base/std/hooks.ts"
 import type { ConnectionServices } from "../broker/connection/ConnectionServices.ts"
 import type { Listeners } from "../broker/listener/Listeners.ts"
-import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import { until } from "../base/otp/until.ts"
 import type { SessionServices } from "../broker/session/SessionServices.ts"
-import { SetOnce, Signal } from "../base/std/hooks.ts"
+import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
+import type { Extensions } from "../manage/feature/Extensions.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Core } from "./start/startCore.ts"
 import { reportUnstored } from "./store/reportUnstored.ts"
-import type { Extensions } from "../manage/feature/Extensions.ts"
 
 export class Shutdown {
   /** True as soon as the broker is told to stop. Clients may still connect until `hasBegun`. */

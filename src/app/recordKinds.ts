@@ -12,11 +12,11 @@ import { tenantKind } from "../access/tenants/Tenant.ts"
 import { uploadKind } from "../access/uploads/Upload.ts"
 import { userKind } from "../access/users/User.ts"
 import { bridgeKind } from "../broker/session/bridges/BridgeRegister.ts"
-import type { RecordKind } from "../store/RecordKind.ts"
-import { silenceKind } from "../manage/health/Silence.ts"
 import { revisionKindOf } from "../manage/config/stored/Revisions.ts"
-import { catalog } from "./settings/catalog.ts"
+import { silenceKind } from "../manage/health/Silence.ts"
+import type { RecordKind } from "../store/RecordKind.ts"
 import { features } from "./features.ts"
+import { catalog } from "./settings/catalog.ts"
 
 export const recordKinds: ReadonlyArray<RecordKind> = [
   revisionKindOf(catalog),

@@ -4,10 +4,11 @@
 import { Console, Effect } from "effect"
 import { loadKeysFile } from "../app/http/loadKeysFile.ts"
 import { spaceWarnings } from "../app/store/spaceWarnings.ts"
+import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
+import { tlsFindings } from "../broker/listener/certificates/tlsFindings.ts"
 import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
 import { formatError } from "../config/decodeSettings.ts"
 import { filesOf, type LoadedSettings } from "../config/loadSettings.ts"
-import { tlsFindings } from "../broker/listener/certificates/tlsFindings.ts"
 import { responseTopicAdvice } from "../config/settingsWarnings.ts"
 import {
   accessErrors,
@@ -16,7 +17,6 @@ import {
   featureErrors,
   fileWarnings
 } from "../manage/config/stored/fileErrors.ts"
-import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 
 /**
  * Checks the files of rules, authentication, certificates, API keys, the cluster and the features. Errors of the

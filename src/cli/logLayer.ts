@@ -2,9 +2,9 @@
 // workers/runWorkers.ts install it for all code of the process. An event takes one line, with its time, level, message
 // and fields. Only a crash takes more lines, and only in the text for terminals.
 import { Layer, Logger, LogLevel, References } from "effect"
+import { printNotice } from "../base/terminal/printNotice.ts"
 import type { LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
 import { LogTail } from "../manage/support/LogTail.ts"
-import { printNotice } from "../base/terminal/printNotice.ts"
 import { formatterOf, levels, recordOf } from "./logRecords.ts"
 
 /**

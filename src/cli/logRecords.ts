@@ -1,9 +1,9 @@
 // Turns the events of Effect's logger into records, and chooses their format. The command and the library use this.
 import { Cause, type Logger, type LogLevel, Predicate, References } from "effect"
+import { errorMessage } from "../base/std/errors.ts"
 import { noColour } from "../config/environment.ts"
 import type { LogFormat, LogLevel as LevelSetting } from "../config/Settings.ts"
 import { type Field, formatJson, formatLogfmt, formatPretty, type LogRecord } from "../metrics/logLines.ts"
-import { errorMessage } from "../base/std/errors.ts"
 
 export const levels: { readonly [Level in LevelSetting]: LogLevel.LogLevel } = {
   trace: "Trace",

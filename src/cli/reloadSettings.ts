@@ -1,9 +1,9 @@
 // Reads the settings again and applies them to the running broker. start.ts uses it for SIGHUP and `emqttd ctl reload`.
 // No failure, not even a crash in this code, stops the broker or prevents the next reload.
 import { Cause, Effect, Queue, Semaphore } from "effect"
+import { onHangUp } from "../base/platform/Signals.ts"
 import { type LoadedSettings, lostSettings, SettingsInvalid } from "../config/loadSettings.ts"
 import type { Reloaded, ReloadPreview } from "../manage/node/api.ts"
-import { onHangUp } from "../base/platform/Signals.ts"
 import type { Systemd } from "./systemd.ts"
 
 /**

@@ -3,11 +3,11 @@
 // settings that it had.
 import { Effect } from "effect"
 import { rmSync } from "node:fs"
+import { claimDataDirectory } from "../base/terminal/dataDirectory.ts"
+import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 import { keepMembership, membershipFile } from "../config/KeptMembership.ts"
 import { isJoining, type LoadedSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import { workerSettings } from "../config/workerSettings.ts"
-import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
-import { claimDataDirectory } from "../base/terminal/dataDirectory.ts"
 import { logLayer } from "./logLayer.ts"
 
 interface Command<R> {

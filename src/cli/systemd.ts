@@ -2,9 +2,9 @@
 // health. Used by start.ts, reloadSettings.ts and workers/runWorkers.ts. Without NOTIFY_SOCKET nothing is sent. If
 // systemd cannot be reached, the broker logs a warning and runs on.
 import { Effect, FiberSet, type Scope } from "effect"
+import { notifySocket } from "../base/platform/notifySocket.ts"
 import type { ServiceEnvironment } from "../config/environment.ts"
 import type { BriefHealth } from "../manage/health/nodeHealth.ts"
-import { notifySocket } from "../base/platform/notifySocket.ts"
 
 export interface Systemd {
   /** The broker listens, so systemd may start the units that are ordered after it. Also ends `reloading`. */

@@ -5,11 +5,11 @@
 // chunk, so it recognises a chunk that comes again. Without a response, the sender takes the chunk back after a
 // minute. With QoS 2 it also waits until the successor is no member any more.
 import { randomUUID } from "node:crypto"
+import { decodeDelayed, type DelayedMessage } from "../broker/publish/delayed/DelayedMessage.ts"
+import type { DelayedMessages } from "../broker/publish/delayed/DelayedMessages.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
-import { decodeDelayed, type DelayedMessage } from "../broker/publish/delayed/DelayedMessage.ts"
-import type { DelayedMessages } from "../broker/publish/delayed/DelayedMessages.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
 import { clusterTrouble } from "./alerts.ts"
 import { type BusPart, FrameKind, type Peer } from "./Bus.ts"

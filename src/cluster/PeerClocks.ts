@@ -1,9 +1,9 @@
 // Reads the clocks of the other nodes, and warns of clock skew (docs/reference/clock.md). A part of the cluster. A
 // reading counts only with what its round trip cannot explain. So a slow link or a paused process neither raises a
 // warning nor clears one.
+import { nextBeat } from "../base/otp/beats.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import { nextBeat } from "../base/otp/beats.ts"
 import { clocksDiffer } from "./alerts.ts"
 import type { Bus, BusPart, MemberChange, MembersListener, Peer } from "./Bus.ts"
 import type { PeerRequests } from "./requests/PeerRequests.ts"

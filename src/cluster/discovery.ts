@@ -2,9 +2,9 @@
 // targets of an SRV name. A response replaces the previous one completely. A failed query changes nothing.
 import { Effect, Result } from "effect"
 import { lookup, resolveSrv } from "node:dns/promises"
+import { errorMessage } from "../base/std/errors.ts"
 import { type NodeAddress, nodeAddressOf } from "../config/sections/cluster.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import { errorMessage } from "../base/std/errors.ts"
 import { clusterTrouble } from "./alerts.ts"
 import { keyOf } from "./links/Dialer.ts"
 

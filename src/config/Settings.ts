@@ -2,9 +2,9 @@
 // and checks them. All higher folders read the settings. Nobody changes them after the start. Durations are
 // milliseconds and end in Millis; MQTT's own seconds end in Seconds; sizes are bytes. `Infinity` means "never".
 import { Record } from "effect"
-import { jwtIssuers } from "./sections/authenticators/jwt.ts"
 import { acme } from "./sections/acme.ts"
 import { access, authentication, authenticatorTables, authScram } from "./sections/authentication.ts"
+import { jwtIssuers } from "./sections/authenticators/jwt.ts"
 import { authorization } from "./sections/authorization.ts"
 import { autoSubscribe } from "./sections/autoSubscribe.ts"
 import { bans } from "./sections/bans.ts"

@@ -1,9 +1,9 @@
 // The warnings that follow from the values of the settings, wherever these come from.
 import { declarationsOf } from "./Catalog.ts"
-import { jwtWarnings } from "./sections/authenticators/jwt.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
 import { isTlsType } from "./listenerTypes.ts"
+import { jwtWarnings } from "./sections/authenticators/jwt.ts"
 import type { Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
 import { firstPlaceholder } from "./TopicTemplate.ts"

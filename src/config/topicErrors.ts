@@ -1,7 +1,7 @@
 // Finds the errors of `[rewrite]`, `[auto_subscribe]` and `[[shared.groups]]`. Pure.
-import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { compileRegex, type Regex } from "../base/platform/regex/compileRegex.ts"
 import { RegexRefused } from "../base/platform/regex/parseRegex.ts"
+import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import type { RewriteRule } from "./sections/rewrite.ts"
 import type { GroupPolicy } from "./sections/router.ts"
 import type { Settings } from "./Settings.ts"

@@ -6,6 +6,7 @@ import { bytesText } from "./format/numbers.ts"
 import type { Basis } from "./forms/draft.ts"
 import { ask, inPath, login, mayChange, withQuery } from "./state/api.ts"
 import { change, useLive } from "./state/live.ts"
+import { clientText } from "./state/tenants.ts"
 import { texts } from "./texts.ts"
 import { Card } from "./widgets/Card.tsx"
 import { ctl } from "./widgets/Copy.tsx"
@@ -14,7 +15,6 @@ import { Check, Field, type Fields } from "./widgets/Form.tsx"
 import { showError } from "./widgets/notices.tsx"
 import { Pager, Table, usePages } from "./widgets/Table.tsx"
 import { Code, Time } from "./widgets/Text.tsx"
-import { clientText } from "./state/tenants.ts"
 
 const c = texts.columns
 const t = {

@@ -2,10 +2,10 @@
 // Nothing that such a function does reaches the broker as an exception, or the process as an unhandled
 // rejection. No failure is silent.
 import { clearTimeout, setTimeout } from "node:timers"
+import { errorMessage } from "../base/std/errors.ts"
+import { isPromise } from "../features/plugins/readOutcome.ts"
 import { EventLog } from "../metrics/EventLog.ts"
 import { callerIsTold } from "../metrics/generalAlerts.ts"
-import { isPromise } from "../features/plugins/readOutcome.ts"
-import { errorMessage } from "../base/std/errors.ts"
 import type { BrokerError, BrokerFunctions } from "./LibraryApi.ts"
 
 /** Clients can make a function fail again and again. So the process gets only a few warnings in this time. */

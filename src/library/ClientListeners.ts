@@ -1,12 +1,12 @@
 // Tells the host program's listeners about alerts and the events of clients. Bridges and message rules are no clients.
 // The listeners run after the turn of the broker, in the order of the events. A broker without listeners has
 // no follower, so its events cost nothing.
+import { withoutPort } from "../base/platform/hostPort.ts"
 import { isOfClient, shownId, shownTenant } from "../config/sessionIds.ts"
 import { tenantNameOf } from "../config/tenantNames.ts"
+import { shown } from "../features/plugins/readOutcome.ts"
 import type { AlertRow } from "../metrics/AlertRow.ts"
 import type { EventFollower, EventFollowers, FollowedClientInfo } from "../metrics/EventFollower.ts"
-import { withoutPort } from "../base/platform/hostPort.ts"
-import { shown } from "../features/plugins/readOutcome.ts"
 import type { Calls } from "./Calls.ts"
 import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"
 

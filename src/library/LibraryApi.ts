@@ -1,8 +1,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 // The types of the library. docs/reference/library.md describes them.
 // They name no type of Effect, of Node.js or of the broker's own parts.
-import type { Client, Message, MessageResult, Properties, Result } from "../features/plugins/PluginApi.ts"
 import type { BrokerSettings } from "../../packaging/generated/BrokerSettings.ts"
+import type { Client, Message, MessageResult, Properties, Result } from "../features/plugins/PluginApi.ts"
 
 /** The tables of the settings file, and functions of your program. */
 export interface BrokerOptions extends BrokerSettings, BrokerFunctions {}

@@ -2,16 +2,16 @@
 // Messages are published in the order of the calls. Each promise settles, at the latest when the broker has
 // closed.
 import type { Broker } from "../app/Broker.ts"
+import type { Task } from "../base/otp/Scheduler.ts"
 import type { ConnectionServices } from "../broker/connection/ConnectionServices.ts"
+import { messageLimitsOf, sizeExcess, topicExcess } from "../broker/publish/messageLimits.ts"
+import { publishAcknowledged, PublishQueue } from "../broker/publish/PublishQueue.ts"
+import { AckMode, brokerSource } from "../broker/publish/Source.ts"
+import { isFields, isQoS, payloadOf, propertyError, shown, topicError } from "../features/plugins/readOutcome.ts"
 import { isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
-import type { Task } from "../base/otp/Scheduler.ts"
-import { isFields, isQoS, payloadOf, propertyError, shown, topicError } from "../features/plugins/readOutcome.ts"
-import { messageLimitsOf, sizeExcess, topicExcess } from "../broker/publish/messageLimits.ts"
-import { publishAcknowledged, PublishQueue } from "../broker/publish/PublishQueue.ts"
-import { AckMode, brokerSource } from "../broker/publish/Source.ts"
 import { brokerClosed, brokerError } from "./Calls.ts"
 import type { BrokerError, PublishOptions } from "./LibraryApi.ts"
 

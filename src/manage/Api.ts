@@ -3,11 +3,11 @@
 // The request limits the length of the response, however many clients the node has.
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
+import { invariant } from "../base/std/invariant.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf, declarationOf, isOpenToTenants } from "./endpoint.ts"
 import { Invalid } from "./errors.ts"
 import { type CurrentPrincipal, Forbidden } from "./Principal.ts"
-import { invariant } from "../base/std/invariant.ts"
 
 /** Checks path, query and body before each endpoint. server/webHandler.ts implements it. */
 export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(

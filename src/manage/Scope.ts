@@ -3,11 +3,11 @@
 // and without the mount point. The operator reaches all, and can narrow a request with the parameter `tenant`.
 // Invariant: a name from a confined request is qualified before any look-up, so it cannot name anything of others.
 import { Effect } from "effect"
+import { unmountedFilter } from "../broker/session/mountpoint.ts"
+import type { Session } from "../broker/session/Session.ts"
 import { sessionIdOf, shownId, shownTenant, tenantOfSession } from "../config/sessionIds.ts"
 import { qualifiedUserName, type TenantKey, tenantMountpoint, tenantNameOf } from "../config/tenantNames.ts"
 import { parseSharedFilter } from "../mqtt/Topic.ts"
-import { unmountedFilter } from "../broker/session/mountpoint.ts"
-import type { Session } from "../broker/session/Session.ts"
 import { NotFound } from "./errors.ts"
 import { CurrentPrincipal } from "./Principal.ts"
 import type { Parts } from "./server/NodeParts.ts"

@@ -2,9 +2,9 @@
 // broken store stops no alert. Events are reported by the part where they happen. Checks find lasting conditions.
 // Invariant: a kind has one active alert for each subject, and at most `maxSubjects` beside that for all others.
 import { randomBytes } from "node:crypto"
-import { clientKeyOf, shownClient } from "../config/sessionIds.ts"
 import { getOrInsert, increment } from "../base/std/collections.ts"
 import { Signal } from "../base/std/hooks.ts"
+import { clientKeyOf, shownClient } from "../config/sessionIds.ts"
 import { type AlertKind, fiveMinutes } from "./AlertKind.ts"
 import type { AlertRow } from "./AlertRow.ts"
 

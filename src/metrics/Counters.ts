@@ -1,7 +1,7 @@
 // The counters of the broker. The code that causes an event adds to a plain integer, so a counter costs one addition on
 // the packet path. The names are those of the metrics, without the prefix `emqttd_`.
-import { packetNames, PacketType } from "../mqtt/Packet.ts"
 import { getOrInsert, sum } from "../base/std/collections.ts"
+import { packetNames, PacketType } from "../mqtt/Packet.ts"
 import type { EventFollower } from "./EventFollower.ts"
 import { Histogram } from "./Histogram.ts"
 import { PublishTimes } from "./PublishTimes.ts"

@@ -2,9 +2,9 @@
 // so that neither a client nor a lasting failure can fill a disk. The app provides the sink, and nothing here waits.
 // Each warning and each error names its kind of alert, or says why it has none. The level of the log stops no alert.
 // No field is much longer than `longestField`. So a long client id cannot make a line that a journal would split.
+import { SetOnce } from "../base/std/hooks.ts"
 import { historyDefaults } from "../config/sections/history.ts"
 import { clientKeyOf, isOfTenant, shownClient, shownId, shownTenant } from "../config/sessionIds.ts"
-import { SetOnce } from "../base/std/hooks.ts"
 import { type Alerting, isAlertKind } from "./AlertKind.ts"
 import { Alerts, thisNode } from "./Alerts.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"

@@ -1,6 +1,6 @@
 // Makes the sentence about an event of a client, for people. Plain functions, called when somebody reads the events.
-import { reasonName, type RefusalCause } from "../mqtt/ReasonCode.ts"
 import { counted } from "../base/std/text.ts"
+import { reasonName, type RefusalCause } from "../mqtt/ReasonCode.ts"
 import type { EventInfo } from "./ClientEvents.ts"
 
 const protocols: ReadonlyMap<number, string> = new Map([[3, "MQTT 3.1"], [4, "MQTT 3.1.1"], [5, "MQTT 5"]])

@@ -1,7 +1,7 @@
+import { ByteReader } from "./ByteReader.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import type { Output } from "./Output.ts"
 import { type AcknowledgementType, PacketType, type ProtocolVersion } from "./Packet.ts"
-import { ByteReader } from "./ByteReader.ts"
 import { PacketKind, readProperties } from "./Properties.ts"
 import { malformed, protocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"

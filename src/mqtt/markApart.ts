@@ -1,7 +1,7 @@
 // Takes the bridge mark out of the bytes of a PUBLISH.
 import { Buffer } from "node:buffer"
-import { readMark } from "./bridgeMark.ts"
 import { copyBytes } from "../base/std/copyBytes.ts"
+import { readMark } from "./bridgeMark.ts"
 import { headerLength } from "./FrameReader.ts"
 import { type Frame, Message } from "./Message.ts"
 import { propertiesStart, Shape } from "./publishLayout.ts"

@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer"
-import { type Mark, markSize, writeMark } from "./bridgeMark.ts"
 import { copyBytes } from "../base/std/copyBytes.ts"
+import { type Mark, markSize, writeMark } from "./bridgeMark.ts"
 import { headerLength } from "./FrameReader.ts"
 import type { Output } from "./Output.ts"
 import type { ProtocolVersion, QoS } from "./Packet.ts"

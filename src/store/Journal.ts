@@ -4,11 +4,11 @@
 // CommitPolicy.ts decides how long the changes wait that nobody awaits.
 // Invariants: batches are committed in the order of their numbers, each as a whole. A batch has only the last change of
 // each row. A delivery that finishes before its batch is written is never written.
-import type { Counters } from "../metrics/Counters.ts"
-import type { Message, Recorded } from "../mqtt/Message.ts"
 import { untilBeat } from "../base/otp/beats.ts"
 import type { Scheduler, Task } from "../base/otp/Scheduler.ts"
 import { invariant } from "../base/std/invariant.ts"
+import type { Counters } from "../metrics/Counters.ts"
+import type { Message, Recorded } from "../mqtt/Message.ts"
 import { CommitPolicy, type Gather, type LazyChange, lingerMillis } from "./CommitPolicy.ts"
 import { Deferral, Deferrals, promptMillis } from "./Deferrals.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"
@@ -20,8 +20,8 @@ import {
   type StoreFailure,
   type SubscriptionRow
 } from "./Engine.ts"
-import { GatheredRetained, OpenBatch } from "./OpenBatch.ts"
 import type { RecordedWithId } from "./messageId.ts"
+import { GatheredRetained, OpenBatch } from "./OpenBatch.ts"
 import { Outage, tickMillis } from "./Outage.ts"
 
 /**

@@ -1,8 +1,8 @@
 // Collects the changes of one batch until the batch is committed. It coalesces writes: it keeps only the last change of
 // each row, and drops deliveries that finish before the commit. Plain state of the Journal.
 // `take` returns plain rows that no later change modifies.
-import type { Message, Recorded } from "../mqtt/Message.ts"
 import { invariant } from "../base/std/invariant.ts"
+import type { Message, Recorded } from "../mqtt/Message.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
 import type {
   Changes,

@@ -1,8 +1,8 @@
 // The records of one kind that all nodes of a cluster share, such as users or bans. All of them are in memory.
 // cluster/replicas/RecordReplica.ts follows the journal, and brings the changes of other nodes.
 // A change counts at once. It returns its journal batch, so the caller can wait until it is on disk.
-import type { Settings } from "../config/Settings.ts"
 import { invariant } from "../base/std/invariant.ts"
+import type { Settings } from "../config/Settings.ts"
 import type { Journal } from "./Journal.ts"
 import type { RecordKind } from "./RecordKind.ts"
 import type { RecordLoaders } from "./StoredState.ts"

@@ -1,10 +1,10 @@
 // Keeps the store within `store.max_size` and within its disk (docs/reference/store.md). Above a high watermark,
 // long queues and history give way first. Then the broker refuses messages that it would have to store. Stored ones can
 // still be delivered, acknowledged and deleted. The log gets one line when the store is full, and one when it has space.
-import { goodNews } from "../metrics/generalAlerts.ts"
 import { increment, sumOf } from "../base/std/collections.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
+import { goodNews } from "../metrics/generalAlerts.ts"
 import { storeFull } from "./alerts.ts"
 import type { Engine } from "./Engine.ts"
 import type { Journal } from "./Journal.ts"

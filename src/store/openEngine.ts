@@ -1,12 +1,12 @@
 // Opens the engine that the settings select. `durability = "memory"` never writes to disk, whatever the engine.
 import { Effect, type Scope } from "effect"
 import * as path from "node:path"
+import { isMemorySmall, memoryLimit } from "../base/platform/memoryLimit.ts"
 import { slowdownOf } from "../config/crowding.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
 import type { StoreSettings } from "../config/sections/store.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { LogSink } from "../metrics/EventLog.ts"
-import { isMemorySmall, memoryLimit } from "../base/platform/memoryLimit.ts"
 import type { Engine, StoreFailure } from "./Engine.ts"
 import { openMemory } from "./MemoryEngine.ts"
 import { openOwnStore } from "./shared/openMemberStore.ts"

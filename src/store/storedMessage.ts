@@ -2,13 +2,13 @@
 // replaces a topic alias, because an alias ends with its connection. A bridge mark is written into the properties.
 // Plain functions.
 import { Buffer } from "node:buffer"
+import { errorMessage } from "../base/std/errors.ts"
 import { messageOwner, noOwner, originWithOwner, parseOwner } from "../metrics/ledger/Owner.ts"
 import { headerLength } from "../mqtt/FrameReader.ts"
 import { markApart } from "../mqtt/markApart.ts"
 import { Message, type Origin } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
-import { errorMessage } from "../base/std/errors.ts"
 import type { StoredContent } from "./Engine.ts"
 
 /** `messageOf` copies packets up to this size in bytes, so these may be views of a whole page. */

@@ -1,8 +1,8 @@
 // The account of an operator or of a tenant, and its record in the store. An account opens the dashboard and nothing else. It is
 // separate from an MQTT user of the same name. The record is JSON, and never contains the password itself.
 import { Effect, Result, Schema } from "effect"
-import type { TenantKey } from "../../config/tenantNames.ts"
 import { isDotName } from "../../base/platform/isDotName.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import {
   decoyOf,

@@ -7,6 +7,7 @@ import { Schema } from "effect"
 import { createHmac, randomBytes, randomInt } from "node:crypto"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { increment } from "../../base/std/collections.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type NamedRecords, type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { formatPasswordHash } from "../authentication/passwords/PasswordHash.ts"
@@ -15,7 +16,6 @@ import type { ApiKeys } from "../keys/ApiKeys.ts"
 import { hashOf } from "../keys/LoginLinks.ts"
 import type { Account } from "./Account.ts"
 import type { LoginProvider, PersonHolder } from "./LoginProvider.ts"
-import { SetOnce } from "../../base/std/hooks.ts"
 
 /** The account, API key or link with which a browser has logged in. */
 export type LocalHolder =

@@ -1,9 +1,9 @@
 // An authenticator is one step of the authentication chain. It is asked who a client is, and returns allow, deny or
 // ignore. The folder `authenticators` has a file for each type. A failure or a time-out never counts as an allow.
 import type { Effect } from "effect"
+import type { Applicant } from "../../base/otp/AdmissionQueue.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
-import type { Applicant } from "../../base/otp/AdmissionQueue.ts"
 import type { RuleFile, Subject } from "../rules/Rule.ts"
 import type { Claims, Signer } from "../tokens/claims.ts"
 import type { PasswordHash } from "./passwords/PasswordHash.ts"

@@ -2,9 +2,9 @@
 // network address and by client id. After too many within a window, the broker refuses that address or client id for a
 // while. The guard outlives reloads. Only different guesses count, so a device that repeats an old password does not
 // block other clients of its network. Both tables are bounded, and the oldest entry goes first.
-import type { AuthenticationSettings } from "../../config/Settings.ts"
 import { networkKey } from "../../base/platform/addresses.ts"
 import { evictOldest } from "../../base/std/BoundedMap.ts"
+import type { AuthenticationSettings } from "../../config/Settings.ts"
 import { hasToken } from "../tokens/hasToken.ts"
 import type { Credentials } from "./Authenticator.ts"
 

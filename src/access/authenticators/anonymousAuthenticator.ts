@@ -1,9 +1,9 @@
 // The authenticator "anonymous" lets clients in without a password if `access.anonymous` allows their address. If the
 // chain has other authenticators, this one allows only clients without a user name. The other authenticators check the
 // clients that give a name.
+import { isLoopback } from "../../base/platform/addresses.ts"
 import type { AnonymousAccess } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { isLoopback } from "../../base/platform/addresses.ts"
 import { allow, type Authenticator, deny, ignore } from "../authentication/Authenticator.ts"
 
 /**

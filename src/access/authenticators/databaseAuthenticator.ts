@@ -2,9 +2,9 @@
 // Checking an unknown user takes as long as checking a wrong password. The next authenticator then decides about that
 // user. An empty password is never right. The superuser query runs only after the right password.
 import { Effect } from "effect"
+import { InputError } from "../../base/std/InputError.ts"
 import type { AuthSqlSettings, Settings } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { InputError } from "../../base/std/InputError.ts"
 import {
   type Authenticator,
   type AuthenticatorFailure,

@@ -1,8 +1,8 @@
 // Reads a file for an authenticator, at the start and at each reload. Errors are reported with file and line. A long
 // file is read in several turns, so clients do not wait.
 import { Effect, FileSystem } from "effect"
-import { readTextFile } from "../../config/readTextFile.ts"
 import { isWindows } from "../../base/platform/windows/isWindows.ts"
+import { readTextFile } from "../../config/readTextFile.ts"
 import { type FileError, type LineParser, linesOfFile } from "./passwordFileParser.ts"
 
 /** Reading this many lines takes a few ms. Then other work runs, because a file may have a hundred thousand lines. */

@@ -3,9 +3,9 @@
 // retry has to know a reused connection and to close all idle ones.
 // Invariant: a connection that has failed or was interrupted is never used again.
 import { type Cause, Effect, Exit, Scope } from "effect"
+import { AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
-import { AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
 import { Breaker } from "../http/Breaker.ts"
 import { whenAdmitted } from "../whenAdmitted.ts"
 import { type BackendFailure, backendFailure, type BackendHost } from "./Backend.ts"

@@ -1,11 +1,11 @@
 // Reads the URL and the password of a database for platform/outbound/, and turns its errors into those of a back end.
 import { Effect, Redacted } from "effect"
+import { type Database, databaseDialer, handshakeAdvice } from "../../base/platform/outbound/Database.ts"
+import { errorCode, messageWithCauses } from "../../base/std/errors.ts"
 import { databaseOf, type UrlSettings } from "../../config/database/databaseOf.ts"
 import type { DatabaseKind } from "../../config/database/splitUrl.ts"
 import { readSecret, type Secret } from "../../config/Secret.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
-import { type Database, databaseDialer, handshakeAdvice } from "../../base/platform/outbound/Database.ts"
-import { errorCode, messageWithCauses } from "../../base/std/errors.ts"
 import { type BackendFailure, backendFailure, type Made } from "./Backend.ts"
 
 /** The address of a database and how to reach it, with the password itself. */

@@ -1,8 +1,8 @@
 // A ban, and its record in the store. Plain data. Every address has only one written form, so it can be banned only
 // once and its ban can be found again.
+import { tryOr } from "../../base/std/errors.ts"
 import { sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
-import { tryOr } from "../../base/std/errors.ts"
 import { latestTime } from "../latestTime.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 

@@ -1,10 +1,10 @@
 // Finds bans by client id, user name or address with a few map look-ups, however many there are. Bans.ts owns the list,
 // stores it and informs the operator.
 // Invariants: a ban that has ended has no effect, even before it is removed. There is at most one ban for each value.
+import { getOrInsert } from "../../base/std/collections.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
 import { addressBytes, AddressRange } from "../rules/AddressRange.ts"
 import { type Ban, banKey, type BanKind, bannedId, maskedBytes } from "./Ban.ts"
 

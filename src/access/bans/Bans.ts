@@ -1,14 +1,14 @@
 // The bans of this node. They are checked when a socket is accepted and at CONNECT. The administrator and the detection
 // of flapping change them, and the store keeps them. Invariants: each change of the active bans is also given to the
 // store. Their number is bounded. `onBanned` disconnects the clients that a new ban covers, and no others.
+import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import type { BansSettings } from "../../config/Settings.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { clientLimit, harmlessLimit } from "../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { evictOldest } from "../../base/std/BoundedMap.ts"
-import { Signal } from "../../base/std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"

@@ -1,9 +1,9 @@
 // Parses the file of Mosquitto's plugin "dynamic security": clients, groups, roles and the default access. The
 // authenticator, the source of access rules and `emqttd import` use it. Pure. Roles and their rules stand in the order
 // in which Mosquitto asks them. No error quotes a password hash.
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../base/otp/inSlices.ts"
 import { JsonError, readJson } from "../../base/platform/json/readJson.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
 
 const aclTypes = [

@@ -2,10 +2,10 @@
 // its time on this broker's clock. So a later step of the system clock cannot extend a removal to newer messages.
 // Invariant: a tenant counts as removed only if a later generation is known. An unknown one may be on its way.
 import { Schema } from "effect"
-import { tenantOfSession } from "../../config/sessionIds.ts"
-import { tenantOfTopic } from "../../config/tenantNames.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { Signal } from "../../base/std/hooks.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
+import { tenantOfTopic } from "../../config/tenantNames.ts"
 import { jsonCodec } from "../../store/RecordKind.ts"
 import type { RecordJournal } from "../../store/ReplicatedRecords.ts"
 import { loader, type RecordLoaders } from "../../store/StoredState.ts"

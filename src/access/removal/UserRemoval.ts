@@ -1,8 +1,8 @@
 // The marker of a user that was removed with its data. Each node deletes that data once, when it gets the marker.
 import { Schema } from "effect"
+import { Signal } from "../../base/std/hooks.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
-import { Signal } from "../../base/std/hooks.ts"
 
 const UserRemoval = Schema.Struct({
   name: Schema.String,

@@ -2,8 +2,8 @@
 // certificate are in a table for this kind of name. All other rules are in a common table. So a new client costs a few
 // look-ups for any number of rules. An Authorization owns the set, and only RuleDatabase changes it. A name replaces %u
 // or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins with "$".
-import { tenantNameOf } from "../../config/tenantNames.ts"
 import { atOnce, type Steps } from "../../base/otp/inSlices.ts"
+import { tenantNameOf } from "../../config/tenantNames.ts"
 import { addressBytes } from "./AddressRange.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
 import {

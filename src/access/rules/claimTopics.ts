@@ -1,9 +1,9 @@
 // Topics of access rules with `${claim:NAME}`. The placeholder stands for each value of the claim. The broker does not
 // expand it, because two lists would give thousands of filters. It picks the value that fits the requested topic.
 // Invariants: a value stays within its level. A value that is unknown or no level allows nothing, and lifts no denial.
-import { isPlainLevel } from "../../mqtt/topicRelations.ts"
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { InputError } from "../../base/std/InputError.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 import { claimNameError, type ClaimValues } from "./clientClaims.ts"
 import { type ClaimLevel, showValue, type TopicSpec } from "./Rule.ts"
 import { isPersonalLevel } from "./substitute.ts"

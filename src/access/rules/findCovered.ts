@@ -1,8 +1,8 @@
 // Finds the built-in access rules that can never decide, because earlier rules match all their cases (shadowing).
 // Invariant: a rule that can decide is never named, whatever `deny_covers` is. If in doubt, a rule is not named.
-import { covers } from "../../mqtt/topicRelations.ts"
 import type { Steps } from "../../base/otp/inSlices.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import { covers } from "../../mqtt/topicRelations.ts"
 import type { AddressRange } from "./AddressRange.ts"
 import { packetsOf, type Rule, type TopicSpec, type Who } from "./Rule.ts"
 import type { KeptRule } from "./RuleDatabase.ts"

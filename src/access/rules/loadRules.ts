@@ -1,11 +1,11 @@
 // Reads the sources of `[authorization]` and returns the access rules, or all errors of all sources. Used at the start,
 // at a reload and by the command line. If one rule has an error, none of them comes into force.
 import { Data, Effect } from "effect"
+import { inTimeSlices, type Steps } from "../../base/otp/inSlices.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { type BackendType, isBackendType } from "../../config/sections/authorization.ts"
 import type { RuleSourceType, Settings } from "../../config/Settings.ts"
 import { setupProblem } from "../../metrics/generalAlerts.ts"
-import { inTimeSlices, type Steps } from "../../base/otp/inSlices.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
 import type { RulesFactory } from "../authentication/AuthenticatorFactory.ts"
 import { authenticatorModules } from "../authenticators/authenticatorModules.ts"
 import type { SourceParts } from "../backends/Backend.ts"

@@ -1,9 +1,9 @@
 // Parses Mosquitto's acl_file: `user NAME`, `topic [read|write|readwrite|deny] FILTER`, `pattern [...] FILTER` with %u
 // and %c. It keeps Mosquitto's order: denials before grants, a user's topics before patterns, and everything else is
 // denied. Topics above the first `user` apply only to clients without a user name. Every error is found, with its line.
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../base/otp/inSlices.ts"
 import { InputError } from "../../base/std/InputError.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, type Who } from "./Rule.ts"
 import { topicSpecOf } from "./topicSpecOf.ts"
 

@@ -2,13 +2,13 @@
 // to hold. If a condition is a list, one of its values has to match. Every error is found, with its line. An unknown
 // key is an error, because a misspelled condition would otherwise be ignored.
 import { Result } from "effect"
+import type { Steps } from "../../base/otp/inSlices.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { parseToml } from "../../config/parseToml.ts"
 import { isTree } from "../../config/SettingsSource.ts"
 import { nearest } from "../../config/suggest.ts"
 import { isTenantName } from "../../config/tenantNames.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import type { Steps } from "../../base/otp/inSlices.ts"
-import { InputError } from "../../base/std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { claimTopicOf, hasClaimPlaceholder } from "./claimTopics.ts"
 import { claimNameError, claimText } from "./clientClaims.ts"

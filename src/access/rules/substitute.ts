@@ -2,8 +2,8 @@
 // and never grants access to a topic that begins with "$". If that is impossible, the rule has no such topic for the
 // client. For a client of a tenant, %u is its name within that tenant.
 import { shortUserName } from "../../config/tenantNames.ts"
-import type { Subject, TopicSpec } from "./Rule.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
+import type { Subject, TopicSpec } from "./Rule.ts"
 
 /** Says whether the topic differs between clients. */
 export const isPersonal = ({ filter, levels, placeholders }: TopicSpec): boolean =>

@@ -1,7 +1,7 @@
 // Reads the topic filter of an access rule, for all sources of access rules. Pure.
+import { InputError } from "../../base/std/InputError.ts"
 import { TopicTemplate } from "../../config/TopicTemplate.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { InputError } from "../../base/std/InputError.ts"
 import { showValue, type TopicSpec } from "./Rule.ts"
 
 /**

@@ -3,9 +3,9 @@
 // tell whether the user exists.
 import { isUtf8 } from "node:buffer"
 import { timingSafeEqual } from "node:crypto"
-import type { RefusalCause } from "../../mqtt/ReasonCode.ts"
 import { digest, hashOf, hmac } from "../../base/platform/scram.ts"
 import { InputError } from "../../base/std/InputError.ts"
+import type { RefusalCause } from "../../mqtt/ReasonCode.ts"
 import type { ScramKeys, ScramMechanism } from "./ScramKeys.ts"
 
 export type ScramStep =

@@ -2,9 +2,9 @@
 // not to make one.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import type { ScramMechanism } from "../../config/sections/scramMechanisms.ts"
 import { prepared } from "../../base/platform/saslprep.ts"
 import { deriveKeys, hashOf, hmac } from "../../base/platform/scram.ts"
+import type { ScramMechanism } from "../../config/sections/scramMechanisms.ts"
 
 export { type ScramMechanism, scramMechanisms } from "../../config/sections/scramMechanisms.ts"
 

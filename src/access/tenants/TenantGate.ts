@@ -1,11 +1,11 @@
 // Turns the result of a login into the client's tenant and user name, for MQTT and HTTP alike. It follows the chain of
 // authenticators, so it also holds for cached results.
 // Invariant: a client whose tenant is in doubt is refused. Without a tenant it would have the operator's view.
+import type { PeerNames } from "../../base/platform/Tcp.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isTenantName, qualifiedUserName, type TenantKey, tenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { PeerNames } from "../../base/platform/Tcp.ts"
 import { tenantNotCreated, tenantsCreated } from "../alerts.ts"
 import type { Allow } from "../authentication/Authenticator.ts"
 import type { Subject } from "../rules/Rule.ts"

@@ -1,7 +1,7 @@
 // The tenants of the cluster. All are in memory, and a look-up by name or key takes constant time.
 // The markers of removed tenants are records too, but only `recordOf` and `records` return them.
-import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import { Signal } from "../../base/std/hooks.ts"
+import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { keyOfTenant, type Tenant, tenantKind, type TenantQuotas } from "./Tenant.ts"
 

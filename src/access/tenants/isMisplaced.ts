@@ -1,6 +1,6 @@
 // Says whether the settings that gave a client its tenant, or none, have changed since its login.
-import type { Settings } from "../../config/Settings.ts"
 import type { PeerNames } from "../../base/platform/Tcp.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { type AuthenticationInForce, chainFor } from "../authentication/Authentication.ts"
 import type { Subject } from "../rules/Rule.ts"
 

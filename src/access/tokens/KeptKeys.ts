@@ -3,11 +3,11 @@
 // The file is written when keys change. Their age alone is written seldom, so an idle broker leaves the disk alone.
 import { Option, Schema } from "effect"
 import * as path from "node:path"
-import type { EventLog } from "../../metrics/EventLog.ts"
 import { readDataFile, replaceDataFile } from "../../base/platform/dataFiles.ts"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { errorMessage, tryOr } from "../../base/std/errors.ts"
 import { Signal } from "../../base/std/hooks.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
 import { tokenKeysStale } from "../alerts.ts"
 
 export interface Kept {

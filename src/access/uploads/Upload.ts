@@ -2,10 +2,10 @@
 // digest of the content, so a name means the same content on every node and for ever.
 import { Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
-import { isUploadName, largestListBytes } from "../../config/guard/filesFolder.ts"
 import { decodeKey } from "../../base/platform/decodeText.ts"
 import { signedFields } from "../../base/platform/der.ts"
 import { derOf, hasPrivateKey } from "../../base/platform/pem.ts"
+import { isUploadName, largestListBytes } from "../../config/guard/filesFolder.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { stageOf } from "../certificates/rotations.ts"

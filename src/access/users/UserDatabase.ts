@@ -1,8 +1,8 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
+import { Signal } from "../../base/std/hooks.ts"
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { Signal } from "../../base/std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { isGenerated } from "../authentication/passwords/PasswordHash.ts"

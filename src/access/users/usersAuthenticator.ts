@@ -1,5 +1,6 @@
 // The authenticator "users": the users in the node's own store. Checking an unknown user takes as long as checking a
 // wrong password. The client gets the same response to both.
+import type { AuthUsersSettings } from "../../config/sections/authenticators/users.ts"
 import {
   type Authenticator,
   noPassword,
@@ -14,7 +15,6 @@ import { hashToCheck } from "../authentication/passwords/verifyPassword.ts"
 import { iterations } from "./makeUser.ts"
 import { byStoredUser, loginOf } from "./User.ts"
 import type { UserDatabase } from "./UserDatabase.ts"
-import type { AuthUsersSettings } from "../../config/sections/authenticators/users.ts"
 
 const decoyWith = (count: number) => ({ ...pbkdf2Template("pbkdf2-sha256", count), hash: new Uint8Array(32) })
 

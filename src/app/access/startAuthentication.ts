@@ -9,8 +9,8 @@ import {
   type AuthenticationOptions
 } from "../../access/authentication/Authentication.ts"
 import type { Authenticator } from "../../access/authentication/Authenticator.ts"
-import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import type { AuthenticatorParts } from "../../access/authentication/AuthenticatorFactory.ts"
+import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import { makeAllAuthenticators, unknownClientReason } from "../../access/authentication/makeAuthenticators.ts"
 import { hashCapacity } from "../../access/authentication/passwords/hashCapacity.ts"
 import { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"

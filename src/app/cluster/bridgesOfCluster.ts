@@ -1,10 +1,10 @@
 // The bridges of a node in a cluster: which node runs them, and how another node takes them over when this one stops or
 // leaves.
 import { Effect } from "effect"
-import { bridgeClientId, maxBridgeConnections } from "../../config/sessionIds.ts"
-import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../base/otp/until.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
+import { bridgeClientId, maxBridgeConnections } from "../../config/sessionIds.ts"
+import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Placement } from "../../manage/cluster/Placement.ts"
 
 type BridgingNode = Pick<PreparedNode, "bridges" | "cluster" | "membership">

@@ -1,6 +1,7 @@
 // Routes and messages between nodes. Made with the cluster, before the first subscription. Stored messages for other
 // nodes are restored before the first link is up.
 import { Effect } from "effect"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { forwardLost, forwardSkipped, memberDataLost, outboxFull } from "../../cluster/alerts.ts"
 import { BacklogMerge } from "../../cluster/forward/BacklogMerge.ts"
 import { isAfter } from "../../cluster/forward/Entry.ts"
@@ -18,7 +19,6 @@ import type { AlertKind } from "../../metrics/AlertKind.ts"
 import { dropReasons } from "../../metrics/dropReasons.ts"
 import { lostByFailure, qos0Dropped, raisedBeside } from "../../metrics/generalAlerts.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import { peerStoreKind } from "../../store/workers/storedMember.ts"
 import type { Core } from "../start/startCore.ts"

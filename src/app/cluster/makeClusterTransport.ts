@@ -1,20 +1,20 @@
 // Makes the transport of the links between nodes: plain TCP, or TLS with limits for handshakes.
 import { Effect } from "effect"
 import { Socket } from "node:net"
+import { networkKey } from "../../base/platform/addresses.ts"
+import type { ClientTls } from "../../base/platform/outbound/connect.ts"
+import { tcp } from "../../base/platform/runtimeTcp.ts"
+import { makeTls } from "../../base/platform/Tls.ts"
+import { clusterSetup, withoutTls } from "../../broker/listener/certificates/TlsSetup.ts"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { maxHandshakes, tooManyHandshakes } from "../../cluster/links/Links.ts"
 import { PendingHandshakes } from "../../cluster/links/PendingHandshakes.ts"
 import { readTls } from "../../cluster/readClusterFiles.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
-import { clusterSetup, withoutTls } from "../../broker/listener/certificates/TlsSetup.ts"
 import type { ClusterTransport } from "../../manage/cluster/ClusteredNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { strangersCauseIt } from "../../metrics/generalAlerts.ts"
-import { networkKey } from "../../base/platform/addresses.ts"
-import type { ClientTls } from "../../base/platform/outbound/connect.ts"
-import { tcp } from "../../base/platform/runtimeTcp.ts"
-import { makeTls } from "../../base/platform/Tls.ts"
 
 export const makeClusterTransport = Effect.fnUntraced(function* (
   settings: ClusterSettings,

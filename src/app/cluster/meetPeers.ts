@@ -1,12 +1,12 @@
 // Runs before the listeners open. A node without the routes of its peers would acknowledge messages that reach none of
 // their subscribers. The waits are bounded, so a node without peers still serves its clients.
 import { Effect } from "effect"
+import { until, untilNone } from "../../base/otp/until.ts"
 import { clusterTrouble } from "../../cluster/alerts.ts"
 import { Refusal } from "../../cluster/links/handshake.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { until, untilNone } from "../../base/otp/until.ts"
 
 /** A running peer has its link within this time, in ms. */
 const dialMillis = 1_000

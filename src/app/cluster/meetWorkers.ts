@@ -1,11 +1,11 @@
 // Makes the workers of a node start like one process, which reads its whole store before it accepts clients. A worker
 // joins the cluster when all workers have read their stores, and then fetches the changes that only they have.
 import { Context, Effect } from "effect"
+import { untilNone } from "../../base/otp/until.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
-import { untilNone } from "../../base/otp/until.ts"
 
 /** Completes when no other worker reads its store. The parent knows that (cli/workers/WorkerProcess.ts). */
 export const AwaitWorkers = Context.Reference<(settings: Settings) => Effect.Effect<void>>("emqttd/AwaitWorkers", {

@@ -1,9 +1,9 @@
 // Numbers the starts of a node, in a file of its data directory.
 import { Effect } from "effect"
 import { join } from "node:path"
-import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { readDataFile, replaceDataFile } from "../../base/platform/dataFiles.ts"
 import { errorMessage } from "../../base/std/errors.ts"
+import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 
 /**
  * Returns a number for this start. It is based on the time, but always exceeds that of earlier starts with this data

@@ -1,8 +1,8 @@
 // Drains a member that stops. It waits for a moment, so that sessions can follow clients that connect to other nodes.
 import { Effect } from "effect"
-import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../base/otp/until.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
+import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { handOverBridges } from "./bridgesOfCluster.ts"
 
 export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effect<void> => {

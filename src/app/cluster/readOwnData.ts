@@ -23,10 +23,10 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import { loader, recordState } from "../../store/StoredState.ts"
 import { provenanceKind, readStoredMember } from "../../store/workers/storedMember.ts"
+import { recordKinds } from "../recordKinds.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { DeclaredRestrictions } from "./declaredRestrictions.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
-import { recordKinds } from "../recordKinds.ts"
 
 type Reader = Pick<Engine, "readRecords">
 

@@ -1,10 +1,10 @@
 // Lets the quotas for connections and sessions count over the whole cluster.
+import type { Found, OwnPart } from "../../broker/session/Admission.ts"
 import { OwnerCounts } from "../../cluster/sessions/OwnerCounts.ts"
 import { lookUp, sessionLookup } from "../../cluster/sessions/sessionLookup.ts"
 import { slowdownOf } from "../../config/crowding.ts"
-import type { Owner } from "../../metrics/ledger/Owner.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
-import type { Found, OwnPart } from "../../broker/session/Admission.ts"
+import type { Owner } from "../../metrics/ledger/Owner.ts"
 import type { Core } from "../start/startCore.ts"
 
 /** Call this before the first link is up. */

@@ -1,15 +1,15 @@
 // Lets readers on this node read the streams of the other members, and the other members read those of this node.
 // Returns the hand-over of the streams.
 import { Effect } from "effect"
+import { until } from "../../base/otp/until.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
+import { holderKind } from "../../broker/stream/log/records.ts"
 import { LogCatalog } from "../../cluster/streams/LogCatalog.ts"
 import { LogHandOver } from "../../cluster/streams/LogHandOver.ts"
 import { StreamRequests } from "../../cluster/streams/StreamRequests.ts"
 import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
-import { until } from "../../base/otp/until.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
-import { holderKind } from "../../broker/stream/log/records.ts"
 
 /**
  * After its start, a node waits this long for its links before it counts a member as absent. So a restart of all nodes

@@ -2,19 +2,12 @@
 // checks are served during a long recovery. Other requests get status 503 until `serve` is called.
 // A failed change leaves a listener as it was.
 import { Effect, Exit, Latch, Scope, Semaphore } from "effect"
-import { uploadRequests } from "../../config/guard/filesFolder.ts"
 import { clientsLockedOut } from "../../access/alerts.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
-import {
-  asMqttListener,
-  enabledHttpListeners,
-  httpConnections,
-  httpTable,
-  usesHttps
-} from "../../config/httpListeners.ts"
-import { clusterListensOn } from "../../config/nodeAddresses.ts"
-import { givesWay, httpDefaults } from "../../config/sections/http.ts"
-import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
+import { nextQuietBeat } from "../../base/otp/beats.ts"
+import { admitsBy } from "../../base/platform/network.ts"
+import { openFileLimit } from "../../base/platform/openFileLimit.ts"
+import { markManagementPort } from "../../base/platform/outbound/addressGuard.ts"
 import type { HttpError } from "../../broker/http/HttpConnection.ts"
 import {
   type HttpHandler,
@@ -25,9 +18,25 @@ import {
 import { proxyLoginOf } from "../../broker/http/proxyLogin.ts"
 import { bind } from "../../broker/listener/bind.ts"
 import { encryptedTransport, type ListenerFailed, plainTransport } from "../../broker/listener/transport.ts"
+import { uploadRequests } from "../../config/guard/filesFolder.ts"
+import {
+  asMqttListener,
+  enabledHttpListeners,
+  httpConnections,
+  httpTable,
+  usesHttps
+} from "../../config/httpListeners.ts"
+import { clusterListensOn } from "../../config/nodeAddresses.ts"
+import { givesWay, httpDefaults } from "../../config/sections/http.ts"
+import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
+import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
 import { loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import type { NodeParts } from "../../manage/server/NodeParts.ts"
+import { type HealthChecks, healthResponse, statusResponse } from "../../manage/web/health.ts"
+import { KnownPrincipals } from "../../manage/web/KnownPrincipals.ts"
+import { LoginTokens } from "../../manage/web/LoginTokens.ts"
+import { errorResponse } from "../../manage/web/responses.ts"
 import {
   defect as defectAlert,
   harmlessLimit,
@@ -35,16 +44,7 @@ import {
   raisedBeside,
   setupProblem
 } from "../../metrics/generalAlerts.ts"
-import { nextQuietBeat } from "../../base/otp/beats.ts"
-import { admitsBy } from "../../base/platform/network.ts"
-import { openFileLimit } from "../../base/platform/openFileLimit.ts"
-import { markManagementPort } from "../../base/platform/outbound/addressGuard.ts"
-import { type HealthChecks, healthResponse, statusResponse } from "../../manage/web/health.ts"
-import { KnownPrincipals } from "../../manage/web/KnownPrincipals.ts"
-import { LoginTokens } from "../../manage/web/LoginTokens.ts"
-import { errorResponse } from "../../manage/web/responses.ts"
 import type { AccessControl } from "../access/startAccess.ts"
-import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
 import type { Foundation } from "../start/makeFoundation.ts"
 import { loadKeysFile } from "./loadKeysFile.ts"
 

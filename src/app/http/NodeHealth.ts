@@ -2,15 +2,15 @@
 // No check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
 import { Effect } from "effect"
+import { SetOnce } from "../../base/std/hooks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
-import { SetOnce } from "../../base/std/hooks.ts"
+import type { Extensions } from "../../manage/feature/Extensions.ts"
+import type { HealthCheck, HealthChecks } from "../../manage/web/health.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { renewMillis } from "../../store/shared/LeaseWatch.ts"
-import type { HealthCheck, HealthChecks } from "../../manage/web/health.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import type { Extensions } from "../../manage/feature/Extensions.ts"
 
 const phases = {
   store: "the store is not open yet",

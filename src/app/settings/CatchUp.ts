@@ -4,10 +4,10 @@
 // With any ownership, a node lets nobody in while it cannot join because its cluster has too old a release.
 import { Effect } from "effect"
 import { clientsLockedOut } from "../../access/alerts.ts"
+import { until } from "../../base/otp/until.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { NodeParts } from "../../manage/server/NodeParts.ts"
-import { until } from "../../base/otp/until.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
 import type { DurableStore } from "../store/openStore.ts"
 

@@ -2,8 +2,8 @@
 import { Catalog } from "../../config/Catalog.ts"
 import { decodeSettings as decodeWith } from "../../config/decodeSettings.ts"
 import { loadSettings as loadWith } from "../../config/loadSettings.ts"
-import { features } from "../features.ts"
 import { alertKinds } from "../alertKinds.ts"
+import { features } from "../features.ts"
 
 export const catalog = new Catalog(features.flatMap(({ settings }) => settings ?? []), [...alertKinds.keys()])
 

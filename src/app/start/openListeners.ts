@@ -1,19 +1,19 @@
 // The last phases of a start: lets clients in, begins to look for alerts, and opens the management.
-import { announceAlerts } from "../../manage/health/announceAlerts.ts"
-import { lockReason } from "../../store/Losses.ts"
-import { type ClusteredNode, isOutOfCluster, leavingReason } from "../../manage/cluster/ClusteredNode.ts"
-import type { Shutdown } from "../Shutdown.ts"
 import { Effect, Scope } from "effect"
-import { alertChecks } from "../../manage/health/alertChecks.ts"
-import { meetPeers } from "../cluster/meetPeers.ts"
 import { DelayedPublisher } from "../../broker/publish/delayed/DelayedPublisher.ts"
+import { type ClusteredNode, isOutOfCluster, leavingReason } from "../../manage/cluster/ClusteredNode.ts"
+import { alertChecks } from "../../manage/health/alertChecks.ts"
+import { announceAlerts } from "../../manage/health/announceAlerts.ts"
+import { startPurge } from "../../manage/removal/purge.ts"
+import { startAdmin } from "../../manage/server/socket.ts"
+import { lockReason } from "../../store/Losses.ts"
+import { meetPeers } from "../cluster/meetPeers.ts"
+import { meetWorkers } from "../cluster/meetWorkers.ts"
 import { lazySite } from "../http/HttpListeners.ts"
+import type { Shutdown } from "../Shutdown.ts"
 import type { RunningNode } from "./makeRunningNode.ts"
 import type { Joined } from "./restoreNode.ts"
 import type { Core } from "./startCore.ts"
-import { startAdmin } from "../../manage/server/socket.ts"
-import { startPurge } from "../../manage/removal/purge.ts"
-import { meetWorkers } from "../cluster/meetWorkers.ts"
 
 /** A member first gets the routes of its peers, and their later settings and users. */
 export const openListeners = Effect.fnUntraced(function* (joined: Joined, broker: RunningNode) {

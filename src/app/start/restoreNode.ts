@@ -1,15 +1,15 @@
 // The third and the fourth phase of a start: reads the state back from the store, and then joins the other nodes.
 import { Effect } from "effect"
-import type { Made } from "./makeCore.ts"
-import { withParts } from "../../manage/feature/parts.ts"
-import { type NodeState, recordState, stateKinds } from "../../store/StoredState.ts"
-import { restoreFromStore } from "../store/restoreFromStore.ts"
-import { startSystemTopics } from "./startSystemTopics.ts"
-import { CatchUp } from "../settings/CatchUp.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
-import { reportDisplacedFiles } from "../store/reportDisplacedFiles.ts"
+import { withParts } from "../../manage/feature/parts.ts"
 import type { NodeParts } from "../../manage/server/NodeParts.ts"
+import { type NodeState, recordState, stateKinds } from "../../store/StoredState.ts"
 import { AwaitWorkers } from "../cluster/meetWorkers.ts"
+import { CatchUp } from "../settings/CatchUp.ts"
+import { reportDisplacedFiles } from "../store/reportDisplacedFiles.ts"
+import { restoreFromStore } from "../store/restoreFromStore.ts"
+import type { Made } from "./makeCore.ts"
+import { startSystemTopics } from "./startSystemTopics.ts"
 
 const loadCluster = Effect.promise(async () => ({
   ...await import("../cluster/bridgesOfCluster.ts"),

@@ -1,12 +1,12 @@
 // Starts the actor that publishes the counters of the broker under `$SYS`. In a cluster it also gets the versions and
 // descriptions of the other nodes.
-import type { SysSettings } from "../../config/Settings.ts"
-import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
+import packageJson from "../../../package.json" with { type: "json" }
 import { runtimeName } from "../../base/platform/runtimeName.ts"
 import type { Gauges } from "../../broker/sys/Report.ts"
 import { Sys } from "../../broker/sys/Sys.ts"
+import type { SysSettings } from "../../config/Settings.ts"
+import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Core } from "./startCore.ts"
-import packageJson from "../../../package.json" with { type: "json" }
 
 /** The version and the description that clients and other nodes get from this node. */
 export const thisNode = {

@@ -1,16 +1,16 @@
 // Counts the content of an export that earlier releases import without an error, but never use. For `emqttd store export`.
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import { isRestricted, userKind, userOf } from "../../access/users/User.ts"
-import { isOfClient } from "../../config/sessionIds.ts"
-import { alertCodec } from "../../features/alerts/alertRecord.ts"
+import { increment } from "../../base/std/collections.ts"
 import { delayedKind } from "../../broker/publish/delayed/DelayedMessage.ts"
 import { groupOfRow } from "../../broker/session/groups/SubQueue.ts"
-import { increment } from "../../base/std/collections.ts"
+import { logKind } from "../../broker/stream/log/records.ts"
+import { isOfClient } from "../../config/sessionIds.ts"
+import { alertCodec } from "../../features/alerts/alertRecord.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import { lossKind } from "../../store/Loss.ts"
 import { alertRecordKind, deadLetterKind, pluginStateKind, usageKind } from "../../store/StoredState.ts"
 import { type Line, recordOf, sessionOf } from "../../store/transfer/lines.ts"
-import { logKind } from "../../broker/stream/log/records.ts"
 import { recordKinds } from "../recordKinds.ts"
 
 const needs = (since: string, content: string) => `releases before ${since} cannot use ${content}`

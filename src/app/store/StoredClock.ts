@@ -3,10 +3,10 @@
 // explain it.
 // Invariant: the time of a commit minus the stored `behind` is the broker's time. Both change in the same commit.
 import { Context, Effect } from "effect"
+import { isCalendarSet, sameMillis, type SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { clockNotSet, clockStepped } from "../../manage/node/alerts.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { nothingIsLost, raisedBeside } from "../../metrics/generalAlerts.ts"
-import { isCalendarSet, sameMillis, type SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Changes, Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"

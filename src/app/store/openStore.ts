@@ -1,12 +1,12 @@
 // Opens the store that `[store]` asks for: the engine, the journal in front of it, and the fibers between them. If
 // nothing has to survive a restart, there is no engine, the journal records nothing, and nothing waits for it.
 import { Effect, Latch, type Scope } from "effect"
+import { nextRound } from "../../base/otp/beats.ts"
+import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { goodNews, lostByFailure } from "../../metrics/generalAlerts.ts"
-import { nextRound } from "../../base/otp/beats.ts"
-import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { storeFailing, storeRescued, storeTrouble } from "../../store/alerts.ts"
 import { aliveAt, markingAlive } from "../../store/aliveFile.ts"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"

@@ -1,10 +1,10 @@
 // Without a store, the stop of the broker loses all waiting messages. Only the log and a channel can keep that alert.
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import { thisNode } from "../../metrics/Alerts.ts"
-import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { sessionLost } from "../../broker/session/alerts.ts"
 import { reportDrops } from "../../broker/session/reportDrops.ts"
 import type { Session } from "../../broker/session/Session.ts"
+import { thisNode } from "../../metrics/Alerts.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
 
 export const reportUnstored = (services: ConnectionServices, sessions: Iterable<Session>): void => {
   if (services.journal.enabled) return

@@ -2,10 +2,10 @@
 // systemd, the container's runtime or the parent of the workers starts the broker again.
 import { Effect, type Scope } from "effect"
 import { clearTimeout, setTimeout } from "node:timers"
-import { serviceEnvironment } from "../../config/environment.ts"
-import { upkeepFailed } from "../../metrics/generalAlerts.ts"
 import { quietMillis, untilBeat } from "../../base/otp/beats.ts"
 import { threads } from "../../base/platform/threads.ts"
+import { serviceEnvironment } from "../../config/environment.ts"
+import { upkeepFailed } from "../../metrics/generalAlerts.ts"
 import type { Foundation } from "../start/makeFoundation.ts"
 
 /** The data of the thread. */

@@ -2,10 +2,10 @@
 // It counts its own checks and reads no clock. So a pause of the whole process, such as a snapshot of its
 // machine, is not a hang.
 import { workerData } from "node:worker_threads"
-import { formatJson, formatLogfmt } from "../../metrics/logLines.ts"
 import { runningTaskIn } from "../../base/otp/RunningTask.ts"
 import { killThisProcess } from "../../base/platform/firstProcess.ts"
 import { isJournal, withPriority } from "../../base/platform/journalStream.ts"
+import { formatJson, formatLogfmt } from "../../metrics/logLines.ts"
 import type { Watch } from "./startWatchdog.ts"
 
 const { beats, checkMillis, isJson, isOver, limit, limitMillis, runningTask }: Watch = workerData

@@ -1,6 +1,6 @@
 // Writes a cell of CSV (RFC 4180). A value adds no column and no row, and no spreadsheet runs it as a formula.
-import { startsAsFormula, withoutInnerFormulas } from "./spreadsheetText.ts"
 import { numberInText } from "./json/numberInText.ts"
+import { startsAsFormula, withoutInnerFormulas } from "./spreadsheetText.ts"
 
 /** A number such as -5 is no formula. */
 export const withoutFormula = (text: string, separator?: string): string =>

@@ -5,6 +5,7 @@
 // after the last portion.
 import { accessDenied } from "../../access/alerts.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { type TopicError, TopicTemplate } from "../../config/TopicTemplate.ts"
 import { encodeSuback, encodeUnsuback } from "../../mqtt/encodeControl.ts"
 import type { Subscribe, SubscriptionRequest, Unsubscribe } from "../../mqtt/Packet.ts"
@@ -15,7 +16,6 @@ import type { ClientConnection, ConnectionEvent, SessionHandle } from "../sessio
 import { mountedFilter, mountUnsubscribe } from "../session/mountpoint.ts"
 import type { SubscribingHook } from "../session/SessionServices.ts"
 import { hasStreams, withStreamRequests } from "../session/streams/streamRequests.ts"
-import { invariant } from "../../base/std/invariant.ts"
 import { isStreamFilter, parseStreamFilter } from "../stream/streamFilter.ts"
 import type { ConnectionServices } from "./ConnectionServices.ts"
 import type { Incoming } from "./publish/Incoming.ts"

@@ -1,9 +1,9 @@
 // The phases of a connection from the accepted socket to its end, the ways in which it can end, and its deadlines.
+import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Disconnect } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { type MqttRefusal, ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import { expiryOfInterval } from "./responses.ts"
 
 /**

@@ -3,8 +3,8 @@
 // there, and gives the outlet into which the session writes its packets. The session has exactly the wanted
 // subscriptions before `ready` is called.
 import { nobodyKnown, type Subject } from "../../access/rules/Rule.ts"
-import { type ConnectionServices, outletFor } from "../connection/ConnectionServices.ts"
-import { permitted, RuleAsking } from "../connection/RuleAsking.ts"
+import { Actor } from "../../base/otp/Actor.ts"
+import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import {
   type Connect,
   noMaximumPacketSize,
@@ -12,8 +12,8 @@ import {
   type Subscribe,
   type SubscriptionRequest
 } from "../../mqtt/Packet.ts"
-import { Actor } from "../../base/otp/Actor.ts"
-import type { Supervisor } from "../../base/otp/Supervisor.ts"
+import { type ConnectionServices, outletFor } from "../connection/ConnectionServices.ts"
+import { permitted, RuleAsking } from "../connection/RuleAsking.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import type { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { Outlet, OutletSocket } from "../session/outgoing/Outlet.ts"

@@ -2,9 +2,9 @@
 // a request shows who its principal is. A known principal has a share of each limit (principalLimits.ts). All strangers
 // have one share together, and the oldest of them makes room when it is needed.
 // Invariant: a stranger never ends a request of a known principal.
-import { Tally } from "../../metrics/ledger/Tally.ts"
 import { networkKey } from "../../base/platform/addresses.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import { Tally } from "../../metrics/ledger/Tally.ts"
 import type { HttpError, HttpLimits } from "./HttpConnection.ts"
 import { admitsStrangers, admitsWithin, type LimitedPrincipal, type Wanted } from "./principalLimits.ts"
 

@@ -3,10 +3,10 @@
 import { Buffer } from "node:buffer"
 import { readFileSync } from "node:fs"
 import type { AccountRole } from "../../access/accounts/accountRoles.ts"
-import type { HttpListenerSettings } from "../../config/Settings.ts"
 import type { HttpHeaders } from "../../base/platform/httpHead.ts"
 import { isWithin, networksOf } from "../../base/platform/network.ts"
 import { errorCode, tryOr } from "../../base/std/errors.ts"
+import type { HttpListenerSettings } from "../../config/Settings.ts"
 
 export type ProxyLogin =
   | { readonly _tag: "Person"; readonly name: string; readonly role: AccountRole }

@@ -1,9 +1,9 @@
 // Serves HTTP on a socket file that only its owner can open. The admin socket is such a file.
 import { Effect, type Scope } from "effect"
-import { uploadRequests } from "../../config/guard/filesFolder.ts"
 import { tcp } from "../../base/platform/runtimeTcp.ts"
 import type { ListenFailed } from "../../base/platform/Tcp.ts"
 import { listenPrivately } from "../../base/platform/unixSocket.ts"
+import { uploadRequests } from "../../config/guard/filesFolder.ts"
 import type { HttpLimits } from "./HttpConnection.ts"
 import { HttpServer } from "./HttpServer.ts"
 

@@ -3,20 +3,20 @@
 // Invariant: only one change runs at a time. A change of one listener does not affect clients of another, and a failed
 // change leaves the listener as it was.
 import { Effect, Exit, Latch, Scope, Semaphore } from "effect"
+import { nextQuietBeat } from "../../base/otp/beats.ts"
+import { type CrashReport, Supervisor } from "../../base/otp/Supervisor.ts"
+import type { Tcp, TcpListener } from "../../base/platform/Tcp.ts"
+import { sumOf } from "../../base/std/collections.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import {
   defaultListener,
   defaultWebSocketListener,
   type ListenerSettings,
   type Settings
 } from "../../config/Settings.ts"
-import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { raisedBeside, setupProblem } from "../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { nextQuietBeat } from "../../base/otp/beats.ts"
-import { type CrashReport, Supervisor } from "../../base/otp/Supervisor.ts"
-import type { Tcp, TcpListener } from "../../base/platform/Tcp.ts"
-import { sumOf } from "../../base/std/collections.ts"
-import { Signal } from "../../base/std/hooks.ts"
+import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { worksByDefault } from "./alerts.ts"
 import { bind } from "./bind.ts"
 import type { Examination } from "./certificates/TlsSetup.ts"

@@ -1,16 +1,16 @@
 // Admission control: decides whether the node can accept another client. The listeners ask it for each new socket. The
 // clock reports the time and the delay of the event loop. This load shedding does not affect connected clients.
 // The log gets one line when a limit is reached and one when the overload ends, however many clients are refused.
+import { networkKey } from "../../base/platform/addresses.ts"
+import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { increment } from "../../base/std/collections.ts"
+import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import type { LimitsSettings, Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { networkKey } from "../../base/platform/addresses.ts"
 import type { NodeOverload } from "../session/Admission.ts"
 import type { MemoryLevel } from "../session/memoryGuard.ts"
-import { evictOldest } from "../../base/std/BoundedMap.ts"
-import { increment } from "../../base/std/collections.ts"
-import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import { limitReached } from "./alerts.ts"
 import type { OpenFileShares } from "./openFiles.ts"
 

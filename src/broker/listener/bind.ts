@@ -1,10 +1,10 @@
 // Opens the sockets on which a listener accepts clients. Used by Listeners.ts and by the HTTP listeners.
 // On success the listener's address is open. On failure nothing is open.
 import { Effect, Exit, Scope } from "effect"
+import type { Preface, TcpHandlers, TcpListenOptions } from "../../base/platform/Tcp.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { setupProblem } from "../../metrics/generalAlerts.ts"
-import type { Preface, TcpHandlers, TcpListenOptions } from "../../base/platform/Tcp.ts"
 import { readProxyHeader } from "./proxyHeader.ts"
 import { ListenerFailed, type Transport } from "./transport.ts"
 

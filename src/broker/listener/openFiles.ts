@@ -2,9 +2,9 @@
 // runtime uses all its CPU time or accepts no more connections, so the sockets must stay below the system's limit.
 // A listener may use all slots that the others leave free. Only TLS handshakes and refusals have fixed shares, because
 // they do not count as connections.
+import { sumOf } from "../../base/std/collections.ts"
 import { isTlsType } from "../../config/listenerTypes.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
-import { sumOf } from "../../base/std/collections.ts"
 
 /**
  * Number of sockets of one listener that may wait for a refusal at their CONNECT. Further sockets are closed at once.

@@ -1,14 +1,14 @@
 // Remembers the last birth of each node and device of Sparkplug B. A birth is read only when somebody needs its names.
 // Invariant: the estimated memory stays within the limit. The largest publisher of the largest owner pays, with the
 // birth that was not used for the longest time (LRU).
+import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
 import type { Tally } from "../../metrics/ledger/Tally.ts"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { unpackSparkplug } from "./unpackSparkplug.ts"
-import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
-import { invariant } from "../../base/std/invariant.ts"
 
 export interface Birth {
   /** The time that `remember` has got. */

@@ -5,14 +5,14 @@
 // with the same payload, and nobody knows it before the message exists. Each copy that is dropped is counted and
 // traced. A message that was refused, or that the store has lost, is not remembered.
 import { randomBytes, randomFillSync, randomInt } from "node:crypto"
+import { fnv1a, mixed } from "../../base/std/hash.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { ClientEvents } from "../../metrics/ClientEvents.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import { fittingMark, type Mark, MarkTrail, seal, seriesLength } from "../../mqtt/bridgeMark.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { Marks } from "../router/Router.ts"
-import { fnv1a, mixed } from "../../base/std/hash.ts"
-import { invariant } from "../../base/std/invariant.ts"
 import type { Journal } from "../../store/Journal.ts"
+import type { Marks } from "../router/Router.ts"
 
 export interface BridgeMarksParts {
   /**

@@ -2,13 +2,13 @@
 // published at once. If a step needs time for its result, this message and the next ones wait here in their order.
 // Other publishers do not wait. Invariant: the queue is bounded; when it is full, the newest message is refused and
 // counted.
+import type { Scheduler, Task } from "../../base/otp/Scheduler.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { Message, Recorded } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { Scheduler, Task } from "../../base/otp/Scheduler.ts"
-import type { Forward } from "../router/RemoteRoutes.ts"
-import { invariant } from "../../base/std/invariant.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
+import type { Forward } from "../router/RemoteRoutes.ts"
 import { whenHookDecides } from "./MessageHooks.ts"
 import { later, type Publish, type PublishResult, refusedWith, whenDecided } from "./publish.ts"
 import type { Source } from "./Source.ts"

@@ -1,16 +1,16 @@
 // Keeps the births of Sparkplug B that are published on this node, for the dashboard and for message rules.
 // A birth is known before any subscriber or message rule of this node gets it. A retained copy is
 // that of the last birth.
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { SparkplugSettings } from "../../config/sections/sparkplug.ts"
-import type { Ledger } from "../../metrics/ledger/Ledger.ts"
-import { messageOwner, originWithOwner } from "../../metrics/ledger/Owner.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { strangersCauseIt } from "../../metrics/generalAlerts.ts"
+import type { Ledger } from "../../metrics/ledger/Ledger.ts"
+import { messageOwner, originWithOwner } from "../../metrics/ledger/Owner.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { certificateOf, sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Subscriber } from "../router/Route.ts"

@@ -1,7 +1,7 @@
 // The alerts of messages that enter the broker: refused, retained and delayed ones.
+import { counted } from "../../base/std/text.ts"
 import { type AlertKind, fiveMinutes } from "../../metrics/AlertKind.ts"
 import { describeDrops } from "../../metrics/dropReasons.ts"
-import { counted } from "../../base/std/text.ts"
 
 export const refusedUntold: AlertKind = {
   name: "refused_untold",

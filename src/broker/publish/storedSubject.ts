@@ -1,15 +1,14 @@
 // Describes the publisher of a will or of a delayed message in a text for the store. The text has the attributes that
 // the access rules need, and the mount point in the topic. If the client has access rules of its own (from
 // its token), only their decision on this message is stored. Attributes that are not in the text are unknown.
+import { anyQoS, nobodyKnown, type RuleFile, type Subject, unmountedTopic } from "../../access/rules/Rule.ts"
 import { RuleSet } from "../../access/rules/RuleSet.ts"
-import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../../access/rules/Rule.ts"
-import { unmountedTopic } from "../../access/rules/Rule.ts"
 import { hasLoggedIn } from "../../access/tenants/fence.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { tenantsRoot } from "../../config/tenantNames.ts"
 import { ownerOf } from "../../metrics/ledger/Owner.ts"
 import type { Will } from "../../mqtt/Packet.ts"
-import { tryOr } from "../../base/std/errors.ts"
 
 type Published = Pick<Will, "aclTopics" | "qos" | "retain" | "topic">
 

@@ -2,17 +2,17 @@
 // directly, in their own turn.
 // The limits decide in the publisher's turn, so a message in the mailbox will be retained. Each message above
 // a limit is counted and logged. A crash loses only the message that caused it.
+import { MailboxActor } from "../../base/otp/MailboxActor.ts"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
+import type { Timed, TimerWheel } from "../../base/otp/TimerWheel.ts"
+import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import type { RetainSettings } from "../../config/Settings.ts"
 import { Ledger } from "../../metrics/ledger/Ledger.ts"
 import { messageOwner, noOwner } from "../../metrics/ledger/Owner.ts"
 import type { Tally } from "../../metrics/ledger/Tally.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { isSystemTopic } from "../../mqtt/Topic.ts"
-import { MailboxActor } from "../../base/otp/MailboxActor.ts"
-import type { Scheduler } from "../../base/otp/Scheduler.ts"
-import type { Timed, TimerWheel } from "../../base/otp/TimerWheel.ts"
-import { evictOldest } from "../../base/std/BoundedMap.ts"
-import { SetOnce } from "../../base/std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
 import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"

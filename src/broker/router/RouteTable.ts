@@ -4,12 +4,12 @@
 //
 // A change of a filter without wildcards invalidates the result for one topic. A change of a filter with wildcards
 // invalidates all results. The cache is bounded. So invalidating results never costs more than computing them did.
+import { sumOf } from "../../base/std/collections.ts"
 import { isOfClient, isOfTenant } from "../../config/sessionIds.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
 import { hasWildcard, isSystemTopic, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { sumOf } from "../../base/std/collections.ts"
 import { FilterSubscribers } from "./FilterSubscribers.ts"
 import { hidingTenant, tenantOfUnnamedSystem } from "./hiddenTopics.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"

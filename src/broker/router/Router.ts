@@ -3,11 +3,11 @@
 // the response comes, the table has all subscriptions that the session recorded before its request, even if the router
 // crashed in between. After a crash, waiting requests are kept, and readers use the old table until the new one is
 // ready.
+import { MailboxActor } from "../../base/otp/MailboxActor.ts"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { MailboxActor } from "../../base/otp/MailboxActor.ts"
-import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { Matches } from "./Matches.ts"
 import { noQueues, type Queues } from "./Queues.ts"
 import { noRemoteRoutes, type RemoteRoutes, type RouteLevel } from "./RemoteRoutes.ts"

@@ -1,13 +1,13 @@
 // The group of a shared subscription: the sessions with one filter and share name. It chooses the member that gets a
 // message. If no member can take it, or older messages wait, the queue of the group gets it. Owned by the RouteTable.
 // Invariant: a message goes to one member, and each session is a member once.
+import { sumOf } from "../../base/std/collections.ts"
+import { fnv1a } from "../../base/std/hash.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { sumOf } from "../../base/std/collections.ts"
-import { fnv1a } from "../../base/std/hash.ts"
-import { invariant } from "../../base/std/invariant.ts"
 import { type Accepts, type GroupElsewhere, groupKey, noQueues, type Queue, type Queues } from "./Queues.ts"
 import { Route, type Share, type Subscriber } from "./Route.ts"
 import type { Subscription } from "./Subscription.ts"

@@ -3,8 +3,8 @@
 // (radix tree) of their levels.
 // Invariant: each node below the root has a value or at least two children. So there are at most twice as many nodes as
 // filters, even if filters have many levels.
-import { hasWildcard } from "../../mqtt/Topic.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import { hasWildcard } from "../../mqtt/Topic.ts"
 
 const dollar = 36
 

@@ -1,13 +1,13 @@
 // Decides whether a CONNECT gets a session: by the store, the user of the session, the quotas, the node's limit and
 // its memory. A part of the registry, in its turns.
 // Limits and quotas are checked before the claim, because a claim ends or moves the session on another node.
+import { SetOnce } from "../../base/std/hooks.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { limitAlertOf } from "../../metrics/ledger/limitAlertOf.ts"
 import { noOwner, type Owner, ownerOf, shownOwner } from "../../metrics/ledger/Owner.ts"
-import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Connect } from "../../mqtt/Packet.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { SetOnce } from "../../base/std/hooks.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import type { Session } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"

@@ -3,11 +3,11 @@
 // end of the session.
 import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { Route } from "../router/Route.ts"
-import type { Subscription } from "../router/Subscription.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import type { Route } from "../router/Route.ts"
+import type { Subscription } from "../router/Subscription.ts"
 import { subscriptionRow } from "./subscriptions/Subscriptions.ts"
 
 export type SessionUser = { readonly owner: Owner; readonly userName: string | null | undefined }

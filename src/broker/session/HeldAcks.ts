@@ -2,8 +2,8 @@
 // confirm. Plain state of one Session. Acks leave in the order in which they came. While the store
 // accepts no changes, they leave as refusals.
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { Subscription } from "../router/Subscription.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
+import type { Subscription } from "../router/Subscription.ts"
 import { AdministratorRequest, type ConnectionEvent, type Requester, type SessionCommand } from "./ClientConnection.ts"
 
 export interface HeldAck {

@@ -2,8 +2,8 @@
 // for commands. Other actors add entries, and the session empties the lists in its turn. No object is made
 // for a message. A list keeps its order, and after a crash it still has all entries that the session has not handled.
 import type { Message } from "../../mqtt/Message.ts"
-import type { Route } from "../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
+import type { Route } from "../router/Route.ts"
 import type { SessionCommand } from "./ClientConnection.ts"
 import type { DurableState } from "./DurableState.ts"
 import type { Outgoing } from "./outgoing/Outgoing.ts"

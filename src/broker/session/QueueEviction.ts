@@ -2,9 +2,9 @@
 // refusals. It concerns the sessions and shared groups whose `queue.capacity` is automatic. The SpaceBudget calls it,
 // and outgoing/planEviction.ts chooses the queues.
 // Invariant: one round runs at a time. It ends when the store has committed its drops, so the next one sees their effect.
-import { tenantOfOwner } from "../../metrics/ledger/Owner.ts"
-import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { sumOf } from "../../base/std/collections.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
+import { tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import type { SpaceUser } from "../../store/StoredState.ts"
 import { type EvictableQueue, type EvictionLimits, planEviction, type QueueSize } from "./outgoing/planEviction.ts"
 import { storedSizeOf } from "./outgoing/queueCapacity.ts"

@@ -5,21 +5,21 @@
 // All that a cluster adds is in move/, behind the field `move`.
 // Invariant: at most one connection is attached, and only the session's turn attaches or detaches it.
 import { Exit } from "effect"
-import { isOfClient, kindOf, type SessionKind } from "../../config/sessionIds.ts"
-import { noOwner, type Owner, parseOwner } from "../../metrics/ledger/Owner.ts"
-import { dropReasons } from "../../metrics/dropReasons.ts"
-import { defect, raisedBeside } from "../../metrics/generalAlerts.ts"
-import type { Message } from "../../mqtt/Message.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { Actor } from "../../base/otp/Actor.ts"
 import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
+import { invariant } from "../../base/std/invariant.ts"
+import { isOfClient, kindOf, type SessionKind } from "../../config/sessionIds.ts"
+import { dropReasons } from "../../metrics/dropReasons.ts"
+import { defect, raisedBeside } from "../../metrics/generalAlerts.ts"
+import { noOwner, type Owner, parseOwner } from "../../metrics/ledger/Owner.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { SessionRow, StoredSession, SubscriptionRow } from "../../store/Engine.ts"
+import { whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { RetainedReading } from "../retain/RetainedTree.ts"
 import { withoutHidden } from "../router/hiddenTopics.ts"
 import { Route } from "../router/Route.ts"
 import { isForBridge, isShared, type Subscription } from "../router/Subscription.ts"
-import { invariant } from "../../base/std/invariant.ts"
-import type { SessionRow, StoredSession, SubscriptionRow } from "../../store/Engine.ts"
-import { whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import {
   applyChangedRules,
   applyRulesToResumed,

@@ -2,10 +2,10 @@
 // An entry for each owner would cost every idle client memory and time. So without a quota, only the total is counted
 // until it reaches the node's limit.
 // Invariant: the tally of such a resource is empty, or it has all holdings.
+import { Signal } from "../../base/std/hooks.ts"
 import type { Ledger } from "../../metrics/ledger/Ledger.ts"
 import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
 import type { Tally } from "../../metrics/ledger/Tally.ts"
-import { Signal } from "../../base/std/hooks.ts"
 
 /** The limits for all sessions together. All zones share this object, and a change of the settings updates it. */
 export interface NodeLimits {

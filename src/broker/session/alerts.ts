@@ -1,7 +1,7 @@
 // The alerts of sessions, their queues and shared groups. reportDrops.ts chooses among those about drops.
+import { counted } from "../../base/std/text.ts"
 import type { AlertKind, NoAlert } from "../../metrics/AlertKind.ts"
 import { describeDrops } from "../../metrics/dropReasons.ts"
-import { counted } from "../../base/std/text.ts"
 
 export const queueFull: AlertKind = {
   name: "queue_full",

@@ -1,11 +1,11 @@
 // Says whether the node uses more than its share of memory. If it does, the broker refuses new clients, so that
 // connected clients keep their service.
 import { Context } from "effect"
-import type { Settings } from "../../config/Settings.ts"
 import { collectAll, collectGarbage, forceCollection } from "../../base/platform/collectGarbage.ts"
 import { cpuMillis } from "../../base/platform/compiler.ts"
 import { memoryLimit } from "../../base/platform/memoryLimit.ts"
 import { freeHeap, mappedMemory, usedMemory } from "../../base/platform/usedMemory.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { RetainLimits } from "../retain/Retainer.ts"
 import type { Collector } from "./outgoing/QueuedMemory.ts"
 import type { NodeLimits } from "./SessionTallies.ts"

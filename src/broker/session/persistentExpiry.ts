@@ -2,9 +2,9 @@
 // A session stores the value that it has seen last. So a lower value counts from the change, and a restart does not
 // begin that count again. A higher value counts from the disconnect, so it also undoes a mistaken change.
 // Invariant: a session ends earlier only if the setting is lower than a value that this session has seen.
+import type { Work } from "../../base/otp/inSlices.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
 import { coreDefaults } from "../../config/Settings.ts"
-import type { Work } from "../../base/otp/inSlices.ts"
 import type { Session } from "./Session.ts"
 import type { Sessions } from "./Sessions.ts"
 

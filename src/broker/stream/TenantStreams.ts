@@ -2,13 +2,13 @@
 // with its first message or reader. The declared stream stays empty: its log stands for all parts in the cluster.
 // Invariant: the work of a batch or a second depends on the tenants that publish, and not on the quiet ones.
 import type { Tenants } from "../../access/tenants/Tenants.ts"
+import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import type { StreamSettings } from "../../config/Settings.ts"
 import { type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import { hidingTenant } from "../router/hiddenTopics.ts"
 import type { Subscriber } from "../router/Route.ts"
-import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import type { StreamLog } from "./log/StreamLog.ts"
 import { Stream, type StreamParts } from "./Stream.ts"
 import { shownStream, tenantOfStream, tenantStreamName } from "./tenantStreamNames.ts"

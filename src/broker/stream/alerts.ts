@@ -1,6 +1,6 @@
 // The alerts of streams and their readers.
-import type { AlertKind, NoAlert } from "../../metrics/AlertKind.ts"
 import { counted } from "../../base/std/text.ts"
+import type { AlertKind, NoAlert } from "../../metrics/AlertKind.ts"
 
 export const historyTrimmed: AlertKind = {
   name: "history_trimmed",

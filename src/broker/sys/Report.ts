@@ -1,9 +1,9 @@
 // The report of a node about itself, with the topics and payloads of the original emqttd and of Mosquitto: statistics
 // with their highest values, and the totals since the start. Pure. docs/reference/sys.md lists the topics.
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
 import { withoutWildcards } from "./clientPresence.ts"
 
 export interface Gauges {

@@ -2,6 +2,10 @@
 // somebody may have subscribed. The retainer keeps these messages separately and only in memory. Each node
 // publishes its own topics. Topics without a node name go only to the node's own clients. The actor never waits.
 import { Buffer } from "node:buffer"
+import { Actor } from "../../base/otp/Actor.ts"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
+import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { SysSettings } from "../../config/Settings.ts"
 import { alarmOf } from "../../metrics/alarmOf.ts"
 import type { AlertRow } from "../../metrics/AlertRow.ts"
@@ -9,15 +13,11 @@ import type { Counters } from "../../metrics/Counters.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { levelsOf } from "../../mqtt/Topic.ts"
 import { TopicName } from "../../mqtt/TopicTable.ts"
-import { Actor } from "../../base/otp/Actor.ts"
-import type { Scheduler } from "../../base/otp/Scheduler.ts"
-import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import type { Publish } from "../publish/publish.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
 import { connectionTopic, datetimeText, type Gauges, metricsOf, MosquittoTree, Peaks, uptimeText } from "./Report.ts"
 
 /** The version and the description that a node sends to the other nodes. */

@@ -4,14 +4,14 @@
 // or a plugin for `$SYS` this does nothing. The event of a tenant's client is published twice: for the operator below
 // `tenants/<name>/` of the node's prefix, and for the tenant under its own `$SYS`.
 import { Buffer } from "node:buffer"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
+import { withoutPort } from "../../base/platform/hostPort.ts"
 import { tenantMountpoint, tenantNameOf } from "../../config/tenantNames.ts"
-import type { Presence, PresentClient, PresentTerms } from "../connection/ConnectionServices.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import { levelsOf, validateTopicName } from "../../mqtt/Topic.ts"
 import { TopicName } from "../../mqtt/TopicTable.ts"
-import type { Scheduler } from "../../base/otp/Scheduler.ts"
-import { withoutPort } from "../../base/platform/hostPort.ts"
+import type { Presence, PresentClient, PresentTerms } from "../connection/ConnectionServices.ts"
 import { PublishQueue, type PublishQueueParts } from "../publish/PublishQueue.ts"
 import { brokerSource, type Source } from "../publish/Source.ts"
 import type { Router } from "../router/Router.ts"

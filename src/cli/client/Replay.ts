@@ -1,5 +1,10 @@
 // `emqttd sub --since`: makes the topic filters that read a stream, and understands the broker's responses and notices.
 // A history that is refused or incomplete never ends with exit code 0.
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import type { Warn } from "../../base/terminal/StandardOutput.ts"
+import { isNotice } from "../../broker/session/streams/notices.ts"
+import { lossText } from "../../broker/stream/reading/LogSource.ts"
+import { isStreamFilter, maxLast, parseStart, parseTime, startForms } from "../../broker/stream/streamFilter.ts"
 import type { BrokerClient } from "../../manage/mqttClient/BrokerClient.ts"
 import { reasonText } from "../../manage/mqttClient/BrokerFailed.ts"
 import { Property } from "../../mqtt/Properties.ts"
@@ -7,12 +12,7 @@ import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { birthFiltersOf } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
-import { readRoundedJson } from "../../base/platform/json/readJson.ts"
-import { isNotice } from "../../broker/session/streams/notices.ts"
-import { lossText } from "../../broker/stream/reading/LogSource.ts"
-import { isStreamFilter, maxLast, parseStart, parseTime, startForms } from "../../broker/stream/streamFilter.ts"
 import { UsageError } from "./ClientArguments.ts"
-import type { Warn } from "../../base/terminal/StandardOutput.ts"
 
 /** After this time without a message, the client checks whether the broker has streams at all. */
 const silenceMillis = 1_000

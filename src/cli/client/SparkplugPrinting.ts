@@ -1,15 +1,15 @@
 // Turns payloads of Sparkplug B into JSON for `emqttd sub`, with the names of the births that it has seen. A birth that
 // the user has not subscribed to is not printed, and names no message that is older than itself.
+import { writeJson } from "../../base/platform/json/writeJson.ts"
+import type { Warn } from "../../base/terminal/StandardOutput.ts"
+import { Births } from "../../broker/publish/Births.ts"
+import { unpackSparkplug } from "../../broker/publish/unpackSparkplug.ts"
 import { decodeSparkplug, type SparkplugPayload } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { birthFiltersOf, certificateOf, sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { covers } from "../../mqtt/topicRelations.ts"
-import { writeJson } from "../../base/platform/json/writeJson.ts"
-import { unpackSparkplug } from "../../broker/publish/unpackSparkplug.ts"
-import { Births } from "../../broker/publish/Births.ts"
-import type { Warn } from "../../base/terminal/StandardOutput.ts"
 
 const birthsMemory = 256 * 1024 * 1024
 /** Nobody else waits for this program, so it takes more values than the broker. */

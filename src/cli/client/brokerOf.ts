@@ -3,9 +3,15 @@
 import { readdirSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import type { SecureVersion } from "node:tls"
+import { isFirstProcess } from "../../base/platform/firstProcess.ts"
+import { systemCas } from "../../base/platform/outbound/systemCas.ts"
+import { pemBlocks } from "../../base/platform/pem.ts"
+import { binaryToPem, textToPem } from "../../base/platform/toPem.ts"
+import { errorMessage } from "../../base/std/errors.ts"
+import type { Warn } from "../../base/terminal/StandardOutput.ts"
+import { nearest } from "../../config/suggest.ts"
 import type { BrokerAccess, BrokerTls } from "../../manage/mqttClient/BrokerAccess.ts"
 import type { ClientSession } from "../../manage/mqttClient/BrokerClient.ts"
-import { nearest } from "../../config/suggest.ts"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
@@ -17,14 +23,8 @@ import {
   propertyNames
 } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import { isFirstProcess } from "../../base/platform/firstProcess.ts"
-import { systemCas } from "../../base/platform/outbound/systemCas.ts"
-import { pemBlocks } from "../../base/platform/pem.ts"
-import { binaryToPem, textToPem } from "../../base/platform/toPem.ts"
-import { errorMessage } from "../../base/std/errors.ts"
 import { asBytes, asText, type ClientArguments, UsageError } from "./ClientArguments.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
-import type { Warn } from "../../base/terminal/StandardOutput.ts"
 
 /** Each container has a process 1, and clients with the same id disconnect each other. */
 const processNumber = isFirstProcess ? Math.floor(Math.random() * 1e9) : process.pid

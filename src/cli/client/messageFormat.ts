@@ -1,8 +1,8 @@
 // Formats the messages that `emqttd sub` prints: only the payload, the topic too (-v), or a format of the user (-F).
 // Payloads are printed unchanged. Therefore all texts here are bytes, in strings of the encoding latin1.
+import { JsonError, readJson } from "../../base/platform/json/readJson.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
-import { JsonError, readJson } from "../../base/platform/json/readJson.ts"
 import { UsageError } from "./ClientArguments.ts"
 import { strftime } from "./strftime.ts"
 

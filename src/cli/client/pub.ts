@@ -1,17 +1,17 @@
 // Publishes messages for `emqttd pub`. The exit codes are those of mosquitto_pub.
 import { buffer } from "node:stream/consumers"
 import { setTimeout as sleep } from "node:timers/promises"
+import { StandardOutput, type Warn } from "../../base/terminal/StandardOutput.ts"
 import type { BrokerAccess } from "../../manage/mqttClient/BrokerAccess.ts"
 import { BrokerClient, type ClientSession } from "../../manage/mqttClient/BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../../manage/mqttClient/BrokerFailed.ts"
+import { messageOf } from "../../manage/mqttClient/messageOf.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { brokerOf, contentOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
-import { messageOf } from "../../manage/mqttClient/messageOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import type { pubOptions } from "./options.ts"
 import { reconnect } from "./reconnecting.ts"
-import { StandardOutput, type Warn } from "../../base/terminal/StandardOutput.ts"
 
 type PubArguments = ClientArguments<keyof typeof pubOptions>
 

@@ -1,8 +1,8 @@
 // Reconnects once a second after a lost connection, as the mosquitto clients do.
 import { setTimeout as sleep } from "node:timers/promises"
+import type { BrokerAccess } from "../../manage/mqttClient/BrokerAccess.ts"
 import { BrokerClient, type ClientSession, type ClientWatch } from "../../manage/mqttClient/BrokerClient.ts"
 import { BrokerFailed } from "../../manage/mqttClient/BrokerFailed.ts"
-import type { BrokerAccess } from "../../manage/mqttClient/BrokerAccess.ts"
 
 const backoffMillis = 1_000
 

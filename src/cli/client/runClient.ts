@@ -1,11 +1,11 @@
 // Runs `emqttd pub`, `sub` and `bench`. They do not use Effect, so they start quickly in scripts. Each failure prints
 // one line on stderr. Exit code 2 means wrong usage; the others are those of the mosquitto clients.
-import { BrokerFailed, type Failure } from "../../manage/mqttClient/BrokerFailed.ts"
 import { hints, installationOf } from "../../base/platform/installation.ts"
 import { errorMessage } from "../../base/std/errors.ts"
+import { printError } from "../../base/terminal/StandardOutput.ts"
+import { BrokerFailed, type Failure } from "../../manage/mqttClient/BrokerFailed.ts"
 import { ClientArguments, UsageError } from "./ClientArguments.ts"
 import { type ClientCommandName, clientCommands } from "./options.ts"
-import { printError } from "../../base/terminal/StandardOutput.ts"
 
 const exitCodeOf = (failure: Failure): number => {
   switch (failure._tag) {

@@ -1,22 +1,22 @@
 // Subscribes and prints messages for `emqttd sub`. The output and the exit codes are those of mosquitto_sub.
 import { performance } from "node:perf_hooks"
+import { onSignals } from "../../base/platform/Signals.ts"
+import { StandardOutput, type Warn } from "../../base/terminal/StandardOutput.ts"
 import { BrokerClient, type ClientWatch } from "../../manage/mqttClient/BrokerClient.ts"
 import { type BrokerFailed, reasonText } from "../../manage/mqttClient/BrokerFailed.ts"
-import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
+import { messageOf } from "../../manage/mqttClient/messageOf.ts"
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
-import { onSignals } from "../../base/platform/Signals.ts"
 import { brokerOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
-import { messageOf } from "../../manage/mqttClient/messageOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import { formatOption, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
 import { reconnect } from "./reconnecting.ts"
 import { keptAt, KeptBirths, Replay } from "./Replay.ts"
 import { SparkplugPrinting } from "./SparkplugPrinting.ts"
-import { StandardOutput, type Warn } from "../../base/terminal/StandardOutput.ts"
 
 type SubArguments = ClientArguments<keyof typeof subOptions>
 

@@ -3,14 +3,14 @@
 // be reached.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { remoteEnvironment } from "../../config/environment.ts"
-import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { type CtlCommand, helpGroups, Target } from "../../manage/ctl/subcommand.ts"
+import { features } from "../../app/features.ts"
 import { type ExitWith, JsonErrors } from "../../base/terminal/Exit.ts"
 import { switchFlag, textFlag } from "../../base/terminal/flags.ts"
-import { features } from "../../app/features.ts"
 import { inOrder } from "../../base/terminal/PlacedCommand.ts"
+import { remoteEnvironment } from "../../config/environment.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { FindLogin } from "../../manage/ctl/remoteNode.ts"
+import { type CtlCommand, helpGroups, Target } from "../../manage/ctl/subcommand.ts"
 
 const byTask = (subcommands: ReadonlyArray<CtlCommand>) =>
   helpGroups.map((group) => ({ group, commands: inOrder(subcommands.filter((one) => one.group === group)) }))

@@ -3,6 +3,9 @@
 import { Effect, Result } from "effect"
 import { existsSync } from "node:fs"
 import { decodeSettings } from "../../app/settings/catalog.ts"
+import { readDataFile } from "../../base/platform/dataFiles.ts"
+import { hasPrivateSockets } from "../../base/platform/unixSocket.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { environmentSource, processEnvironment } from "../../config/environment.ts"
 import { parseSettings } from "../../config/parseSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -16,9 +19,6 @@ import {
 } from "../../config/SettingsSource.ts"
 import { maxWorkers, workerDirectory, workersFile } from "../../config/workerSettings.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
-import { readDataFile } from "../../base/platform/dataFiles.ts"
-import { hasPrivateSockets } from "../../base/platform/unixSocket.ts"
-import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 
 const needed: ReadonlyArray<Path> = [["node", "data_dir"], ["admin", "socket"]]
 

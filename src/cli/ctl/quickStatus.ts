@@ -1,10 +1,10 @@
 // The fast path of `emqttd ctl status` for the health check of a container, which runs every few seconds. It loads
 // neither Effect nor the settings. It handles only a healthy node in the data directory that the environment names.
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { fetchOwnSocket } from "../../base/platform/outbound/fetchOwnSocket.ts"
 import { socketOfEnvironment } from "../../config/socketOfEnvironment.ts"
 import { statusLines } from "../../manage/ctl/statusLines.ts"
 import type { Status } from "../../manage/node/api.ts"
-import { readRoundedJson } from "../../base/platform/json/readJson.ts"
-import { fetchOwnSocket } from "../../base/platform/outbound/fetchOwnSocket.ts"
 
 const limitMillis = 1_000
 

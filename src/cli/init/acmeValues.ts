@@ -1,14 +1,14 @@
 // The settings for `emqttd init --acme`. The command contacts no CA. The broker orders the certificate when it starts.
 import { Effect, Result } from "effect"
 import { isIP } from "node:net"
-import { encryptedListeners } from "../../config/httpListeners.ts"
-import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { type AcmeSettings, directoryUrl, type KeyType, usesAcme } from "../../config/sections/acme.ts"
-import type { Settings } from "../../config/Settings.ts"
 import { hasPerson } from "../../base/terminal/askLine.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain } from "../../base/terminal/render.ts"
+import { encryptedListeners } from "../../config/httpListeners.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { type AcmeSettings, directoryUrl, type KeyType, usesAcme } from "../../config/sections/acme.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { askOrEnd, badUsage } from "./askOrEnd.ts"
 import { hostsIn, tryValues, type Values } from "./values.ts"
 

@@ -3,9 +3,9 @@
 // written, 78 if the settings have errors.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { keyTypes } from "../../config/sections/acme.ts"
 import { type ExitWith, failIfInterrupted } from "../../base/terminal/Exit.ts"
 import { choiceFlag, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import { keyTypes } from "../../config/sections/acme.ts"
 import type { SharedFlags } from "./newFiles.ts"
 
 export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>

@@ -5,6 +5,10 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import type { Upload } from "../../access/uploads/Upload.ts"
 import { catalog, defaultSettings, loadSettings } from "../../app/settings/catalog.ts"
+import { createDataFile, createDataFolder } from "../../base/platform/dataFiles.ts"
+import { errorCode } from "../../base/std/errors.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 import { environmentSource, processEnvironment } from "../../config/environment.ts"
 import { filesFolder } from "../../config/guard/filesFolder.ts"
 import { filesOf } from "../../config/loadSettings.ts"
@@ -14,10 +18,6 @@ import { type Assignment, assignmentSource, mergeTrees, valueAt } from "../../co
 import { sectionOf, settingAt } from "../../config/stored/keys.ts"
 import { writtenValue } from "../../config/stored/shownValues.ts"
 import { isFileOnly } from "../../config/table.ts"
-import { createDataFile, createDataFolder } from "../../base/platform/dataFiles.ts"
-import { errorCode } from "../../base/std/errors.ts"
-import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
-import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 
 /** `write` returns false if it has left an existing file alone. */
 const create = (file: string, write: () => boolean) =>

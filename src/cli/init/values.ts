@@ -1,12 +1,12 @@
 // Checks the values that `emqttd init` is about to store.
 import { Effect, Result, type Schema } from "effect"
 import { catalog } from "../../app/settings/catalog.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
+import { plain } from "../../base/terminal/render.ts"
+import { readHosts } from "../../broker/listener/certificates/hostNames.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { changeValues } from "../../config/stored/changeValues.ts"
 import { errorLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
-import { readHosts } from "../../broker/listener/certificates/hostNames.ts"
-import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
-import { plain } from "../../base/terminal/render.ts"
 
 export type Values = Readonly<Record<string, Schema.Json>>
 

@@ -2,7 +2,6 @@
 // text. Only the hash of a password is stored.
 // A generated password is printed when the file has its hash.
 import { Console, Effect, Result } from "effect"
-import { userNameError, userOnLine } from "../../access/authenticators/passwordFileParser.ts"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import {
   type Algorithm,
@@ -12,12 +11,13 @@ import {
   type PasswordHash
 } from "../../access/authentication/passwords/PasswordHash.ts"
 import { hasArgon2id, hashPassword } from "../../access/authentication/passwords/verifyPassword.ts"
-import { readTextFile } from "../../config/readTextFile.ts"
+import { userNameError, userOnLine } from "../../access/authenticators/passwordFileParser.ts"
 import { askPassword } from "../../base/terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { readNames } from "../../base/terminal/readNames.ts"
 import { standardStream } from "../../base/terminal/standardStreams.ts"
+import { readTextFile } from "../../config/readTextFile.ts"
 import { replaceFile } from "./replaceFile.ts"
 
 export interface PasswdAsked {

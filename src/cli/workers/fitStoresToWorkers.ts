@@ -3,6 +3,7 @@
 // before that has ended. After a kill, the next start goes on with it.
 import { Effect } from "effect"
 import type { Regrouping, StoreOwner } from "../../app/regroupStores.ts"
+import { orExit } from "../../base/terminal/Exit.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { isOnNetwork, nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -11,7 +12,6 @@ import { mayHaveData } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openReader } from "../../store/workers/workerStores.ts"
-import { orExit } from "../../base/terminal/Exit.ts"
 
 export const fitStores = Effect.fnUntraced(
   function* (loaded: LoadedSettings) {

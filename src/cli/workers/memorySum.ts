@@ -2,8 +2,8 @@
 // The parent responds whether the sum is above the watermark, and tells all workers when this changes. So idle workers
 // send nothing, and a busy one sends at most one report a second.
 import { Predicate } from "effect"
-import type { SumCheck } from "../../broker/session/memoryGuard.ts"
 import { sumOf } from "../../base/std/collections.ts"
+import type { SumCheck } from "../../broker/session/memoryGuard.ts"
 
 /** A smaller change is not reported. So the sum is exact to this fraction. */
 const reportedChange = 0.01

@@ -2,9 +2,9 @@
 // copy joins the end of the stream (`mergeCopies`). Later messages of the same publisher would then arrive first. So
 // the origin also sends the copy at once, outside the stream. A part of the cluster.
 // Invariant: only sessions with a deduplication window take an early copy, because they skip the copy in the stream.
+import type { MessageId } from "../../broker/router/RemoteRoutes.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { MessageId } from "../../broker/router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
 import { type Entry, isAfter, nowhere, originalPosition, type Position } from "./Entry.ts"

@@ -3,10 +3,10 @@
 // and it is acknowledged and repeated as a whole. Plain data, owned by a PeerStream. Invariant: the packets of a run
 // are neighbours in its buffer, and only the last run of a stream grows, before it is sent.
 import { Buffer } from "node:buffer"
+import { type Forward, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { messageOwner, noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
-import { type Forward, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 
 /** The subscribers that get a message on the peer. */

@@ -4,11 +4,11 @@
 // Invariants: a message with QoS 1 or 2 is kept until the peer's sessions have it. It is kept on disk if a session is
 // durable. The peer takes each message once. The messages of one publisher stay in order.
 import type { Buffer } from "node:buffer"
-import type { Message } from "../../mqtt/Message.ts"
-import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
-import type { Forward, MessageId } from "../../broker/router/RemoteRoutes.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import type { Forward, MessageId } from "../../broker/router/RemoteRoutes.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"

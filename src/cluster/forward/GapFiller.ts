@@ -3,10 +3,10 @@
 // node. Only this session gets the copies. This code runs in the cluster's turns.
 // Invariants: a gap is filled once. A copy is stored on disk if its original is. Nothing is sent to a peer before the
 // gaps of all peers are filled.
+import { getOrInsert } from "../../base/std/collections.ts"
+import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import * as Layout from "../Layout.ts"
 import { overtakenCopies, sendEarly } from "./EarlyCopies.ts"

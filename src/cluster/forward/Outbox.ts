@@ -1,8 +1,8 @@
 // The account of one PeerStream: how much it keeps, and which entries have to go when that is too much. Plain code.
 // While the outbox is less than half full, it only adds and subtracts. So it costs linked nodes nothing.
-import type { ClusterSettings } from "../../config/Settings.ts"
 import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import type { ClusterSettings } from "../../config/Settings.ts"
 import { type Entry, isAfter, nowhere } from "./Entry.ts"
 
 export type OutboxLimits = Pick<ClusterSettings, "outboxBytes" | "outboxMessages" | "outboxWhenFull">

@@ -3,14 +3,15 @@
 // Invariants: memory and disk share one queue in the order of publishing, so nothing changes its order; a message
 // leaves the disk only when the peer has it, or when it is dropped and counted.
 import { Buffer } from "node:buffer"
-import type { Message } from "../../mqtt/Message.ts"
-import { Forward, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { firstIndex } from "../../base/std/SortedMap.ts"
+import { Forward, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import type { BodyWriter } from "../frameBody.ts"
 import type { PeerStores } from "../StoreStates.ts"
+import { type BestEffortCounts, BestEffortRuns } from "./BestEffortRuns.ts"
 import { mergeCopies } from "./EarlyCopies.ts"
 import {
   Entry,
@@ -23,7 +24,6 @@ import {
   toRoutes
 } from "./Entry.ts"
 import { beginMessages, frameBytes, type Page, type Progress, writeRun, writeSlack } from "./forwardFrames.ts"
-import { type BestEffortCounts, BestEffortRuns } from "./BestEffortRuns.ts"
 import { Outbox, type OutboxLimits, type OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxRecords.ts"
 import { Overtaking } from "./Overtaking.ts"

@@ -2,8 +2,8 @@
 // of the Forwarder. Invariants: each message is taken once; it is acknowledged only after the batch with its deliveries
 // and its position is committed, or the subscribers have acknowledged it. While the store stalls, runs that need no
 // commit are acknowledged one by one.
-import type { Forward } from "../../broker/router/RemoteRoutes.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import type { Forward } from "../../broker/router/RemoteRoutes.ts"
 import type { Deferral } from "../../store/Deferrals.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { isAfter, nowhere, type Position } from "./Entry.ts"

@@ -2,9 +2,9 @@
 // members, and when members return with other stores (ReplacedStores.ts). Each copy names the id of its original, so
 // that sessions can skip what they have had. The originals stay. This code runs in the cluster's turns.
 // Invariants: the copies keep their order. A message that is kept for several of the members is copied once.
+import { Forward, type MessageId, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { Forward, type MessageId, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import type { BusPart, Peer } from "../Bus.ts"
 import {
   type Entry,

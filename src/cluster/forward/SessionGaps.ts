@@ -6,10 +6,10 @@
 // session.
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
-import type { MessageId } from "../../broker/router/RemoteRoutes.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { tryOr } from "../../base/std/errors.ts"
+import type { MessageId } from "../../broker/router/RemoteRoutes.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"

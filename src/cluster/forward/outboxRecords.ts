@@ -2,11 +2,11 @@
 // peer, epoch and sequence. Kind "cluster_position" has the last position that has arrived from each peer; the key is
 // the peer. Plain functions. Invariant: the keys of one peer sort in the order of its stream.
 import { Buffer } from "node:buffer"
-import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { tryOr } from "../../base/std/errors.ts"
+import type { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import type { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { Entry, noGroupKeys, type Position } from "./Entry.ts"
 import { packetAt } from "./forwardFrames.ts"
 

@@ -2,8 +2,8 @@
 // cannot be read or written.
 // Invariant: a token is marked as used on disk before the secret is sent.
 import { Option, Schema } from "effect"
-import { membershipFile, writeMembershipFile } from "../../config/KeptMembership.ts"
 import { readDataFile } from "../../base/platform/dataFiles.ts"
+import { membershipFile, writeMembershipFile } from "../../config/KeptMembership.ts"
 import { keyOfToken, newToken } from "../links/invitation.ts"
 
 export const maxOpenInvitations = 32

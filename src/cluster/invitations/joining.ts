@@ -2,6 +2,9 @@
 import { Effect, Result, Schema } from "effect"
 import { rmSync } from "node:fs"
 import { isIPv6 } from "node:net"
+import { tcp } from "../../base/platform/runtimeTcp.ts"
+import { hostPort, type TcpHandlers } from "../../base/platform/Tcp.ts"
+import { errorMessage } from "../../base/std/errors.ts"
 import type { Catalog } from "../../config/Catalog.ts"
 import { decodeSettings } from "../../config/decodeSettings.ts"
 import {
@@ -15,9 +18,6 @@ import { clusterListensOn, isEverywhere, nodeNameOf } from "../../config/nodeAdd
 import { clusterPort } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { SettingsSource } from "../../config/SettingsSource.ts"
-import { tcp } from "../../base/platform/runtimeTcp.ts"
-import { hostPort, type TcpHandlers } from "../../base/platform/Tcp.ts"
-import { errorMessage } from "../../base/std/errors.ts"
 import { ClusterFailed } from "../ClusterFailed.ts"
 import { Standing } from "../membership/Provenance.ts"
 

@@ -2,10 +2,10 @@
 // except for `dial`, which its owner provides.
 // Invariant: each target has at most one attempt at a time, and none while its link is up. Two attempts are never
 // closer together than the exponential back-off.
-import type { NodeAddress } from "../../config/sections/cluster.ts"
 import { hostPort } from "../../base/platform/Tcp.ts"
 import { backoffMillis, withJitter } from "../../base/std/backoff.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import type { NodeAddress } from "../../config/sections/cluster.ts"
 
 export interface Target {
   readonly address: NodeAddress

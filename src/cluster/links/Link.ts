@@ -2,13 +2,13 @@
 // only store the bytes and wake the cluster, which calls `work`.
 // Invariant: before both proofs are checked, no part gets data of the other node, and the link stores only short
 // frames. After the handshake the link only accepts encrypted records, unless TLS or a Unix socket protects it.
-import { largestListBytes } from "../../config/guard/filesFolder.ts"
 import { nextBeat } from "../../base/otp/beats.ts"
 import { isHttpCheck } from "../../base/platform/httpHead.ts"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { errorMessage } from "../../base/std/errors.ts"
 import type { SetOnce } from "../../base/std/hooks.ts"
 import { BrokenInvariant } from "../../base/std/invariant.ts"
+import { largestListBytes } from "../../config/guard/filesFolder.ts"
 import { FrameKind, type Parts, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { FrameCutter, frameHeaderBytes } from "./FrameCutter.ts"

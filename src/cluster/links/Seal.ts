@@ -3,8 +3,8 @@
 // Invariant: the number of a record is its nonce. So a changed, repeated, missing or reordered record cannot be
 // decrypted, and its link is closed.
 import { createCipheriv, createDecipheriv } from "node:crypto"
-import { FrameKind } from "../Bus.ts"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
+import { FrameKind } from "../Bus.ts"
 import { frameHeaderBytes } from "./FrameCutter.ts"
 
 const algorithm = "aes-256-gcm"

@@ -1,8 +1,8 @@
 // Decides which members are one machine. The workers of a node share a disk and a parent, so they fail and return
 // together, and have one vote. Every release sends what this needs: the name and the address of a member.
+import { Signal } from "../../base/std/hooks.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { Signal } from "../../base/std/hooks.ts"
 
 export class Machines {
   /** The other workers of this node, from its settings. They are never forgotten, because their stores are here. */

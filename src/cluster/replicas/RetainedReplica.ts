@@ -1,9 +1,9 @@
 // Keeps retained messages equal on all nodes. It is a Replica with topics as its keys, and implements RetainedReplicas
 // for the retainer.
 // A change from another node does not count as a change of this one.
+import type { FoundBy, RetainedReplicas, Retainer } from "../../broker/retain/Retainer.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { FoundBy, RetainedReplicas, Retainer } from "../../broker/retain/Retainer.ts"
 import { contentOf, messageOf, publisherWithOwner } from "../../store/storedMessage.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"

@@ -2,8 +2,8 @@
 // declares what can be asked. A part of the cluster.
 // Invariants: each request ends once, at most one tick after its time limit. A pause of this node does not count.
 // Requests of one kind reach a peer in order. They go only over links that know the secret of the cluster.
-import { longestTickMillis } from "../../config/crowding.ts"
 import { getOrInsert, increment } from "../../base/std/collections.ts"
+import { longestTickMillis } from "../../config/crowding.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
   errorLayout,

@@ -3,12 +3,12 @@
 // A part of the cluster. Invariant: a filter is left out only while its node is dead, and only if all its holders are
 // known. In any doubt the messages are kept.
 import { Buffer } from "node:buffer"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import type { Route } from "../../broker/router/Route.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
 import { hasWildcard } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
-import type { Route } from "../../broker/router/Route.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import {
   type Bus,

@@ -2,8 +2,8 @@
 // one holds first SUBSCRIBE packets. All claims and routes of a batch reach each peer in one write, and all nodes begin
 // their batches on the same beat. The SUBACK is delayed too, so the client never relies on a route that was not sent.
 // Nobody waits on a quiet node or in a small cluster. Nobody waits for longer than one beat.
-import { tickMillisAt } from "../../config/crowding.ts"
 import { untilBeat } from "../../base/otp/beats.ts"
+import { tickMillisAt } from "../../config/crowding.ts"
 
 /** A node that has been quiet serves this many clients without a pause. */
 export const burstClients = 100

@@ -3,9 +3,7 @@
 // publisher's turn, and arrive in the cluster's turn. Invariants: a peer's message is delivered to the sessions of this
 // node. The message goes on to another node only if no local member of a shared group can take it. In the whole
 // cluster, one member of a shared group gets a message.
-import type { SharedStrategy } from "../../config/Settings.ts"
-import type { Message } from "../../mqtt/Message.ts"
-import type { TopicName } from "../../mqtt/TopicTable.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { hasDurableSubscriber } from "../../broker/router/Matches.ts"
 import { noQueues } from "../../broker/router/Queues.ts"
 import {
@@ -16,7 +14,9 @@ import {
   RouteLevel
 } from "../../broker/router/RemoteRoutes.ts"
 import type { SharedGroup } from "../../broker/router/SharedGroup.ts"
-import { invariant } from "../../base/std/invariant.ts"
+import type { SharedStrategy } from "../../config/Settings.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { setMessageId } from "../../store/messageId.ts"
 import type { BusPart } from "../Bus.ts"
 import {

@@ -2,7 +2,7 @@
 // other node grants a number of messages when one of its members is idle (credit-based flow control). These messages
 // join the group's queue there. A part of the cluster; the queues call it in their own turns.
 // Invariant: a queue sends no more than it was granted, unless its node leaves.
-import { Message } from "../../mqtt/Message.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import {
   type MemberCounts,
   noMembers,
@@ -11,7 +11,7 @@ import {
   type Queues,
   type Taker
 } from "../../broker/router/Queues.ts"
-import { sumOf } from "../../base/std/collections.ts"
+import { Message } from "../../mqtt/Message.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { maxHops, searchHops } from "../forward/Entry.ts"
 import type { ForwardContext, Forwarder } from "../forward/Forwarder.ts"

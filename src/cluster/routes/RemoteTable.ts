@@ -1,11 +1,11 @@
 // The routes of all peers. It finds the peers that need a message on a topic. Plain code, owned by RouteExchange and read on
 // the packet path. Filters without wildcards are in a hash table, filters with wildcards and shared groups are in
 // tries. Invariant: a cached result is what `match` would compute now.
-import { hasWildcard, isSystemTopic, parseSharedFilter } from "../../mqtt/Topic.ts"
-import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import type { SharedGroup } from "../../broker/router/SharedGroup.ts"
 import { TopicTrie } from "../../broker/router/TopicTrie.ts"
+import { hasWildcard, isSystemTopic, parseSharedFilter } from "../../mqtt/Topic.ts"
+import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { connectedOf, isGroupKey, membersOf } from "./routeRows.ts"
 import { FilterHash, TopicHashTable } from "./TopicHashTable.ts"
 

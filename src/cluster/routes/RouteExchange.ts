@@ -5,8 +5,8 @@
 // Invariant: if a set does not change and the link is up, the peer's copy becomes equal to it, even after lost frames.
 import { Buffer } from "node:buffer"
 import { nextBeat } from "../../base/otp/beats.ts"
-import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import {

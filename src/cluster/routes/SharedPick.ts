@@ -1,11 +1,11 @@
 // Chooses the node that gets a message of a shared group with members on several nodes. The publisher's node chooses by
 // the number of members that each node has. The chosen node then chooses one of its members. Plain code, owned by
 // ClusterRoutes. Nodes with a connected member come first, and a node is always found if one has a member.
+import { fnv1a, mixed } from "../../base/std/hash.ts"
+import { type Random, tiesMessages } from "../../broker/router/SharedGroup.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { type Random, tiesMessages } from "../../broker/router/SharedGroup.ts"
-import { fnv1a, mixed } from "../../base/std/hash.ts"
 import type { NodeMembers, RemoteGroup } from "./RemoteTable.ts"
 import { backlogBit, connectedOf, membersOf } from "./routeRows.ts"
 

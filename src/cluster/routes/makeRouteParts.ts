@@ -1,12 +1,12 @@
 // Builds the parts that exchange routes and carry messages between nodes, and connects them. They call back into the
 // routing (ClusterRoutes.ts), but not while they are being made.
-import type { SharedStrategy } from "../../config/Settings.ts"
-import type { Message } from "../../mqtt/Message.ts"
-import type { TopicName } from "../../mqtt/TopicTable.ts"
 import type { Matches } from "../../broker/router/Matches.ts"
 import type { Forward, MessageId, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import type { Router } from "../../broker/router/Router.ts"
 import type { Random, SharedGroup } from "../../broker/router/SharedGroup.ts"
+import type { SharedStrategy } from "../../config/Settings.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { Backlogs } from "../forward/Backlogs.ts"
 import { type ForwardCounts, Forwarder, type ForwarderNeeds, type ForwarderOptions } from "../forward/Forwarder.ts"
 import { GapFiller } from "../forward/GapFiller.ts"

@@ -2,9 +2,9 @@
 // receiving side. A complete session is installed for the client that waits for it, merged into a present session, or
 // adopted without a client. Owned by Takeover. Invariants: each claim gets one response. The former holder gets a
 // confirmation only for data that is on disk here.
-import { kindOf } from "../../config/sessionIds.ts"
-import type { SessionHead, SessionState } from "../../broker/session/move/RemoteSessions.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import type { SessionHead, SessionState } from "../../broker/session/move/RemoteSessions.ts"
+import { kindOf } from "../../config/sessionIds.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"

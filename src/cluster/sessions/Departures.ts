@@ -1,10 +1,10 @@
 // Sessions that leave this node. It turns orders, frames and time-outs into events for `step`, and has the actions of
 // the sending side. Owned by Takeover. Invariants: a session ends here only after the other node has all of it on disk.
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
-import { kindOf } from "../../config/sessionIds.ts"
-import type { SessionReadout } from "../../broker/session/move/SessionReadout.ts"
 import { backoffMillis } from "../../base/std/backoff.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import type { SessionReadout } from "../../broker/session/move/SessionReadout.ts"
+import { kindOf } from "../../config/sessionIds.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"

@@ -2,10 +2,10 @@
 // their reports. So a CONNECT needs no round trip. Without such owners nothing is sent. A part of the cluster; the
 // registry and the sessions call `countOf` and `changed` in their own turns.
 // Invariant: only peers with a link count. Reports are absolute, and each link begins with all of them.
-import { isTenant, type Owner, parseOwner } from "../../metrics/ledger/Owner.ts"
+import { forNext } from "../../base/std/collections.ts"
 import type { ClusterResource } from "../../broker/session/Admission.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
-import { forNext } from "../../base/std/collections.ts"
+import { isTenant, type Owner, parseOwner } from "../../metrics/ledger/Owner.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 

@@ -1,8 +1,8 @@
 // Asks a peer whose session it has for a client id. A CONNECT that may be refused does this before its claim. A lookup
 // changes nothing on either node.
-import { type Owner, parseOwner } from "../../metrics/ledger/Owner.ts"
 import type { OwnPart } from "../../broker/session/Admission.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
+import { type Owner, parseOwner } from "../../metrics/ledger/Owner.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { requestKind } from "../requests/RequestKind.ts"
 

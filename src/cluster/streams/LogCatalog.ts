@@ -2,13 +2,13 @@
 // restarted, and no node has one of its logs, this node writes a tombstone. Readers meet that like any other gap.
 // Invariant: a log counts as lost only when all members have responded. If it turns up again, its tombstone is deleted.
 import { Effect, Latch, Option, Schema } from "effect"
-import type { RecordRow } from "../../store/Engine.ts"
 import { historyDamaged } from "../../broker/stream/alerts.ts"
 import { holderKind, tombstoneOf } from "../../broker/stream/log/records.ts"
 import type { LogSource } from "../../broker/stream/reading/LogSource.ts"
 import type { Stream } from "../../broker/stream/Stream.ts"
 import { forever } from "../../broker/stream/streamFilter.ts"
 import type { Streams } from "../../broker/stream/Streams.ts"
+import type { RecordRow } from "../../store/Engine.ts"
 import type { BusPart, MemberChange, MembersListener, Peer } from "../Bus.ts"
 import type { LogHandOver, StreamNode } from "./LogHandOver.ts"
 

@@ -1,8 +1,6 @@
 // Carries the questions of readers about streams to other nodes, and responds to theirs.
 // A question is JSON. A response is JSON, and the items of a page follow it as bytes.
 import { Effect } from "effect"
-import { RecordReader } from "../../store/records/RecordReader.ts"
-import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import type { LocalSource } from "../../broker/stream/reading/LocalSource.ts"
 import type {
   Absence,
@@ -11,6 +9,8 @@ import type {
   LogSource,
   Responses
 } from "../../broker/stream/reading/LogSource.ts"
+import { RecordReader } from "../../store/records/RecordReader.ts"
+import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { FrameKind } from "../Bus.ts"
 import type { PeerRequests } from "../requests/PeerRequests.ts"
 import { longFrames, requestKind } from "../requests/RequestKind.ts"

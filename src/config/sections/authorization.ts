@@ -1,8 +1,8 @@
 // `[authorization]`: what clients may do.
 import { Record } from "effect"
 import { choice, codec, duration, integer, listOf, quotedList, trueOrFalse } from "../settingCodecs.ts"
-import { section, setting } from "../table.ts"
 import { isTree } from "../SettingsSource.ts"
+import { section, setting } from "../table.ts"
 import { authenticatorDeclarations } from "./authentication.ts"
 
 type Declarations = typeof authenticatorDeclarations

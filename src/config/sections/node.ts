@@ -1,8 +1,8 @@
 // `[node]`: the name of this node, its data directory and its resources. `[admin]`: its management API.
 import { defaultNodeName } from "../defaultNodeName.ts"
 import { choice, decimal, duration, filePath, integer, text } from "../settingCodecs.ts"
-import { section, setting } from "../table.ts"
 import { defaultAdminSocket } from "../socketOfEnvironment.ts"
+import { section, setting } from "../table.ts"
 
 const nodeName = text(
   `a name like "emqttd@10.0.0.1", at most 255 characters`,

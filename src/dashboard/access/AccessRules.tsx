@@ -1,7 +1,7 @@
 // The access rules in the store of the broker, in the order in which it asks them.
 import { claimsOfPairs, pairsOfClaims } from "../../access/rules/claimPairs.ts"
-import type { KeptRule, RuleChange, RuleChanged, RulesPage } from "../../manage/accessRules/api.ts"
 import { InputError } from "../../base/std/InputError.ts"
+import type { KeptRule, RuleChange, RuleChanged, RulesPage } from "../../manage/accessRules/api.ts"
 import { shortened, withMarks } from "../format/names.ts"
 import { mayChange, withQuery } from "../state/api.ts"
 import { isInUse } from "../state/inUse.ts"

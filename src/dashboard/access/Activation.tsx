@@ -1,9 +1,9 @@
 // Asks an administrator whether the broker shall use the users or the access rules of its store, and says who gets in
 // then. The broker never decides this by itself, because it changes who may connect and what clients may do.
+import { sumOf } from "../../base/std/collections.ts"
 import type { Activation, Subject } from "../../manage/activation/api.ts"
 import type { ConfigChange, ConfigChanged } from "../../manage/config/api.ts"
 import type { Reloaded } from "../../manage/node/api.ts"
-import { sumOf } from "../../base/std/collections.ts"
 import { ask, isOpen, mayChange, messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"

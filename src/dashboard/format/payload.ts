@@ -1,6 +1,6 @@
 // Guesses what the bytes of a payload are, and compares two payloads.
-import type { SparkplugPayload, ValuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { tryOr } from "../../base/std/errors.ts"
+import type { SparkplugPayload, ValuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 
 type Guessed =
   | { readonly kind: "empty" | "text" | "number" | "binary"; readonly text: string }

@@ -1,8 +1,8 @@
 // The entries of a form, and the change of the stored settings that they stand for. Pure. A change has only the keys
 // whose entries differ from the store. So it never sends a hidden secret back.
+import { tryOr } from "../../base/std/errors.ts"
 import type { Config, SettingDeclaration, TableDeclaration } from "../../manage/config/api.ts"
 import type { ListedSetting } from "../../manage/support/api.ts"
-import { tryOr } from "../../base/std/errors.ts"
 
 export type Value = ListedSetting["value"]
 

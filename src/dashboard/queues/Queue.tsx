@@ -1,7 +1,7 @@
 // The messages in the queue of a session or a shared group, with buttons that delete them. Only for administrators.
 import { useState } from "preact/hooks"
-import type { QueueDeletion, QueuedMessage, QueuePage } from "../../manage/queues/api.ts"
 import { counted } from "../../base/std/text.ts"
+import type { QueueDeletion, QueuedMessage, QueuePage } from "../../manage/queues/api.ts"
 import { inPath, withQuery } from "../state/api.ts"
 import { change } from "../state/live.ts"
 import { clientText, tenantFlag } from "../state/tenants.ts"

@@ -1,8 +1,8 @@
 // Sends the requests of the page, and knows who is logged in. All addresses are relative, so the page works below any
 // path.
+import { tryOr } from "../../base/std/errors.ts"
 import type { KeyError, Refused } from "../../manage/errors.ts"
 import type { Login } from "../../manage/web/dashboard/login.ts"
-import { tryOr } from "../../base/std/errors.ts"
 import { toBase64 } from "../format/payload.ts"
 import { loginTexts } from "../frame/texts.ts"
 import { texts } from "../texts.ts"

@@ -1,11 +1,11 @@
 // The messages of one stream as a table, with a topic filter and a time range.
 import { useState } from "preact/hooks"
+import type { MessagesPage } from "../../manage/streams/api.ts"
 import { inPath, withQuery } from "../state/api.ts"
 import { Field, type Fields, Form } from "../widgets/Form.tsx"
 import { MessageTable, useMessages } from "../widgets/MessageTable.tsx"
 import { usePages } from "../widgets/Table.tsx"
 import { Paragraph } from "../widgets/Text.tsx"
-import type { MessagesPage } from "../../manage/streams/api.ts"
 
 const t = {
   filter: "Topic filter",

@@ -1,5 +1,7 @@
 // The streams, which keep the history of topics, and the form for one of them.
 import { useState } from "preact/hooks"
+import type { ListedStream, StreamsList } from "../../manage/streams/api.ts"
+import { commonFilter } from "../../manage/streams/fieldTable.ts"
 import { Delayed } from "../Delayed.tsx"
 import { commandText, nameFor } from "../format/names.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
@@ -19,8 +21,6 @@ import { Card, Details } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { NameLink, Time } from "../widgets/Text.tsx"
-import type { ListedStream, StreamsList } from "../../manage/streams/api.ts"
-import { commonFilter } from "../../manage/streams/fieldTable.ts"
 import { StreamMessages } from "./StreamMessages.tsx"
 
 const t = texts.streams

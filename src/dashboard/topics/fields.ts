@@ -1,8 +1,8 @@
 // Names the fields of a payload as the broker's charts do, and finds their values.
+import { tryOr } from "../../base/std/errors.ts"
 import { keysOf } from "../../manage/streams/fieldTable.ts"
 import { valueAt } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
-import { tryOr } from "../../base/std/errors.ts"
 import type { Content } from "../format/payload.ts"
 import type { ChartedField } from "./address.ts"
 

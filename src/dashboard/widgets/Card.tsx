@@ -1,12 +1,12 @@
 // The frames of the page: a card with a heading, and the card that opens beside a list.
 import type { ComponentChildren } from "preact"
 import { useLayoutEffect, useRef } from "preact/hooks"
+import { numberText } from "../format/numbers.ts"
 import { go, route } from "../state/route.ts"
 import { useKey } from "../state/useKey.ts"
 import { texts } from "../texts.ts"
 import { CopyCommand } from "./Copy.tsx"
 import { Text } from "./Text.tsx"
-import { numberText } from "../format/numbers.ts"
 
 interface CardProps {
   readonly title: string

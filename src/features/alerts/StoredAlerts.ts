@@ -2,15 +2,15 @@
 // so a broken store stops no alert. Lasting and frequent alerts cost a memory card next to nothing. All times are in ms.
 // Invariant: a new alert about lost messages joins the batch that has the loss, and its end is committed at once.
 import { Effect } from "effect"
-import { type Alert, type Alerts, isLoss } from "../../metrics/Alerts.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { TokenBucket } from "../../base/std/TokenBucket.ts"
+import type { AlertKind } from "../../metrics/AlertKind.ts"
+import { type Alert, type Alerts, isLoss } from "../../metrics/Alerts.ts"
+import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { alertRecordKind, loader, type RecordSource, recordState } from "../../store/StoredState.ts"
 import { alertCodec, alertOfRecord, type AlertRecord, recordOfAlert } from "./alertRecord.ts"
-import type { AlertKind } from "../../metrics/AlertKind.ts"
-import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 
 /** The starts and ends of other alerts make this many writes at once, and then one in each period. */
 const spareWrites = 10

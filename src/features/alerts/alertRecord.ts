@@ -1,12 +1,12 @@
 // An alert as the store and a hand-over have it. Its times are those of the system clock, so they mean the same on
 // another node, and after a downtime that the broker's clock has not counted.
 import { Schema } from "effect"
-import { type AlertKind, fiveMinutes, severities } from "../../metrics/AlertKind.ts"
-import type { Alert } from "../../metrics/Alerts.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import { jsonCodec } from "../../store/RecordKind.ts"
+import { type AlertKind, fiveMinutes, severities } from "../../metrics/AlertKind.ts"
+import type { Alert } from "../../metrics/Alerts.ts"
 import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
+import { jsonCodec } from "../../store/RecordKind.ts"
 
 const AlertRecord = Schema.Struct({
   id: Schema.String,

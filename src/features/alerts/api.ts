@@ -1,13 +1,13 @@
 // The endpoints for alerts. Each node has its own, and the responses cover the cluster.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { concernKinds, severities } from "../../metrics/AlertKind.ts"
-import { type AlertRow, healthStates } from "../../metrics/AlertRow.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { alone, merged, missing } from "../../manage/combining.ts"
 import { changeOfOne, declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
 import { pageFields, tenantQuery } from "../../manage/pages.ts"
+import { concernKinds, severities } from "../../metrics/AlertKind.ts"
+import { type AlertRow, healthStates } from "../../metrics/AlertRow.ts"
 import { combinedActive, combinedHistory, type ShownAlert } from "./combineAlerts.ts"
 
 const alertFields = {

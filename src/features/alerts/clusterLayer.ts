@@ -2,15 +2,15 @@
 // join its history. They never keep a node from leaving.
 import { Effect, Layer } from "effect"
 import { randomUUID } from "node:crypto"
-import { requestKind } from "../../cluster/requests/RequestKind.ts"
-import { alertOfRecord, type AlertRecord, recordOfAlert } from "./alertRecord.ts"
-import { type Alert, isLoss, thisNode } from "../../metrics/Alerts.ts"
-import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
-import { awaitBatch } from "../../store/whenCommitted.ts"
+import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
 import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
+import { type Alert, isLoss, thisNode } from "../../metrics/Alerts.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
+import { alertOfRecord, type AlertRecord, recordOfAlert } from "./alertRecord.ts"
 
 /** The response comes when the alerts are on disk. A repeated request has the same `move`. */
 const alertRecords = requestKind<{ readonly move: string; readonly records: ReadonlyArray<AlertRecord> }, boolean>(

@@ -1,9 +1,9 @@
 // Makes one list from the alerts of several nodes. A result can be combined again, as ctl does with those of workers.
-import { severities } from "../../metrics/AlertKind.ts"
-import { type AlertRow, type HealthState, healthStates } from "../../metrics/AlertRow.ts"
 import { ascending, sumOf } from "../../base/std/collections.ts"
 import type { All } from "../../manage/combining.ts"
 import { comparePositions, type Position, writeCursor } from "../../manage/pages.ts"
+import { severities } from "../../metrics/AlertKind.ts"
+import { type AlertRow, type HealthState, healthStates } from "../../metrics/AlertRow.ts"
 
 export interface ShownAlert extends AlertRow {
   /** Further nodes that have an alert of this kind and subject. The other fields are those of `node`. */

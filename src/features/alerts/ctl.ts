@@ -1,12 +1,12 @@
 // `emqttd ctl alerts`.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
-import { defaultNodeName } from "../../config/defaultNodeName.ts"
-import type { AlertRow } from "../../metrics/AlertRow.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { listFlags, numberFlag, onlyTenant, readLifetime, switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
+import { defaultNodeName } from "../../config/defaultNodeName.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
+import type { AlertRow } from "../../metrics/AlertRow.ts"
 import type { Acknowledged, ActiveAlerts, AlertHistory, Silence } from "./api.ts"
 
 /** The argument of `acknowledge`. The count keeps it from covering later losses. */

@@ -1,10 +1,10 @@
 // Alerts for the operator: their history, and the channels that tell of them. The core raises the alerts.
+import { isInCluster } from "../../manage/feature/Extension.ts"
 import type { Feature } from "../../manage/feature/Feature.ts"
+import * as ofChannels from "./channels/alerts.ts"
+import { NotifierService } from "./channels/NotifierService.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
-import { isInCluster } from "../../manage/feature/Extension.ts"
-import { NotifierService } from "./channels/NotifierService.ts"
-import * as ofChannels from "./channels/alerts.ts"
 
 export const alerts: Feature = {
   name: "alerts",

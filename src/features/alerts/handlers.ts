@@ -1,11 +1,11 @@
 // Responds to the requests about the alerts of this node, and about the silences of the cluster.
 import { Effect } from "effect"
 import { latestTime } from "../../access/latestTime.ts"
-import { healthOf } from "../../metrics/AlertRow.ts"
-import { isLoss } from "../../metrics/Alerts.ts"
 import { atOnce } from "../../base/otp/inSlices.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
+import { alertRow, rowsIn, systemNow } from "../../manage/health/alertRows.ts"
+import { isInForce, type Silence, silenceKind, silenceName } from "../../manage/health/Silence.ts"
 import { withinLimit } from "../../manage/pages.ts"
 import { Author } from "../../manage/Principal.ts"
 import { scopeOf } from "../../manage/Scope.ts"
@@ -19,12 +19,12 @@ import {
   orNotFound,
   requireWritable
 } from "../../manage/server/Handlers.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { checkCursor, makePage } from "../../manage/server/pageResponse.ts"
-import { alertRow, rowsIn, systemNow } from "../../manage/health/alertRows.ts"
+import { healthOf } from "../../metrics/AlertRow.ts"
+import { isLoss } from "../../metrics/Alerts.ts"
 import type { Acknowledgement, AlertsApi, NewSilence } from "./api.ts"
 import { combinedActive, maxListed } from "./combineAlerts.ts"
-import { isInForce, type Silence, silenceKind, silenceName } from "../../manage/health/Silence.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"alertKinds" | "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "monitor" | "services">
 

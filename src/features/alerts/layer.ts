@@ -1,7 +1,7 @@
 // Restores the alerts of a node, and stores their changes.
 import { Effect, Layer } from "effect"
-import { StoredAlerts } from "./StoredAlerts.ts"
 import { parts } from "../../manage/feature/parts.ts"
+import { StoredAlerts } from "./StoredAlerts.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const { alertKinds, engine, losses, monitor, services } = yield* parts(

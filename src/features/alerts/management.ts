@@ -1,7 +1,7 @@
 // Declares what alerts and their channels add to the API and the command line.
+import { Record } from "effect"
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
-import { Record } from "effect"
 import { channelForms } from "./settings/channels.ts"
 
 const resources = [

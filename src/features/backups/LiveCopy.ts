@@ -9,8 +9,8 @@ import { threads } from "../../base/platform/threads.ts"
 import { errorMessage } from "../../base/std/errors.ts"
 import { type RecordRow, type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { attempt, failureOf } from "../../store/sqlite/openReader.ts"
-import { pieceBytes, removeDatabase } from "./copy/backupFile.ts"
 import { CopyRoom } from "../../store/transfer/CopyRoom.ts"
+import { pieceBytes, removeDatabase } from "./copy/backupFile.ts"
 import type { Redaction } from "./Redaction.ts"
 
 export interface CopyJob {

@@ -1,8 +1,8 @@
 // Finds that the scheduled backup fails.
-import type { ScheduledBackups } from "./schedule/BackupStatus.ts"
+import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
 import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { backupFailing } from "./alerts.ts"
-import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import type { ScheduledBackups } from "./schedule/BackupStatus.ts"
 
 export const checks: ReadonlyArray<AlertCheck<Parts<"services"> & ScheduledBackups["Service"]>> = [{
   kinds: [backupFailing],

@@ -1,9 +1,9 @@
 // Backups: copies of the stores of a node or a cluster, on request and by a schedule.
 import type { Feature } from "../../manage/feature/Feature.ts"
-import { management } from "./management.ts"
-import { settings } from "./settings.ts"
-import { backupGauges } from "./metrics.ts"
 import * as alerts from "./alerts.ts"
+import { management } from "./management.ts"
+import { backupGauges } from "./metrics.ts"
+import { settings } from "./settings.ts"
 
 export const backups: Feature = {
   name: "backups",

@@ -1,7 +1,7 @@
 // Declares what backups add to the API and the command line.
+import { placed } from "../../base/terminal/PlacedCommand.ts"
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
-import { placed } from "../../base/terminal/PlacedCommand.ts"
 
 const resources = [
   resource(360, () => import("./api.ts"), () => import("./handlers.ts"))

@@ -1,8 +1,8 @@
 // One bridge of the settings with its connections. Each connection has a session of its own, so there is a queue for
 // each.
+import { RateMeter } from "../../base/std/RateMeter.ts"
 import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { RateMeter } from "../../base/std/RateMeter.ts"
 import { bridgeQueueNearlyFull } from "./alerts.ts"
 import type { BridgeConnections } from "./BridgeConnections.ts"
 import type { BridgeStatus, QueueLimit } from "./BridgeStatus.ts"

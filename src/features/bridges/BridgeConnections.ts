@@ -3,11 +3,11 @@
 // messages of a publisher keep their order. So surplus connections end when their queues are empty, and new ones begin
 // after the earlier messages are sent.
 import { Effect } from "effect"
-import { bridgeClientId, bridgeZone } from "../../config/sessionIds.ts"
 import { type ConsumerParts, openSession } from "../../broker/consumer/SessionClient.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { BridgeSpread } from "../../broker/session/bridges/BridgeSpread.ts"
+import { bridgeClientId, bridgeZone } from "../../config/sessionIds.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { bridgeDown } from "./alerts.ts"
 import { BridgeConnection, type ConnectionParts, sessionRetryMillis } from "./BridgeConnection.ts"
 

@@ -2,15 +2,15 @@
 // the other side cannot take. The remote broker is not disconnected for a message, because it would send it again on
 // the next connection. Each dropped message is counted with its reason.
 import { Buffer } from "node:buffer"
-import { type RemoteLimits, sizeError } from "./settings/remoteLimits.ts"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
+import type { Translation } from "../../broker/session/Translation.ts"
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { type Message, renamedMessage } from "../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../mqtt/Packet.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
-import type { Scheduler } from "../../base/otp/Scheduler.ts"
-import type { Translation } from "../../broker/session/Translation.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { isStub } from "./RemoteInput.ts"
+import { type RemoteLimits, sizeError } from "./settings/remoteLimits.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
 

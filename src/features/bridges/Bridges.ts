@@ -3,10 +3,20 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, Result } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import type { BridgeSettings } from "./settings/bridges.ts"
-import { withMadeBridges } from "./settings/madeBridges.ts"
+import { Actor } from "../../base/otp/Actor.ts"
+import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
-import { remoteLimits } from "./settings/remoteLimits.ts"
+import {
+  type ConnectionServices,
+  publishLimitsOf,
+  zonedConnectionServices
+} from "../../broker/connection/ConnectionServices.ts"
+import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
+import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
+import type { HookResult } from "../../broker/publish/MessageHooks.ts"
+import { later, type PublishResult } from "../../broker/publish/publish.ts"
+import type { Source } from "../../broker/publish/Source.ts"
+import { abandonedQueue } from "../../broker/session/alerts.ts"
 import {
   bridgeClientId,
   bridgeZone,
@@ -16,31 +26,21 @@ import {
   remoteClientId
 } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
-import {
-  type ConnectionServices,
-  publishLimitsOf,
-  zonedConnectionServices
-} from "../../broker/connection/ConnectionServices.ts"
-import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
-import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
+import type { Placement } from "../../manage/cluster/Placement.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { Actor } from "../../base/otp/Actor.ts"
-import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
-import type { HookResult } from "../../broker/publish/MessageHooks.ts"
-import { later, type PublishResult } from "../../broker/publish/publish.ts"
-import type { Source } from "../../broker/publish/Source.ts"
-import { abandonedQueue } from "../../broker/session/alerts.ts"
 import { bridgeLimited } from "./alerts.ts"
 import { Bridge } from "./Bridge.ts"
 import type { ConnectionParts, RunBeside } from "./BridgeConnection.ts"
 import { type Bar, BridgeConnections, logNoSession } from "./BridgeConnections.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
+import type { BridgeSettings } from "./settings/bridges.ts"
+import { withMadeBridges } from "./settings/madeBridges.ts"
+import { remoteLimits } from "./settings/remoteLimits.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
-import type { Placement } from "../../manage/cluster/Placement.ts"
 
 /** For a node without a cluster. */
 const onThisNode = (node: string): Placement => {

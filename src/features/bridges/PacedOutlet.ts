@@ -2,10 +2,10 @@
 // bytes a second. Above that, the session keeps its messages as if the socket were full (backpressure). The remote
 // broker never gets more than its rate, measured over a tenth of a second. After a large packet, the pause is its size
 // divided by the byte rate.
-import type { RemoteLimits } from "./settings/remoteLimits.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import { PacketType } from "../../mqtt/Packet.ts"
 import { type Arena, Outlet, type OutletSocket } from "../../broker/session/outgoing/Outlet.ts"
+import { PacketType } from "../../mqtt/Packet.ts"
+import type { RemoteLimits } from "./settings/remoteLimits.ts"
 
 const sliceMillis = 100
 

@@ -3,12 +3,17 @@
 // the session writes its messages straight to the remote broker's socket, and messages of the remote broker enter the
 // broker as those of clients do. The remote broker's messages are acknowledged like those of clients. Packets are
 // handled in their order.
-import type { RemoteLimits } from "./settings/remoteLimits.ts"
+import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
+import { hostPort } from "../../base/platform/hostPort.ts"
+import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { outletFor } from "../../broker/connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../../broker/connection/publish/Incoming.ts"
 import type { OtherResult } from "../../broker/connection/RuleAsking.ts"
 import { takeFrames } from "../../broker/connection/takeFrames.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../../broker/consumer/SessionClient.ts"
+import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
+import type { InflightEntry } from "../../broker/session/outgoing/InflightWindow.ts"
+import { OutgoingAliases } from "../../broker/session/outgoing/OutgoingAliases.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts"
@@ -17,18 +22,13 @@ import { encodeDisconnect, pingreq } from "../../mqtt/encodeClient.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
-import { hostPort } from "../../base/platform/hostPort.ts"
-import type { TcpSocket } from "../../base/platform/Tcp.ts"
-import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
-import type { InflightEntry } from "../../broker/session/outgoing/InflightWindow.ts"
-import { OutgoingAliases } from "../../broker/session/outgoing/OutgoingAliases.ts"
 import { bridgeLimited } from "./alerts.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
 import { type InputParts, RemoteInput } from "./RemoteInput.ts"
 import { connectPacket, statusPacket } from "./remoteLogin.ts"
 import { RemoteSubscriptions, type WantedSubscriptions } from "./RemoteSubscriptions.ts"
+import type { RemoteLimits } from "./settings/remoteLimits.ts"
 
 export interface RemoteParts extends ConsumerParts, Omit<InputParts, "services">, WantedSubscriptions {
   readonly translation: BridgeTranslation

@@ -1,6 +1,8 @@
 // The receiving side of a connection to a remote broker: it keeps the bytes that have arrived, and cuts them into
 // packets. Plain state of one RemoteConnection. No packet above `connection.max_packet_size` is kept in memory.
 import { Buffer } from "node:buffer"
+import type { TcpSocket } from "../../base/platform/Tcp.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { ChunkMailbox } from "../../broker/connection/takeFrames.ts"
 import { FrameReader, headerLength, measure } from "../../mqtt/FrameReader.ts"
@@ -8,8 +10,6 @@ import type { Message } from "../../mqtt/Message.ts"
 import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { TcpSocket } from "../../base/platform/Tcp.ts"
-import { invariant } from "../../base/std/invariant.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import type { RemoteCapabilities, RemoteLogin } from "./remoteLogin.ts"
 

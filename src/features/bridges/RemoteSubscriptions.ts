@@ -1,7 +1,6 @@
 // Makes the SUBSCRIBE and UNSUBSCRIBE packets that give a bridge its subscriptions at the remote broker, and reads the
 // acks. Plain state of one RemoteConnection. No packet has more than the remote broker accepts. A subscription counts
 // only if the remote broker has confirmed it, so the next connection repeats a request that was lost or refused.
-import type { RemoteLimits } from "./settings/remoteLimits.ts"
 import type { RefusedFilter } from "../../broker/consumer/SessionClient.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
@@ -10,6 +9,7 @@ import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import type { ProtocolVersion, QoS } from "../../mqtt/Packet.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { hasWildcard } from "../../mqtt/Topic.ts"
+import type { RemoteLimits } from "./settings/remoteLimits.ts"
 import { sharePrefix } from "./topics/TopicMappings.ts"
 
 /** The subscriptions in the session at a remote broker. "unsure": the remote broker may have this filter or not. */

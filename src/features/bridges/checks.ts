@@ -1,6 +1,6 @@
 // Finds the bridges that are not connected, or will soon drop messages.
-import { bridgeDown, bridgeQueueNearlyFull } from "./alerts.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import { bridgeDown, bridgeQueueNearlyFull } from "./alerts.ts"
 import type { Bridges } from "./Bridges.ts"
 
 export const checks: ReadonlyArray<AlertCheck<Bridges>> = [{

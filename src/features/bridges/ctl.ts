@@ -2,14 +2,14 @@
 // but a node and a topic.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { madeBridgeName } from "../../broker/session/bridges/MadeBridge.ts"
-import { addressOfNode } from "./settings/madeBridges.ts"
 import { sum } from "../../base/std/collections.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, optionalArgument } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../base/terminal/render.ts"
+import { madeBridgeName } from "../../broker/session/bridges/MadeBridge.ts"
 import { ask, askAndPrint, inHelp, print } from "../../manage/ctl/subcommand.ts"
 import type { BridgeConnection, BridgesList, ListedBridge, NewBridge } from "./api.ts"
+import { addressOfNode } from "./settings/madeBridges.ts"
 
 const stateText = ({ reason, retry_at, state }: BridgeConnection): string => {
   const more = reason === "" ? "" : `: ${plain(reason)}`

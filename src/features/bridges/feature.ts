@@ -1,9 +1,9 @@
 // Bridges: connections to other MQTT brokers.
 import type { Feature } from "../../manage/feature/Feature.ts"
+import * as alerts from "./alerts.ts"
+import { BridgesService } from "./BridgesService.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
-import { BridgesService } from "./BridgesService.ts"
-import * as alerts from "./alerts.ts"
 
 export const bridges: Feature = {
   name: "bridges",

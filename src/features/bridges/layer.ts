@@ -1,11 +1,11 @@
 // Runs the bridges of a node.
-import { checks } from "./checks.ts"
-import { addHooks } from "../../manage/feature/Extension.ts"
-import { Bridges } from "./Bridges.ts"
 import { Effect, Layer } from "effect"
+import { addHooks } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
-import { bridgeFamilies, bridgeSample } from "./metrics.ts"
+import { Bridges } from "./Bridges.ts"
 import { BridgesService } from "./BridgesService.ts"
+import { checks } from "./checks.ts"
+import { bridgeFamilies, bridgeSample } from "./metrics.ts"
 
 export const layer = Layer.effect(BridgesService)(Effect.gen(function* () {
   const node = yield* parts("identity", "monitor", "placement", "services", "sessions", "supervise", "sys")

@@ -1,10 +1,10 @@
 // Makes the metrics of the bridges. A node without bridges has none of them. In a cluster one node runs a bridge, so the
 // sum over all nodes is right.
-import { type BridgeDrop, bridgeDrops, type BridgeStatus, queueLimits } from "./BridgeStatus.ts"
-import { histogramFamily } from "../../metrics/counterFamilies.ts"
-import { counter, type Family, gauge, type Labels } from "../../metrics/Family.ts"
 import { sum, sumOf } from "../../base/std/collections.ts"
 import type { Sample } from "../../manage/overview/Curves.ts"
+import { histogramFamily } from "../../metrics/counterFamilies.ts"
+import { counter, type Family, gauge, type Labels } from "../../metrics/Family.ts"
+import { type BridgeDrop, bridgeDrops, type BridgeStatus, queueLimits } from "./BridgeStatus.ts"
 
 type Samples = ReadonlyArray<readonly [Labels, number]>
 

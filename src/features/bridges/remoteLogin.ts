@@ -1,8 +1,6 @@
 // Makes the CONNECT and the status for a remote broker from the settings of the bridge. The bridge and `emqttd bridge
 // test` use it. Pure.
 import { Redacted } from "effect"
-import type { BridgeSettings } from "./settings/bridges.ts"
-import { remoteLimits } from "./settings/remoteLimits.ts"
 import { acceptedTopicAliases, announcedReceiveMaximum } from "../../config/sections/connection.ts"
 import type { ConnectionSettings } from "../../config/Settings.ts"
 import { markName } from "../../mqtt/bridgeMark.ts"
@@ -13,6 +11,8 @@ import { lengthPrefixed } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { variableByteInteger } from "../../mqtt/variableByteInteger.ts"
 import type { RemoteAccess } from "./remoteAccess.ts"
+import type { BridgeSettings } from "./settings/bridges.ts"
+import { remoteLimits } from "./settings/remoteLimits.ts"
 
 /** The fields of the CONNECT for the remote broker. */
 export interface RemoteLogin extends Omit<ClientConnect, "properties"> {

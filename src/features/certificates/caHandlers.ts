@@ -10,11 +10,11 @@ import {
   stageStem
 } from "../../access/certificates/rotations.ts"
 import { caNames, type Upload } from "../../access/uploads/Upload.ts"
+import { sumOf } from "../../base/std/collections.ts"
+import { counted } from "../../base/std/text.ts"
 import { asUpload } from "../../broker/listener/certificates/issueCertificate.ts"
 import { listCas, type ListedCa } from "../../broker/listener/certificates/listCas.ts"
 import { makeCa, makeCrl, newKey, revokedEntry } from "../../broker/listener/certificates/makeCertificate.ts"
-import { sumOf } from "../../base/std/collections.ts"
-import { counted } from "../../base/std/text.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { Invalid, NotFound, refuse } from "../../manage/errors.ts"
 import { Scope } from "../../manage/Scope.ts"

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { basename } from "node:path"
 import { isCaName } from "../../access/uploads/Upload.ts"
-import { type OutboundFiles, outboundFiles } from "../../config/outboundFiles.ts"
+import { certificatesIn, fingerprintOf } from "../../base/platform/certificateChain.ts"
 import {
   certificateDue,
   certificateExpired,
@@ -11,18 +11,18 @@ import {
   tlsMisconfigured,
   tlsUnusable
 } from "../../broker/listener/alerts.ts"
-import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
-import { isAlertKind } from "../../metrics/AlertKind.ts"
-import type { Finding } from "../../metrics/Alerts.ts"
-import { certificatesIn, fingerprintOf } from "../../base/platform/certificateChain.ts"
-import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
-import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
-import { ownCaChecks } from "./ownCaChecks.ts"
-import { examinedInForce } from "../../manage/listeners/examinedInForce.ts"
 import type { OutboundInForce } from "../../broker/listener/certificates/examineSettings.ts"
 import { examinationCode } from "../../broker/listener/certificates/tlsFindings.ts"
-import type { AcmeStatus, RenewalStatus } from "./renewal/RenewalStatus.ts"
+import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
+import { type OutboundFiles, outboundFiles } from "../../config/outboundFiles.ts"
 import type { Settings } from "../../config/Settings.ts"
+import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import { examinedInForce } from "../../manage/listeners/examinedInForce.ts"
+import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
+import { isAlertKind } from "../../metrics/AlertKind.ts"
+import type { Finding } from "../../metrics/Alerts.ts"
+import { ownCaChecks } from "./ownCaChecks.ts"
+import type { AcmeStatus, RenewalStatus } from "./renewal/RenewalStatus.ts"
 
 type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "httpAddresses" | "listeners" | "services">
 

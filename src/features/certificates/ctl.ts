@@ -1,7 +1,6 @@
 // `emqttd ctl certificates`: certificates for TLS listeners and clients from the broker's own CAs.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
-import { keyTypes } from "../../config/sections/acme.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import {
   choiceFlag,
@@ -14,6 +13,7 @@ import {
 } from "../../base/terminal/flags.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { warnWithoutTenant } from "../../manage/activation/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, requireTenant, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"

@@ -1,6 +1,4 @@
 // Certificates: the broker's own CAs, ACME, and the alerts about TLS. The listeners use the certificates.
-import type { Feature } from "../../manage/feature/Feature.ts"
-import { management } from "./management.ts"
 import {
   certificateDue,
   certificateExpired,
@@ -11,15 +9,17 @@ import {
   tlsMisconfigured,
   tlsUnusable
 } from "../../broker/listener/alerts.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
-import { acmeOrderKind } from "./AcmeOrder.ts"
-import type { Settings } from "../../config/Settings.ts"
+import { readRenewed } from "../../broker/listener/renewedCertificates.ts"
 import { uploadsFolder } from "../../config/guard/filesFolder.ts"
+import { encryptedListeners } from "../../config/httpListeners.ts"
 import { isTlsType } from "../../config/listenerTypes.ts"
 import { outboundFiles } from "../../config/outboundFiles.ts"
-import { readRenewed } from "../../broker/listener/renewedCertificates.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { Feature } from "../../manage/feature/Feature.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
+import { acmeOrderKind } from "./AcmeOrder.ts"
+import { management } from "./management.ts"
 import { acmeGauges } from "./metrics.ts"
-import { encryptedListeners } from "../../config/httpListeners.ts"
 
 /** An operator can start a listener that is not enabled, and a member can get certificates from its peers. */
 const mayHaveCertificates = (

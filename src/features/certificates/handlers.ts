@@ -6,11 +6,11 @@ import { hostWarnings, ownHosts, readHosts } from "../../broker/listener/certifi
 import { findCa, issueCertificate, newKeys } from "../../broker/listener/certificates/issueCertificate.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { bundleOf, type CertificatesApi } from "./api.ts"
 import { caHandlers } from "./caHandlers.ts"
 import { clientHandlers } from "./clientHandlers.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
 

@@ -1,14 +1,14 @@
 // Renews the certificates of a node, and checks all its set-ups of TLS.
-import { encryptedListeners } from "../../config/httpListeners.ts"
-import { RenewalStatus } from "./renewal/RenewalStatus.ts"
 import { Effect, Layer } from "effect"
+import { encryptedListeners } from "../../config/httpListeners.ts"
+import { usesAcme } from "../../config/sections/acme.ts"
+import { addHooks } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { expiriesOf, listenersExamined } from "../../manage/listeners/examinedInForce.ts"
-import { addHooks } from "../../manage/feature/Extension.ts"
 import { makeChecks } from "./checks.ts"
-import { startRenewal } from "./renewal/startRenewal.ts"
 import { acmeGauges } from "./metrics.ts"
-import { usesAcme } from "../../config/sections/acme.ts"
+import { RenewalStatus } from "./renewal/RenewalStatus.ts"
+import { startRenewal } from "./renewal/startRenewal.ts"
 
 export const layer = Layer.effect(RenewalStatus)(Effect.gen(function* () {
   const node = yield* parts(

@@ -1,7 +1,7 @@
 // Declares what certificates add to the API and the command line.
+import { Effect } from "effect"
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
-import { Effect } from "effect"
 
 const resources = [
   resource(80, () => import("./api.ts"), () => import("./handlers.ts"))

@@ -2,12 +2,12 @@
 import type { ClientCertificate } from "../../access/certificates/ClientCertificates.ts"
 import { type OwnCa, ownCasIn } from "../../access/certificates/rotations.ts"
 import { isCaName, type Upload } from "../../access/uploads/Upload.ts"
-import { clientCertificateExpiring, ownCaExpiring } from "../../broker/listener/alerts.ts"
-import { type Finding, maxSubjects } from "../../metrics/Alerts.ts"
 import { validityOf } from "../../base/platform/certificateChain.ts"
 import { counted } from "../../base/std/text.ts"
+import { clientCertificateExpiring, ownCaExpiring } from "../../broker/listener/alerts.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
+import { type Finding, maxSubjects } from "../../metrics/Alerts.ts"
 
 const dayMillis = 86_400_000
 /** Each device needs new files, and some are hard to reach. */

@@ -2,9 +2,9 @@
 // `_total`.
 // A figure that this broker does not measure is missing. Only the few names without a source are always 0, because
 // EMQX's own boards read them. docs/reference/metrics.md lists both.
+import { sum, sumOf } from "../../base/std/collections.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
 import type { Family, Labels } from "../../metrics/Family.ts"
-import { sum, sumOf } from "../../base/std/collections.ts"
 
 /** The sum of the samples that have these labels. */
 type Source = readonly [family: string, labels?: Labels]

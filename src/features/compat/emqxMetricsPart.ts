@@ -1,17 +1,17 @@
 // Responds to Prometheus below `/api/v5/prometheus`, with the metric names of EMQX.
 import { Effect } from "effect"
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
 import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
+import type { SiteHost } from "../../manage/web/LazySitePart.ts"
+import { refuseScrape, scrapeResponse } from "../../manage/web/metrics/metricsPart.ts"
+import type { SitePart, SiteRequest } from "../../manage/web/SiteRequest.ts"
 import { combineFamilies, type Family } from "../../metrics/Family.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
 import { emqxError } from "./emqxApi/EmqxRoute.ts"
 import { nodeNames } from "./emqxApi/nodeNames.ts"
 import { choiceParameter, refuseNamespace } from "./emqxApi/parameters.ts"
-import type { SitePart, SiteRequest } from "../../manage/web/SiteRequest.ts"
 import { emqxAuth, emqxDataIntegration, emqxStats, type StatsInfo } from "./emqxFamilies.ts"
-import type { SiteHost } from "../../manage/web/LazySitePart.ts"
-import { refuseScrape, scrapeResponse } from "../../manage/web/metrics/metricsPart.ts"
 
 /** Shows the metrics under other names. */
 type Form = (families: ReadonlyArray<Family>, info: StatsInfo) => ReadonlyArray<Family>

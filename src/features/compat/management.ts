@@ -1,6 +1,6 @@
 // Declares the commands that take over from another broker, and the paths of EMQX.
-import type { Management } from "../../manage/feature/Management.ts"
 import { placed } from "../../base/terminal/PlacedCommand.ts"
+import type { Management } from "../../manage/feature/Management.ts"
 
 export const management: Management = {
   commands: async ({ catalog, settings }) => ({

@@ -5,9 +5,9 @@
 //   the five times                                      6 bytes each
 //   user, address, topic, reason, refusal               UTF-8, separated by U+0000
 import { Buffer } from "node:buffer"
-import type { Owner } from "../../metrics/ledger/Owner.ts"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { fnv1a, mixed } from "../../base/std/hash.ts"
+import type { Owner } from "../../metrics/ledger/Owner.ts"
 
 /** Stores and other nodes get this as JSON. Times are of the broker's clock. 0 stands for never, and "" for none. */
 export interface DeviceRecord {

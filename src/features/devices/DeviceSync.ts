@@ -3,18 +3,18 @@
 // compares all ids, which repairs splits and restarts. No client waits for any of this. A part of the cluster.
 // Invariant: a node drops an entry only after another node has taken it in.
 import { Effect } from "effect"
+import { TokenBucket } from "../../base/std/TokenBucket.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import type { BusPart, Peer } from "../../cluster/Bus.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
+import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
+import type { HandOver, Receivers } from "../../store/StoredState.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
 import type { Device } from "./Device.ts"
 import { type DeviceRecord, shifted } from "./DeviceRecord.ts"
 import type { DevicePeers, Devices, RefusedLogin } from "./Devices.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
-import { TokenBucket } from "../../base/std/TokenBucket.ts"
-import type { HandOver, Receivers } from "../../store/StoredState.ts"
-import { awaitBatch } from "../../store/whenCommitted.ts"
-import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
 
 interface Entry {
   readonly clientId: string

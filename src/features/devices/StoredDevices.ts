@@ -2,10 +2,10 @@
 // all at a clean stop. It has no timer, and writes nothing while no device changes. All times are in ms.
 // Invariant: a batch gets a bounded number of records, so a large list holds up no message.
 import { Effect, FiberSet, type Scope } from "effect"
-import { defect } from "../../metrics/generalAlerts.ts"
 import { inSlices, type Work } from "../../base/otp/inSlices.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { errorMessage } from "../../base/std/errors.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
+import { defect } from "../../metrics/generalAlerts.ts"
 import { deviceRecordKind, loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { stayMillis } from "./Device.ts"

@@ -1,6 +1,6 @@
 // The alert of the list of devices.
-import { type AlertKind, fiveMinutes } from "../../metrics/AlertKind.ts"
 import { counted } from "../../base/std/text.ts"
+import { type AlertKind, fiveMinutes } from "../../metrics/AlertKind.ts"
 
 export const deviceListFull: AlertKind = {
   name: "device_list_full",

@@ -1,11 +1,11 @@
 // Lets devices follow their clients from node to node, and hands them over with their labels when this node leaves.
 import { Effect, Layer } from "effect"
+import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import type { HandOver } from "../../store/StoredState.ts"
-import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
 import { deviceLabelKind } from "./DeviceLabel.ts"
-import { DeviceSync } from "./DeviceSync.ts"
 import { devicesOn } from "./DevicesService.ts"
+import { DeviceSync } from "./DeviceSync.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const cluster = yield* ownCluster

@@ -13,10 +13,10 @@ import {
 } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, askForPage, inHelp, nodeClient, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
-import { importCommand } from "./onboarding/ctlImport.ts"
 import type { DeviceRow, DevicesPage } from "./api.ts"
 import { removeCommand } from "./ctlRemove.ts"
 import { clientId, showCommand, when } from "./ctlShow.ts"
+import { importCommand } from "./onboarding/ctlImport.ts"
 
 const filters = {
   tenant: onlyTenant,

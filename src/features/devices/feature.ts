@@ -1,12 +1,12 @@
 // Devices: the list of all clients that have connected, their onboarding, and the watches that tell when one fails.
+import { isInCluster } from "../../manage/feature/Extension.ts"
 import type { Feature } from "../../manage/feature/Feature.ts"
+import * as ofDevices from "./alerts.ts"
+import { deviceLabelKind } from "./DeviceLabel.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
-import { WatcherService } from "./watches/WatcherService.ts"
-import { isInCluster } from "../../manage/feature/Extension.ts"
-import { deviceLabelKind } from "./DeviceLabel.ts"
-import * as ofDevices from "./alerts.ts"
 import * as ofWatches from "./watches/alerts.ts"
+import { WatcherService } from "./watches/WatcherService.ts"
 
 export const devices: Feature = {
   name: "devices",

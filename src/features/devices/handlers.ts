@@ -1,9 +1,8 @@
 // Lists, exports and shows devices, and sets their labels.
 import { Effect, Option, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
-import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { until } from "../../base/otp/until.ts"
+import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { Invalid } from "../../manage/errors.ts"
 import { type Scope, scopeOf } from "../../manage/Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
@@ -12,13 +11,14 @@ import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { type Listing, makePage, pageResponse } from "../../manage/server/pageResponse.ts"
 import { withinShare } from "../../manage/server/withinShare.ts"
+import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import type { DeviceRow, DevicesApi, DevicesPage, DevicesQuery, ExportQuery, LabelChange } from "./api.ts"
 import { Device } from "./Device.ts"
 import { csvHead, csvLines } from "./deviceCsv.ts"
 import { type DeviceLabel, labelLimits } from "./DeviceLabel.ts"
 import { deviceRow } from "./deviceRow.ts"
-import { labelError } from "./labelError.ts"
 import { devicesOn } from "./DevicesService.ts"
+import { labelError } from "./labelError.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "requestLimits" | "services">
 

@@ -1,11 +1,11 @@
 // Restores the devices of a node, and follows their connections.
-import { deviceLabelKind } from "./DeviceLabel.ts"
-import { KnownDevices } from "../../manage/clients/KnownDevices.ts"
-import { recordState, watchedTopicsKind, watchStateKind } from "../../store/StoredState.ts"
 import { Context, Effect, Layer } from "effect"
-import { Devices } from "./Devices.ts"
-import { parts } from "../../manage/feature/parts.ts"
+import { KnownDevices } from "../../manage/clients/KnownDevices.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
+import { parts } from "../../manage/feature/parts.ts"
+import { recordState, watchedTopicsKind, watchStateKind } from "../../store/StoredState.ts"
+import { deviceLabelKind } from "./DeviceLabel.ts"
+import { Devices } from "./Devices.ts"
 import { DevicesService } from "./DevicesService.ts"
 import { StoredDevices } from "./StoredDevices.ts"
 

@@ -1,21 +1,21 @@
 // The broker's entities in Home Assistant. In each round a node collects the reports of all nodes, and sends the states
 // to its own subscribers. The first node by name also maintains the discovery messages. All times are in ms.
 import { Cause, Effect, Latch } from "effect"
-import { shownClient } from "../../config/sessionIds.ts"
-import { defect } from "../../metrics/generalAlerts.ts"
 import { nextQuietBeat } from "../../base/otp/beats.ts"
-import type { Route } from "../../broker/router/Route.ts"
 import { wellFormedJson } from "../../base/std/text.ts"
+import type { Route } from "../../broker/router/Route.ts"
+import { shownClient } from "../../config/sessionIds.ts"
+import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
 import { absentMembers } from "../../manage/cluster/checks.ts"
 import { isOutOfCluster } from "../../manage/cluster/ClusteredNode.ts"
 import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
+import { defect } from "../../metrics/generalAlerts.ts"
 import { announcedIn } from "./announced.ts"
 import { brokerConfig, refreshMillis, sensorConfig, sensorStateTopic, stateTopic } from "./discovery.ts"
 import { brokerStateOf, devicesOf, type Report, reportOf } from "./report.ts"
 import { reportRequest } from "./reportRequest.ts"
 import { RetainedConfigs } from "./RetainedConfigs.ts"
 import { StateSender } from "./StateSender.ts"
-import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
 
 type Needs = Parts<
   "builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "isClosing" | "monitor" | "services"

@@ -2,9 +2,9 @@
 // Home Assistant removes an entity only if it sees its message go. So a message stays until Home Assistant is there.
 // Invariant: the list of announced.ts covers each retained message of this part. All times are in ms.
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import { Message } from "../../mqtt/Message.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { brokerSource } from "../../broker/publish/Source.ts"
+import { Message } from "../../mqtt/Message.ts"
 import { type Announced, announcedIn, announcedTopic, isOwn, publisher } from "./announced.ts"
 import { brokerConfigTopic, clientIdOfConfig, sensorConfigFilter } from "./discovery.ts"
 

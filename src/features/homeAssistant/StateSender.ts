@@ -1,12 +1,12 @@
 // Delivers the states of the entities to the clients and bridges that are connected to this node. All times are in ms.
 // Invariant: a state does not pass `publish`. So it reaches no store, stream, message rule, plugin, other node or absent
 // client. The access rules of its receiver apply as usual.
-import { kindOf } from "../../config/sessionIds.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import type { Route } from "../../broker/router/Route.ts"
+import { kindOf } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { levelsOf } from "../../mqtt/Topic.ts"
 import { TopicName } from "../../mqtt/TopicTable.ts"
-import type { Route } from "../../broker/router/Route.ts"
 import { publisher } from "./announced.ts"
 import { refreshMillis } from "./discovery.ts"
 

@@ -1,7 +1,7 @@
 // Remembers where the broker has retained discovery messages, so that it can remove them after a restart. The list is a
 // retained message itself, so it is stored and replicated with them. No wildcard matches its topic.
-import type { Message } from "../../mqtt/Message.ts"
 import type { Retainer } from "../../broker/retain/Retainer.ts"
+import type { Message } from "../../mqtt/Message.ts"
 
 /** It has the form of a rule, so no client can have it (config/sessionIds.ts). */
 export const publisher = "rule:$home-assistant"

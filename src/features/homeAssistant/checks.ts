@@ -1,7 +1,7 @@
 // Finds that some watched devices have no sensor.
-import type { Entities } from "./Entities.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
 import { sensorsLeftOut } from "./alerts.ts"
+import type { Entities } from "./Entities.ts"
 
 export const checks: ReadonlyArray<AlertCheck<Entities>> = [{
   kinds: [sensorsLeftOut],

@@ -1,8 +1,8 @@
 // Gives this node's report to the node that announces the entities.
-import { ownCluster } from "../../manage/feature/Extension.ts"
 import { Effect, Layer } from "effect"
-import { EntitiesService } from "./EntitiesService.ts"
+import { ownCluster } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
+import { EntitiesService } from "./EntitiesService.ts"
 import { reportRequest } from "./reportRequest.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {

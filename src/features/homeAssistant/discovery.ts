@@ -2,15 +2,15 @@
 // Invariant: no text of a client is part of a topic or a template.
 import { Result } from "effect"
 import { createHash } from "node:crypto"
-import { maxSensors } from "./settings.ts"
-import { sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
-import { isTenantKey } from "../../config/tenantNames.ts"
-import { healthStates } from "../../metrics/AlertRow.ts"
+import packageJson from "../../../package.json" with { type: "json" }
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { wellFormedJson } from "../../base/std/text.ts"
+import { sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
+import { isTenantKey } from "../../config/tenantNames.ts"
+import { healthStates } from "../../metrics/AlertRow.ts"
 import type { Announced } from "./announced.ts"
-import packageJson from "../../../package.json" with { type: "json" }
+import { maxSensors } from "./settings.ts"
 
 export const refreshMillis = 30_000
 /** Home Assistant shows an entity as unavailable after this many seconds without a state. */

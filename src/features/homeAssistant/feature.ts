@@ -1,10 +1,10 @@
 // Home Assistant: the broker appears there as a device, by MQTT discovery.
-import type { Feature } from "../../manage/feature/Feature.ts"
-import { settings } from "./settings.ts"
-import { EntitiesService } from "./EntitiesService.ts"
 import { isInCluster } from "../../manage/feature/Extension.ts"
-import { announcedIn } from "./announced.ts"
+import type { Feature } from "../../manage/feature/Feature.ts"
 import * as alerts from "./alerts.ts"
+import { announcedIn } from "./announced.ts"
+import { EntitiesService } from "./EntitiesService.ts"
+import { settings } from "./settings.ts"
 
 export const homeAssistant: Feature = {
   name: "homeAssistant",

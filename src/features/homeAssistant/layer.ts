@@ -1,11 +1,11 @@
 // Keeps the broker's entities in Home Assistant up to date, and removes them when discovery is off.
-import { addHooks } from "../../manage/feature/Extension.ts"
 import { Effect, FiberHandle, Layer } from "effect"
-import { Entities } from "./Entities.ts"
 import { isDeepStrictEqual } from "node:util"
-import { checks } from "./checks.ts"
-import { EntitiesService } from "./EntitiesService.ts"
+import { addHooks } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
+import { checks } from "./checks.ts"
+import { Entities } from "./Entities.ts"
+import { EntitiesService } from "./EntitiesService.ts"
 
 export const layer = Layer.effect(EntitiesService)(Effect.gen(function* () {
   const node = yield* parts(

@@ -1,10 +1,10 @@
 // Makes one node's report for the entities, and combines the reports of all nodes into the broker's state.
-import { type AlertRow, healthOf } from "../../metrics/AlertRow.ts"
 import { sumOf } from "../../base/std/collections.ts"
-import { freeBytesAt } from "../../store/Space.ts"
+import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
 import { alertRow } from "../../manage/health/alertRows.ts"
 import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
-import { KnownDevices, WatchedDevices } from "../../manage/clients/KnownDevices.ts"
+import { type AlertRow, healthOf } from "../../metrics/AlertRow.ts"
+import { freeBytesAt } from "../../store/Space.ts"
 import { combinedActive } from "../alerts/index.ts"
 
 type Needs = Parts<"builtIn" | "currentSettings" | "extensions" | "services">

@@ -1,11 +1,11 @@
 // The endpoints for Kafka sources and their dead letters.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sourceStates } from "./source/SourceStatus.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { type All, merged, missing } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
 import { NotFound, Refused } from "../../manage/errors.ts"
+import { sourceStates } from "./source/SourceStatus.ts"
 
 export const ListedKafkaSource = Schema.Struct({
   name: Schema.String,

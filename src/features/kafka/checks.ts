@@ -1,7 +1,7 @@
 // Finds the Kafka sources that do not read, or have dead letters.
-import { kafkaDeadLetters, kafkaSourceDown } from "./source/alerts.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import { kafkaDeadLetters, kafkaSourceDown } from "./source/alerts.ts"
 import type { KafkaSources } from "./source/KafkaSources.ts"
 
 export const checks: ReadonlyArray<AlertCheck<KafkaSources>> = [{

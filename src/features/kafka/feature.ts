@@ -2,8 +2,8 @@
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./settings/index.ts"
-import { checkpointKind } from "./source/Checkpoint.ts"
 import * as alerts from "./source/alerts.ts"
+import { checkpointKind } from "./source/Checkpoint.ts"
 
 export const kafka: Feature = {
   name: "kafka",

@@ -1,12 +1,12 @@
 // Shows the Kafka sources and their dead letters. It also tries these again or deletes them.
 import { Effect } from "effect"
 import { type Buffer, isUtf8 } from "node:buffer"
-import type { DeadLetter } from "./source/SourceLetters.ts"
-import type { SourceStatus } from "./source/SourceStatus.ts"
 import { commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Bytes, KafkaDeadLetters, KafkaSourcesApi, ListedKafkaSource } from "./api.ts"
 import { KafkaSourcesService } from "./source/KafkaSourcesService.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
+import type { DeadLetter } from "./source/SourceLetters.ts"
+import type { SourceStatus } from "./source/SourceStatus.ts"
 
 const maxListed = 100
 

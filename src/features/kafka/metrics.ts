@@ -1,7 +1,7 @@
 // Makes the metrics of the Kafka sources. A node without sources has none of them. In a cluster one node runs a source,
 // so the sum over all nodes is right.
-import type { SourceStatus } from "./source/SourceStatus.ts"
 import { counter, type Family, gauge } from "../../metrics/Family.ts"
+import type { SourceStatus } from "./source/SourceStatus.ts"
 
 export const kafkaSourceFamilies = (sources: ReadonlyArray<SourceStatus>): ReadonlyArray<Family> => {
   if (sources.length === 0) return []

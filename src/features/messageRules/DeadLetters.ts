@@ -4,10 +4,10 @@
 import { Buffer } from "node:buffer"
 import { getOrInsert, increment, sumOf } from "../../base/std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { deadLetterKind } from "../../store/StoredState.ts"
 import { type Envelope, envelopeOf, storedForm, storedJson, storedRecord } from "./Envelope.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { textOf } from "./sql/Value.ts"
-import { deadLetterKind } from "../../store/StoredState.ts"
 
 export const ruleOfKey = (key: string): string => key.slice(0, key.indexOf("/"))
 

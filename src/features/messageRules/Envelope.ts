@@ -2,13 +2,13 @@
 // session gets. So it is stored, ordered and limited like any other message.
 import { Buffer, isUtf8 } from "node:buffer"
 import { createHash } from "node:crypto"
+import { lazyOf } from "../../base/platform/json/LazyJson.ts"
+import { JsonError, readJson, readLazily } from "../../base/platform/json/readJson.ts"
+import { isOrdinary, writeJson } from "../../base/platform/json/writeJson.ts"
 import type { WithPayload } from "../../mqtt/hashPayload.ts"
 import type { Crossed } from "../../mqtt/kafkaPath.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { TopicName } from "../../mqtt/TopicTable.ts"
-import { lazyOf } from "../../base/platform/json/LazyJson.ts"
-import { JsonError, readJson, readLazily } from "../../base/platform/json/readJson.ts"
-import { isOrdinary, writeJson } from "../../base/platform/json/writeJson.ts"
 import { bytesOf, isList, isMap, newMap, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Envelope {

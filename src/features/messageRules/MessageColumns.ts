@@ -1,12 +1,12 @@
 // The fields of a message for the SQL of message rules, with the names that EMQX gives them. A field is computed when
 // a rule reads it, and all rules share the decoded payload.
+import type { BirthKeeper } from "../../broker/publish/MessageHooks.ts"
 import { isOfTenant, kindOf, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { messageOwner } from "../../metrics/ledger/Owner.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Connect, UserProperties } from "../../mqtt/Packet.ts"
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
-import type { BirthKeeper } from "../../broker/publish/MessageHooks.ts"
 import type { Columns } from "./sql/Scope.ts"
 import { newMap, textOrBytes, type Value, type ValueMap } from "./sql/Value.ts"
 

@@ -1,13 +1,13 @@
 // Brings the results of a message rule with `notify` to the notifier, which groups, throttles and retries them.
 // Invariant: while the channel fails, no result leaves the rule's queue.
 import { truncated } from "../../base/std/text.ts"
+import { type Notifier, RuleResults } from "../alerts/channels/index.ts"
 import { templateFields } from "./Envelope.ts"
 import type { Taken } from "./RuleReaders.ts"
 import type { RuleTally } from "./RunningRule.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { jsonOf } from "./sql/Value.ts"
 import { filledText, type Template } from "./template.ts"
-import { type Notifier, RuleResults } from "../alerts/channels/index.ts"
 
 interface NoticeParts {
   readonly notifier: Notifier

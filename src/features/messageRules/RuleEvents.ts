@@ -1,12 +1,12 @@
 // Gives events to the message rules that select them. Only alerts and the sessions of clients have events. Messages that rules
 // have published cause none, because a rule would otherwise feed itself.
+import { withoutPort } from "../../base/platform/hostPort.ts"
 import { isOfClient, kindOf, sessionIdOf, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { alarmOf } from "../../metrics/alarmOf.ts"
 import type { AlertRow } from "../../metrics/AlertRow.ts"
 import type { EventFollower, FollowedClientInfo } from "../../metrics/EventFollower.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { withoutPort } from "../../base/platform/hostPort.ts"
 import { connectFields } from "./MessageColumns.ts"
 import type { RuleRunner } from "./RuleRunner.ts"
 import type { EventName } from "./sources.ts"

@@ -2,7 +2,7 @@
 // has left the cluster, or from a former name of this node. Every session of the rule that is on this node is read
 // until it is empty.
 import { Effect } from "effect"
-import { ruleClientId } from "../../config/sessionIds.ts"
+import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { outletFor } from "../../broker/connection/ConnectionServices.ts"
 import {
   type ConsumerParts,
@@ -11,14 +11,14 @@ import {
   retired,
   SessionClient
 } from "../../broker/consumer/SessionClient.ts"
+import { RuleSession, type RuleSessions } from "../../broker/session/rules/RuleSession.ts"
+import { ruleClientId } from "../../config/sessionIds.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
-import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { messageRuleFaulty } from "./alerts.ts"
 import { type Envelope, opened } from "./Envelope.ts"
-import { RuleSession, type RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 
 export interface RuleReadersParts extends Pick<ReaderParts, "damaged" | "services" | "sessions" | "take" | "window"> {

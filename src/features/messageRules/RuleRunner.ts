@@ -2,12 +2,12 @@
 // long, so `publish` lets the rules do their work beforehand, in slices, while the publisher waits and others are
 // served. A result is counted and stored only when the router delivers its message, however early it was made.
 import { Effect, Exit } from "effect"
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import type { Message } from "../../mqtt/Message.ts"
 import { SlicedWork, type Work } from "../../base/otp/inSlices.ts"
+import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { MessagePreparer } from "../../broker/publish/MessageHooks.ts"
-import { MessageColumns } from "./MessageColumns.ts"
 import { RuleSession } from "../../broker/session/rules/RuleSession.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { MessageColumns } from "./MessageColumns.ts"
 import { newMessageId, type Outcome, type RunningRule } from "./RunningRule.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import { type Columns, JsonMemo } from "./sql/Scope.ts"

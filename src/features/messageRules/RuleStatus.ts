@@ -1,12 +1,12 @@
 // The status of a message rule, for `emqttd ctl message-rules`, the HTTP API and the metrics.
 import type { Effect } from "effect"
-import { ruleZone } from "../../config/sessionIds.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { awaitReads, WaitingMessages } from "../../broker/consumer/WaitingMessages.ts"
 import type { ZoneDrops } from "../../broker/session/outgoing/ZoneDrops.ts"
-import { sumOf } from "../../base/std/collections.ts"
+import type { RuleSession, RuleSessions } from "../../broker/session/rules/RuleSession.ts"
+import { ruleZone } from "../../config/sessionIds.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 import type { UnreadableExample } from "./RuleNotices.ts"
-import type { RuleSession, RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import type { RuleTally, RunningRule } from "./RunningRule.ts"
 
 /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */

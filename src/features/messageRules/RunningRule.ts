@@ -1,11 +1,11 @@
 // One message rule of the settings on this node: it decides for each message whether there is a result, and counts the
 // outcomes. Invariant: matched = written + dead letters + dropped + stored, once nothing is on its way.
 import { createHash, randomBytes } from "node:crypto"
-import { notificationPublisher } from "../../config/sessionIds.ts"
-import type { Message } from "../../mqtt/Message.ts"
 import { atOnce, type Work } from "../../base/otp/inSlices.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { RateMeter } from "../../base/std/RateMeter.ts"
+import { notificationPublisher } from "../../config/sessionIds.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import { type Envelope, labelOf, remember, sealed } from "./Envelope.ts"
 import { messageLabelOf, type RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"

@@ -1,9 +1,9 @@
 // Finds the message rules that do not bring all their results to their sinks.
-import { deadLetters, messageRuleFaulty, messageRuleNotice, sinkFailing } from "./alerts.ts"
-import type { RuleStatus } from "./RuleStatus.ts"
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import { deadLetters, messageRuleFaulty, messageRuleNotice, sinkFailing } from "./alerts.ts"
 import type { MessageRules } from "./MessageRules.ts"
+import type { RuleStatus } from "./RuleStatus.ts"
 
 const dayMillis = 86_400_000
 

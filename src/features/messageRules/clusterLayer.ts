@@ -1,12 +1,12 @@
 // Moves the dead letters of a node that leaves to another member. They keep their keys, so a repetition changes nothing.
+import { Effect, Layer } from "effect"
+import { BodyReader, BodyWriter } from "../../cluster/frameBody.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
-import { BodyReader, BodyWriter } from "../../cluster/frameBody.ts"
-import { MessageRulesService } from "./MessageRulesService.ts"
-import { deadLetterKind, type HandOver } from "../../store/StoredState.ts"
 import { parts } from "../../manage/feature/parts.ts"
-import { Effect, Layer } from "effect"
+import { deadLetterKind, type HandOver } from "../../store/StoredState.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
+import { MessageRulesService } from "./MessageRulesService.ts"
 
 /** The response is true when the record is committed, and false if the member does not take it. */
 const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Array }, boolean>("dead letter", {

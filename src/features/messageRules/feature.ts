@@ -1,10 +1,10 @@
 // Message rules: SQL that selects messages and events, and brings the results to a sink.
-import type { Feature } from "../../manage/feature/Feature.ts"
-import { management } from "./management.ts"
-import { settings } from "./settings/index.ts"
-import { MessageRulesService } from "./MessageRulesService.ts"
 import { isInCluster } from "../../manage/feature/Extension.ts"
+import type { Feature } from "../../manage/feature/Feature.ts"
 import * as alerts from "./alerts.ts"
+import { management } from "./management.ts"
+import { MessageRulesService } from "./MessageRulesService.ts"
+import { settings } from "./settings/index.ts"
 
 export const messageRules: Feature = {
   name: "messageRules",

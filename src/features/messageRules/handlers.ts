@@ -1,13 +1,13 @@
 // Shows message rules and their dead letters: the results that their sinks have refused. It also tries these again or
 // deletes them.
 import { Effect, Struct } from "effect"
-import type { UnreadableExample } from "./RuleNotices.ts"
-import type { RuleStatus } from "./RuleStatus.ts"
 import { forStringify, isOrdinary, writeJson } from "../../base/platform/json/writeJson.ts"
 import { type Handlers, logChange, maySeePayloads, orNotFound } from "../../manage/server/Handlers.ts"
 import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
 import { MessageRulesService } from "./MessageRulesService.ts"
+import type { UnreadableExample } from "./RuleNotices.ts"
+import type { RuleStatus } from "./RuleStatus.ts"
 
 type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
 

@@ -1,12 +1,12 @@
 // Runs the message rules of a node.
-import { checks } from "./checks.ts"
-import { addHooks } from "../../manage/feature/Extension.ts"
 import { Effect, Layer } from "effect"
-import { MessageRulesService } from "./MessageRulesService.ts"
-import { MessageRules } from "./MessageRules.ts"
-import { messageRuleFamilies, messageRuleSample } from "./metrics.ts"
+import { addHooks } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { NotifierService } from "../alerts/channels/index.ts"
+import { checks } from "./checks.ts"
+import { MessageRules } from "./MessageRules.ts"
+import { MessageRulesService } from "./MessageRulesService.ts"
+import { messageRuleFamilies, messageRuleSample } from "./metrics.ts"
 
 export const layer = Layer.effect(MessageRulesService)(Effect.gen(function* () {
   const node = yield* parts(

@@ -1,9 +1,9 @@
 // Declares what message rules add to the API and the command line.
+import { Record } from "effect"
+import { placed } from "../../base/terminal/PlacedCommand.ts"
+import { declarationsOf } from "../../config/Catalog.ts"
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
-import { placed } from "../../base/terminal/PlacedCommand.ts"
-import { Record } from "effect"
-import { declarationsOf } from "../../config/Catalog.ts"
 import { sinkTypesIn } from "./settings/sinks.ts"
 import type { SinkForm } from "./settings/sinkType.ts"
 

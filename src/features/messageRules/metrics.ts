@@ -1,9 +1,9 @@
 // Makes the metrics of the message rules. A node without rules has none of them. Each node counts the results of its own
 // publishers, so the sum over all nodes is right.
-import type { RuleStatus } from "./RuleStatus.ts"
-import { counter, type Family, gauge } from "../../metrics/Family.ts"
-import type { Sample } from "../../manage/overview/Curves.ts"
 import { sum } from "../../base/std/collections.ts"
+import type { Sample } from "../../manage/overview/Curves.ts"
+import { counter, type Family, gauge } from "../../metrics/Family.ts"
+import type { RuleStatus } from "./RuleStatus.ts"
 
 /** Prometheus sees the first increase of a counter only if it was 0 before. */
 const noDrops = { queue_full: 0, mailbox_full: 0, expired: 0, too_large: 0, discarded: 0 }

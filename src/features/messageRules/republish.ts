@@ -1,14 +1,14 @@
 // Publishes the results of a message rule again, under another topic. Each message counts how many rules it has passed.
 // So rules that feed each other cannot loop for ever.
 import { Effect } from "effect"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
+import { InputError } from "../../base/std/InputError.ts"
+import { excessOf, type MessageLimits } from "../../broker/publish/messageLimits.ts"
+import { type AcknowledgedParts, publishAcknowledged, type PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { originWithOwner } from "../../metrics/ledger/Owner.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import type { Scheduler } from "../../base/otp/Scheduler.ts"
-import { excessOf, type MessageLimits } from "../../broker/publish/messageLimits.ts"
-import { type AcknowledgedParts, publishAcknowledged, type PublishQueue } from "../../broker/publish/PublishQueue.ts"
-import { InputError } from "../../base/std/InputError.ts"
 import type { RepublishTemplates } from "./checkRules.ts"
 import { type Envelope, hasBytes, templateFields } from "./Envelope.ts"
 import { bytesInJson, type RuleNotices } from "./RuleNotices.ts"

@@ -1,22 +1,12 @@
 // Runs the SQL of a message rule that is not stored yet on recent messages, and proposes a table for its results.
 import { Effect, Result } from "effect"
-import { type SinkType, tableDialects, typesWithTables } from "./settings/sinks.ts"
-import { MessageColumns } from "./MessageColumns.ts"
-import { lintTemplate, unusedFields } from "./ruleWarnings.ts"
-import { newMessageId } from "./RunningRule.ts"
-import { isTableName, proposeTable } from "./sinks/sql/proposeTable.ts"
-import { bridgeError, eventError, topicFiltersOf } from "./sources.ts"
-import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
-import { jsonOf, textOf } from "./sql/Value.ts"
-import { parseTemplate, type Template } from "./template.ts"
-import { type TriedRule, tryRule } from "./tryRule.ts"
-import { Message } from "../../mqtt/Message.ts"
-import { matches, validateTopicName } from "../../mqtt/Topic.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { Invalid } from "../../manage/errors.ts"
 import { Author } from "../../manage/Principal.ts"
 import { nodeName, type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { openCursor } from "../../manage/streams/openRange.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { matches, validateTopicName } from "../../mqtt/Topic.ts"
 import {
   distinctMessages,
   maxTriedMessages,
@@ -26,6 +16,16 @@ import {
   type TableDraft,
   type TriedMessage
 } from "./dryRun/api.ts"
+import { MessageColumns } from "./MessageColumns.ts"
+import { lintTemplate, unusedFields } from "./ruleWarnings.ts"
+import { newMessageId } from "./RunningRule.ts"
+import { type SinkType, tableDialects, typesWithTables } from "./settings/sinks.ts"
+import { isTableName, proposeTable } from "./sinks/sql/proposeTable.ts"
+import { bridgeError, eventError, topicFiltersOf } from "./sources.ts"
+import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
+import { jsonOf, textOf } from "./sql/Value.ts"
+import { parseTemplate, type Template } from "./template.ts"
+import { type TriedRule, tryRule } from "./tryRule.ts"
 
 /** A response has this many results of a message, and this many characters of each text. */
 const maxResults = 20

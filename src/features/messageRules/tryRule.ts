@@ -1,7 +1,7 @@
 // Runs a message rule on one message without any effect. `emqttd rule test` and the API use it.
-import { messageRuleDefaults } from "./settings/messageRules.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { excerptOf } from "./RuleNotices.ts"
+import { messageRuleDefaults } from "./settings/messageRules.ts"
 import { RuleLimit } from "./sql/Budget.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import type { Columns } from "./sql/Scope.ts"

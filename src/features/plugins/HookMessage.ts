@@ -1,9 +1,9 @@
 // A message as plugins and the host programs of the library get it.
 import { Buffer } from "node:buffer"
+import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { shownId, shownTenant } from "../../config/sessionIds.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message as Published } from "../../mqtt/Message.ts"
-import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import type { MessageInput } from "./calls.ts"
 import type { Message, Properties } from "./PluginApi.ts"
 import { shown } from "./readOutcome.ts"

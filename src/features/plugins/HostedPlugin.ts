@@ -1,11 +1,11 @@
 // One plugin as the hooks of the broker see it. It counts the results and applies the configured policy if a result is
 // missing. The failures of one hook never switch another hook off. The log says when a hook goes off and on.
 import { Effect } from "effect"
+import { networkKey } from "../../base/platform/addresses.ts"
+import { backoffMillis } from "../../base/std/backoff.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Origin } from "../../mqtt/Message.ts"
-import { networkKey } from "../../base/platform/addresses.ts"
-import { backoffMillis } from "../../base/std/backoff.ts"
 import { pluginDown, pluginFailing } from "./alerts.ts"
 import { type Hook, type HookCall, type Outcome, pass, type PluginInfo, type SideEffect } from "./calls.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"

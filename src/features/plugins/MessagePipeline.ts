@@ -2,14 +2,14 @@
 // publisher, and goes on in the turn in which a plugin responds. Each plugin gets the messages of a publisher in their
 // order, because a batch goes to the next plugin only when all of it is decided. Topics that no plugin wants cost only
 // one read of a cached field.
+import type { HookResult, MaybeResult, MessageHooks } from "../../broker/publish/MessageHooks.ts"
+import { type MessageLimits, sizeExcess, topicExcess } from "../../broker/publish/messageLimits.ts"
 import { kindOf } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { isSystemTopic, matches } from "../../mqtt/Topic.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
-import type { HookResult, MaybeResult, MessageHooks } from "../../broker/publish/MessageHooks.ts"
-import { type MessageLimits, sizeExcess, topicExcess } from "../../broker/publish/messageLimits.ts"
 import type { Change } from "./calls.ts"
 import { inputOf } from "./HookMessage.ts"
 import type { HostedPlugin, Verdict } from "./HostedPlugin.ts"

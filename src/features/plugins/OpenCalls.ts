@@ -2,8 +2,8 @@
 // blame if the thread hangs or ends. Pure.
 // Invariants: a call fails only if it is known to be the cause; all others run again in the next thread. There the calls
 // of the sender that was to blame come last. The calls of one publisher stay in their order.
-import type { Origin } from "../../mqtt/Message.ts"
 import { increment } from "../../base/std/collections.ts"
+import type { Origin } from "../../mqtt/Message.ts"
 import type { Call } from "./batch.ts"
 import { callerOf, type Hook, type HookCall, type Outcome } from "./calls.ts"
 import { senderOf } from "./HostedPlugin.ts"

@@ -3,10 +3,10 @@
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { getOrInsert } from "../../base/std/collections.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { pluginStateKind } from "../../store/StoredState.ts"
-import { eachRecord } from "../../store/eachRecord.ts"
 
 const unloadedKind = "plugin unloaded"
 

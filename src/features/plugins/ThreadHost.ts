@@ -4,10 +4,10 @@
 // Invariants: each call is completed once. If no thread can be started, the host tries again until its scope ends.
 import { Deferred, Effect, Latch } from "effect"
 import type { Worker } from "node:worker_threads"
-import type { Origin } from "../../mqtt/Message.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { canInterruptThreads } from "../../base/platform/busyThreads.ts"
 import { threads } from "../../base/platform/threads.ts"
+import type { Origin } from "../../mqtt/Message.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { packCalls } from "./batch.ts"
 import {
   failed,

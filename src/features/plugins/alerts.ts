@@ -1,6 +1,6 @@
 // The alerts of plugins.
-import { type AlertKind, fiveMinutes, type NoAlert } from "../../metrics/AlertKind.ts"
 import { counted } from "../../base/std/text.ts"
+import { type AlertKind, fiveMinutes, type NoAlert } from "../../metrics/AlertKind.ts"
 
 export const pluginDown: AlertKind = {
   name: "plugin_down",

@@ -1,6 +1,6 @@
 // Finds the plugins that do not run.
-import { pluginDown } from "./alerts.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
+import { pluginDown } from "./alerts.ts"
 import type { Plugins } from "./Plugins.ts"
 
 /** The error of a plugin often quotes a message. features/plugins/HostedPlugin.ts puts these words before it. */

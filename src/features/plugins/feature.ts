@@ -1,11 +1,11 @@
 // Plugins: the operator's own code, which decides about clients and messages.
-import type { Feature } from "../../manage/feature/Feature.ts"
-import { management } from "./management.ts"
-import { settings } from "./settings/index.ts"
-import { ProgramPlugin } from "./ProgramPlugin.ts"
-import { isInCluster } from "../../manage/feature/Extension.ts"
 import { Context } from "effect"
+import { isInCluster } from "../../manage/feature/Extension.ts"
+import type { Feature } from "../../manage/feature/Feature.ts"
 import * as alerts from "./alerts.ts"
+import { management } from "./management.ts"
+import { ProgramPlugin } from "./ProgramPlugin.ts"
+import { settings } from "./settings/index.ts"
 
 export const plugins: Feature = {
   name: "plugins",

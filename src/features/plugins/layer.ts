@@ -1,13 +1,13 @@
 // Runs the plugins of a node.
-import { checks } from "./checks.ts"
-import { Plugins } from "./Plugins.ts"
-import { raisedBeside } from "../../metrics/generalAlerts.ts"
+import { Effect, Layer } from "effect"
 import { addHooks, type ExtensionFailed } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
-import { Effect, Layer } from "effect"
-import { ProgramPlugin } from "./ProgramPlugin.ts"
-import { PluginsService } from "./PluginsService.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
+import { checks } from "./checks.ts"
 import { pluginFamilies } from "./metrics.ts"
+import { Plugins } from "./Plugins.ts"
+import { PluginsService } from "./PluginsService.ts"
+import { ProgramPlugin } from "./ProgramPlugin.ts"
 
 export const layer = Layer.effect(PluginsService)(Effect.gen(function* () {
   const node = yield* parts("engine", "monitor", "overload", "services")

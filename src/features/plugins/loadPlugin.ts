@@ -2,8 +2,8 @@
 // plugin and calls none of its functions.
 import { access } from "node:fs/promises"
 import { pathToFileURL } from "node:url"
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { errorMessage } from "../../base/std/errors.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { allHooks, type Hook, type PluginInfo } from "./calls.ts"
 import { shown } from "./readOutcome.ts"
 

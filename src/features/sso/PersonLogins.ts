@@ -3,17 +3,17 @@
 // Invariants: the provider's tokens are encrypted with a key that follows from the cookie, so neither the store nor a
 // backup reveals them. A login counts only while the provider has confirmed it lately, and a mapping gives it a role.
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto"
-import type { SsoSettings } from "./settings/sso.ts"
-import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
+import type { AccountRole } from "../../access/accounts/accountRoles.ts"
+import type { PersonHolder } from "../../access/accounts/LoginProvider.ts"
+import { chooseSlot, loginMillis, makeCookie, type NewLogin, tenantSlots } from "../../access/accounts/Logins.ts"
+import { hashOf } from "../../access/keys/LoginLinks.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { tryOr } from "../../base/std/errors.ts"
-import { hashOf } from "../../access/keys/LoginLinks.ts"
-import type { AccountRole } from "../../access/accounts/accountRoles.ts"
-import { chooseSlot, loginMillis, makeCookie, type NewLogin, tenantSlots } from "../../access/accounts/Logins.ts"
-import type { PersonHolder } from "../../access/accounts/LoginProvider.ts"
+import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import { mappedGroups, type Person, rightsOf } from "./personOf.ts"
-import { RecheckLeases } from "./RecheckLeases.ts"
 import { type PersonLogin, personLoginKind, type PersonRecords, slotsPerRole } from "./PersonRecords.ts"
+import { RecheckLeases } from "./RecheckLeases.ts"
+import type { SsoSettings } from "./settings/sso.ts"
 
 /** A login lapses if the provider has not confirmed it for this many intervals of `sso.recheck`. */
 export const rechecksUntilLapse = 3

@@ -1,11 +1,11 @@
 // The records of the logins by single sign-on. A node stores and replicates them even while it has no provider.
 // PersonLogins.ts decides which of them count.
 import { Schema } from "effect"
+import { accountRoles } from "../../access/accounts/accountRoles.ts"
+import { tenantSlotCount } from "../../access/accounts/Logins.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-import { accountRoles } from "../../access/accounts/accountRoles.ts"
-import { tenantSlotCount } from "../../access/accounts/Logins.ts"
 
 export const slotsPerRole = 500
 

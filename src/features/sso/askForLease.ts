@@ -1,8 +1,8 @@
 // Asks for the lease on the recheck of a login. The first node by name decides, unless it does not respond or has no
 // provider. If two nodes disagree about that for a moment, a person may have to log in again.
-import type { LeaseRequest, LeaseState, RecheckLeases } from "./RecheckLeases.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
+import type { LeaseRequest, LeaseState, RecheckLeases } from "./RecheckLeases.ts"
 
 export const recheckLease = requestKind<LeaseRequest, LeaseState>("recheck lease", { limitMillis: 2_000 })
 

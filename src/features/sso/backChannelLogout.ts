@@ -2,16 +2,16 @@
 // The request has no credentials, so only the token's signature counts.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Predicate, Result, Scope } from "effect"
-import { SsoFailed } from "./SsoFailed.ts"
 import { personIsTold } from "../../access/alerts.ts"
 import { kindOf, readToken } from "../../access/tokens/Token.ts"
-import { makeSsoVerifier } from "./makeSsoVerifier.ts"
-import { hasDashboardClient } from "./settings/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { settle } from "../../manage/web/dashboard/settle.ts"
 import type { SiteRequest, SiteServices } from "../../manage/web/SiteRequest.ts"
+import { makeSsoVerifier } from "./makeSsoVerifier.ts"
+import { hasDashboardClient } from "./settings/sso.ts"
 import { reportFailure } from "./ssoClientOf.ts"
+import { SsoFailed } from "./SsoFailed.ts"
 import { SsoService } from "./SsoService.ts"
 
 const maxBodyBytes = 16_384

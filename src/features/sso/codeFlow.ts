@@ -3,23 +3,23 @@
 // The tab keeps the verifier in between, in the storage of its origin. So any node can finish the login, a stranger
 // cannot fill a table, and neither another site nor another port can slip in a login of its own.
 import { Effect, Predicate } from "effect"
-import { isRedirectUri, noRoleReason, withoutRefreshToken } from "./ssoTexts.ts"
-import { SsoFailed } from "./SsoFailed.ts"
 import { personIsTold } from "../../access/alerts.ts"
 import { makeSecret } from "../../access/keys/ApiKey.ts"
-import { hasDashboardClient } from "./settings/sso.ts"
-import type { Tally } from "../../metrics/ledger/Tally.ts"
+import { networkKey } from "../../base/platform/addresses.ts"
 import { refusalOfTenant } from "../../manage/Principal.ts"
 import { type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
-import { harmlessLimit, setupProblem } from "../../metrics/generalAlerts.ts"
-import { networkKey } from "../../base/platform/addresses.ts"
 import { replaceLogin } from "../../manage/web/dashboard/login.ts"
 import { html, htmlPage } from "../../manage/web/htmlPage.ts"
 import { refuseBannedAccount } from "../../manage/web/identifyPrincipal.ts"
 import { errorResponse } from "../../manage/web/responses.ts"
 import type { SiteRequest, SiteServices } from "../../manage/web/SiteRequest.ts"
+import { harmlessLimit, setupProblem } from "../../metrics/generalAlerts.ts"
+import type { Tally } from "../../metrics/ledger/Tally.ts"
+import { hasDashboardClient } from "./settings/sso.ts"
 import { reportFailure } from "./ssoClientOf.ts"
+import { SsoFailed } from "./SsoFailed.ts"
 import { type Sso, SsoService } from "./SsoService.ts"
+import { isRedirectUri, noRoleReason, withoutRefreshToken } from "./ssoTexts.ts"
 
 export interface BegunLogin {
   readonly url: string

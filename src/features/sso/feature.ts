@@ -1,11 +1,11 @@
 // Single sign-on: operators log in through a provider of OpenID Connect.
+import { Effect } from "effect"
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
-import { settings } from "./settings/index.ts"
 import { personLoginKind, PersonRecords } from "./PersonRecords.ts"
-import { Effect } from "effect"
-import { SsoService } from "./SsoService.ts"
+import { settings } from "./settings/index.ts"
 import { hasDashboardClient } from "./settings/sso.ts"
+import { SsoService } from "./SsoService.ts"
 
 export const sso: Feature = {
   name: "sso",

@@ -1,10 +1,10 @@
 // Tries a draft of the settings of single sign-on.
 import { Effect } from "effect"
 import { type Handlers, logChange } from "../../manage/server/Handlers.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
+import { bounded, settingsOf } from "../../manage/trials/dryRun.ts"
 import type { SsoDraft, SsoTrialApi } from "./api.ts"
 import { trySso } from "./trySso.ts"
-import { bounded, settingsOf } from "../../manage/trials/dryRun.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
 

@@ -1,15 +1,15 @@
 // Checks the access tokens of the provider of `[sso]`, which programs send to the API as `Authorization: Bearer`.
 // The broker keeps no state about a token, so it works on every node, and an open stream checks it again.
 import { Effect, Predicate } from "effect"
-import { personOf, personPrincipalName, severalTenants } from "./personOf.ts"
+import type { TokenCheck } from "../../access/accounts/LoginProvider.ts"
 import type { Claims } from "../../access/tokens/claims.ts"
 import { type KeysHost, roughly } from "../../access/tokens/RemoteKeys.ts"
 import { quoted } from "../../access/tokens/Token.ts"
 import { mismatch, type TokenVerifier } from "../../access/tokens/TokenVerifier.ts"
-import { makeSsoVerifier } from "./makeSsoVerifier.ts"
-import type { SsoSettings } from "./settings/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { TokenCheck } from "../../access/accounts/LoginProvider.ts"
+import { makeSsoVerifier } from "./makeSsoVerifier.ts"
+import { personOf, personPrincipalName, severalTenants } from "./personOf.ts"
+import type { SsoSettings } from "./settings/sso.ts"
 
 /** The keys stay fresh until the scope ends. Fails with a line for the operator. */
 export const makeAccessTokens = Effect.fnUntraced(function* (settings: Settings, host: KeysHost) {

@@ -1,11 +1,11 @@
 // Sets up the check of the access tokens and logout tokens of the provider.
 import { Clock, Effect } from "effect"
-import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
-import type { Settings } from "../../config/Settings.ts"
 import { readPem } from "../../access/readText.ts"
 import { type KeysHost, RemoteKeys } from "../../access/tokens/RemoteKeys.ts"
 import type { TokenKind } from "../../access/tokens/Token.ts"
 import { TokenVerifier } from "../../access/tokens/TokenVerifier.ts"
+import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
+import type { Settings } from "../../config/Settings.ts"
 
 /** Makes a verifier for one kind of token of the provider of `[sso]`. Sends no request. Fails with a line for the log. */
 export const makeSsoVerifier = Effect.fnUntraced(function* (settings: Settings, kind: TokenKind, host: KeysHost) {

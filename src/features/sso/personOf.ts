@@ -1,8 +1,8 @@
 // Finds the name and the role of a person in the claims of the provider, by the settings of `[sso]`. Pure.
 import { Predicate } from "effect"
-import { type SsoSettings, tenantMapping } from "./settings/sso.ts"
-import { claimAt, type Claims } from "../../access/tokens/claims.ts"
 import type { AccountRole } from "../../access/accounts/accountRoles.ts"
+import { claimAt, type Claims } from "../../access/tokens/claims.ts"
+import { type SsoSettings, tenantMapping } from "./settings/sso.ts"
 
 export type PersonMapping = Pick<
   SsoSettings,

@@ -1,9 +1,9 @@
 // Reads the secret and the CA of `[sso]`.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect, Redacted } from "effect"
+import { readPem } from "../../access/readText.ts"
 import { readSecret } from "../../config/Secret.ts"
 import type { SsoSettings } from "./settings/sso.ts"
-import { readPem } from "../../access/readText.ts"
 
 /** `key` is the setting that names the file. */
 export class SsoFileUnreadable

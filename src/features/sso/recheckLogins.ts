@@ -3,14 +3,14 @@
 // Invariant: a refresh token is used only under its lease. The disk and the other nodes have its successor before the
 // lease is over.
 import { setTimeout as sleep } from "node:timers/promises"
-import type { KeptTokens } from "./PersonLogins.ts"
-import { SsoFailed } from "./SsoFailed.ts"
-import { askForLease } from "./askForLease.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { settle } from "../../manage/web/dashboard/settle.ts"
 import { secretsInCookies } from "../../manage/web/loginCookie.ts"
+import { askForLease } from "./askForLease.ts"
+import type { KeptTokens } from "./PersonLogins.ts"
 import { reportFailure } from "./ssoClientOf.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
+import { SsoFailed } from "./SsoFailed.ts"
 import type { Sso } from "./SsoService.ts"
 
 /** A login that has not lapsed waits only this long for a slow provider. */

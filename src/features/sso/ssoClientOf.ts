@@ -1,12 +1,12 @@
 // Keeps the client for the settings in force. The first use loads its code, and reads the discovery document.
 // Strangers can begin a login, so they share one discovery, and a failed one is not repeated at once.
-import type { KeptTokens } from "./PersonLogins.ts"
-import type { SsoClient } from "./SsoClient.ts"
-import { SsoFailed } from "./SsoFailed.ts"
 import { ssoFailing } from "../../access/alerts.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
+import type { KeptTokens } from "./PersonLogins.ts"
+import type { SsoClient } from "./SsoClient.ts"
+import { SsoFailed } from "./SsoFailed.ts"
 import type { Sso } from "./SsoService.ts"
 
 const keptMillis = 10 * 60_000

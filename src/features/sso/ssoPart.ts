@@ -1,7 +1,7 @@
 // Responds to the paths below /sso. They need no credentials, because they lead to a login or come from the provider.
-import { Tally } from "../../metrics/ledger/Tally.ts"
 import { type Handler, routes } from "../../manage/web/routes.ts"
 import type { SitePart, SiteServices } from "../../manage/web/SiteRequest.ts"
+import { Tally } from "../../metrics/ledger/Tally.ts"
 import { beginLogin, callbackPage, finishLogin } from "./codeFlow.ts"
 
 export const ssoPart = (services: SiteServices): SitePart => {

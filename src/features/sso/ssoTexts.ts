@@ -1,9 +1,9 @@
 // Checks and words what a login and a test login have in common. Pure.
 import { Predicate } from "effect"
 import { formatDuration } from "../../base/std/Quantity.ts"
-import type { SsoSettings } from "./settings/sso.ts"
 import { rechecksUntilLapse } from "./PersonLogins.ts"
 import { severalTenants } from "./personOf.ts"
+import type { SsoSettings } from "./settings/sso.ts"
 import type { ProviderResponse } from "./SsoClient.ts"
 
 /** The page names its own address, so any proxy and any prefix work. The provider accepts only those that it knows. */

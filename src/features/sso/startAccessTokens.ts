@@ -2,11 +2,11 @@
 // such tokens. Invariant: after a change, no token is checked by the former settings.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Scope } from "effect"
+import type { CheckAccessToken } from "../../access/accounts/LoginProvider.ts"
 import { enabledHttpListeners } from "../../config/httpListeners.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { setupProblem } from "../../metrics/generalAlerts.ts"
-import type { CheckAccessToken } from "../../access/accounts/LoginProvider.ts"
 
 const isWanted = (settings: Settings): boolean =>
   settings.sso.issuer !== "" && settings.sso.audience !== "" && enabledHttpListeners(settings).length > 0

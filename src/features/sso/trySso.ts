@@ -1,16 +1,16 @@
 // The test login of single sign-on. The first request returns the provider's URL. The second one brings the provider's
 // response, and returns the claims. Nobody is logged in by it, and no token leaves the broker.
 import { Effect } from "effect"
-import type { ProviderResponse, SsoClient } from "./SsoClient.ts"
-import { SsoFailed } from "./SsoFailed.ts"
-import { isRedirectUri, noRoleReason, withoutRefreshToken } from "./ssoTexts.ts"
 import { makeSecret } from "../../access/keys/ApiKey.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
-import { hasDashboardClient, type SsoSettings } from "./settings/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { Invalid } from "../../manage/errors.ts"
 import type { DryRunStep } from "../../manage/trials/api.ts"
 import type { SsoDraft, SsoDryRun } from "./api.ts"
+import { hasDashboardClient, type SsoSettings } from "./settings/sso.ts"
+import type { ProviderResponse, SsoClient } from "./SsoClient.ts"
+import { SsoFailed } from "./SsoFailed.ts"
+import { isRedirectUri, noRoleReason, withoutRefreshToken } from "./ssoTexts.ts"
 
 const passed = (step: string, text: string): DryRunStep => ({ step, ok: true, text })
 const failed = (step: string, text: string): DryRunStep => ({ step, ok: false, text })

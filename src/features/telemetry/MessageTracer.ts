@@ -4,11 +4,11 @@
 // Invariant: the number of spans stays within the limit, however many messages ask for one.
 import { Context, Exit, Option, Tracer } from "effect"
 import { shownId, shownTenant } from "../../config/sessionIds.ts"
-import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { PublishTracer, TurnSource } from "../../metrics/PublishTimes.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 
 export interface ParentSpan {
   readonly traceId: string

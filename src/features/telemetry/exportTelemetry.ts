@@ -5,16 +5,16 @@ import { ConfigProvider, Context, Effect, Layer, Logger, Metric, Scope, Tracer }
 import { FetchHttpClient } from "effect/http"
 import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability"
 import packageJson from "../../../package.json" with { type: "json" }
-import type { OpenTelemetrySettings } from "./openTelemetry.ts"
+import { isNearby } from "../../base/platform/addresses.ts"
+import { fetchTrusting, type Trusting } from "../../base/platform/outbound/fetchTrusting.ts"
 import { telemetryFailing } from "../../manage/node/alerts.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Family, Sample } from "../../metrics/Family.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { bucketMillis } from "../../metrics/Histogram.ts"
-import { isNearby } from "../../base/platform/addresses.ts"
-import { fetchTrusting, type Trusting } from "../../base/platform/outbound/fetchTrusting.ts"
 import { MessageTracer } from "./MessageTracer.ts"
+import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 
 /** Exports until the scope ends. Then it sends the remaining data. */
 export const exportTelemetry = Effect.fn("exportTelemetry")(function* (

@@ -1,7 +1,7 @@
 // Telemetry: the export of metrics and traces to a collector of OpenTelemetry.
-import type { Feature } from "../../manage/feature/Feature.ts"
 import { Context } from "effect"
 import { processEnvironment } from "../../config/environment.ts"
+import type { Feature } from "../../manage/feature/Feature.ts"
 import { IsEmbedded } from "../../manage/feature/HostProgram.ts"
 
 export const telemetry: Feature = {

@@ -1,8 +1,8 @@
 // Starts the export if the environment names a collector. An error in the variables or in the exporter never keeps the
 // broker from starting.
-import { setupProblem, upkeepFailed } from "../../metrics/generalAlerts.ts"
-import { parts } from "../../manage/feature/parts.ts"
 import { Effect, Layer } from "effect"
+import { parts } from "../../manage/feature/parts.ts"
+import { setupProblem, upkeepFailed } from "../../metrics/generalAlerts.ts"
 import { openTelemetrySettings } from "./openTelemetry.ts"
 
 export const layer = Layer.effectDiscard(Effect.flatMap(parts("recorders", "services"), (broker) => {

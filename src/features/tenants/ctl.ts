@@ -1,10 +1,10 @@
 // `emqttd ctl tenants`.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { integer, size } from "../../config/settingCodecs.ts"
 import { listFlags, namedArgument, sortFlag } from "../../base/terminal/flags.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
+import { integer, size } from "../../config/settingCodecs.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import { confirmRemoval, removalFlags } from "../../manage/removal/ctlConfirm.ts"
 import type { ListedTenant, ShownTenant } from "./api.ts"

@@ -1,9 +1,9 @@
 // Tenants: their management and their usage. The core isolates them from each other.
+import { isInCluster } from "../../manage/feature/Extension.ts"
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./usage/settings.ts"
 import { UsageLogService } from "./usage/UsageLogService.ts"
-import { isInCluster } from "../../manage/feature/Extension.ts"
 
 export const tenants: Feature = {
   name: "tenants",

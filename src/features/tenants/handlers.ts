@@ -6,11 +6,11 @@ import { quotaNames } from "../../config/sections/quotas.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
 import { noTenant, refuse, Refused } from "../../manage/errors.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { atMost, pageResponse } from "../../manage/server/pageResponse.ts"
 import type { ListedTenant, QuotaChanges, TenantsApi } from "./api.ts"
 import { isTenantQuota, unknownQuota } from "./quotaUnits.ts"
 import { sharingError, sharingWarnings } from "./sharing.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
 

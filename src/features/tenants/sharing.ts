@@ -1,7 +1,7 @@
 // Finds what a new tenant would share with the clients that the broker has already.
 import { listenersAmongTenants } from "../../access/tenants/sharedMounts.ts"
-import { tenantMountpoint, tenantsRoot } from "../../config/tenantNames.ts"
 import { mountpointFor } from "../../broker/session/mountpoint.ts"
+import { tenantMountpoint, tenantsRoot } from "../../config/tenantNames.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 
 /** Refuses a name whose topics are the mount point of a stored user, a listener or a connected client. */

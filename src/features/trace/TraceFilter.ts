@@ -1,10 +1,10 @@
 // Says which clients or messages a live trace follows. The filter compares bytes without decoding them, because a trace
 // of topics has to check the messages of all clients.
 import { Buffer } from "node:buffer"
-import { shownId, shownTenant } from "../../config/sessionIds.ts"
-import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isWithin, networkOf, type Networks } from "../../base/platform/network.ts"
 import type { FollowedClient } from "../../broker/session/outgoing/Outlet.ts"
+import { shownId, shownTenant } from "../../config/sessionIds.ts"
+import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 
 export const traceSubjects = ["client", "topic", "address"] as const
 export type TraceSubject = typeof traceSubjects[number]

@@ -2,12 +2,12 @@
 // (trace/TraceQueue.ts).
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { payloadForms } from "./PayloadForm.ts"
-import { aboutTrace } from "./TraceQueue.ts"
 import { mergedStreams } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
 import { Invalid, Refused } from "../../manage/errors.ts"
 import { Forbidden } from "../../manage/Principal.ts"
+import { payloadForms } from "./PayloadForm.ts"
+import { aboutTrace } from "./TraceQueue.ts"
 
 export const TraceQuery = Schema.Struct({
   /** A client id. The request names one of client, topic and address. */

@@ -4,10 +4,10 @@ import { Console, Effect, Stream } from "effect"
 import { Command, Flag } from "effect/cli"
 import { namedArgument, numberFlag } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
+import { ask, inHelp, nodeClient, printsJson } from "../../manage/ctl/subcommand.ts"
 import { payloadForms } from "./PayloadForm.ts"
 import type { TraceSubject } from "./TraceFilter.ts"
 import type { TraceLine } from "./TraceQueue.ts"
-import { ask, inHelp, nodeClient, printsJson } from "../../manage/ctl/subcommand.ts"
 
 const arrows = { received: "->", sent: "<-", event: "  ", trace: "  " } as const
 

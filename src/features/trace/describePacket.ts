@@ -3,11 +3,11 @@
 // if the trace asks for payloads. Every text has a limit.
 import { Buffer } from "node:buffer"
 import type { Packet } from "mqtt-packet"
+import { tryOr } from "../../base/std/errors.ts"
 import { shownName } from "../../broker/connection/connectionLog.ts"
 import { packetNames, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { parsePacket } from "../../mqtt/PacketParser.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
-import { tryOr } from "../../base/std/errors.ts"
 import type { PayloadForm } from "./PayloadForm.ts"
 
 export type Fields = Readonly<Record<string, string | number | boolean>>

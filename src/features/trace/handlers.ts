@@ -1,13 +1,13 @@
 // Starts live traces. The log names their authors, because a trace shows what clients do.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { TraceFilter, traceSubjects } from "./TraceFilter.ts"
-import { Tracer } from "./Tracer.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
 import { CurrentPrincipal, Forbidden } from "../../manage/Principal.ts"
 import { type Handlers, logRequest } from "../../manage/server/Handlers.ts"
 import { type Parts, showsPayloads } from "../../manage/server/NodeParts.ts"
 import type { TraceApi, TraceQuery } from "./api.ts"
+import { TraceFilter, traceSubjects } from "./TraceFilter.ts"
+import { Tracer } from "./Tracer.ts"
 
 type Needs = Parts<"builtIn" | "currentSettings" | "recorders" | "services">
 

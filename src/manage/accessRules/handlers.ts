@@ -11,12 +11,12 @@ import { Permissions } from "../../access/rules/Permissions.ts"
 import { usesClaims } from "../../access/rules/Rule.ts"
 import { builtIn, type RuleTable } from "../../access/rules/RuleDatabase.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
-import { qualifiedUserName } from "../../config/tenantNames.ts"
-import type { LogFields } from "../../metrics/EventLog.ts"
-import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { inTimeSlices } from "../../base/otp/inSlices.ts"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { InputError } from "../../base/std/InputError.ts"
+import { qualifiedUserName } from "../../config/tenantNames.ts"
+import type { LogFields } from "../../metrics/EventLog.ts"
+import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
 import {
   auditChange,
@@ -27,8 +27,8 @@ import {
   orNotFound,
   requireWritable
 } from "../server/Handlers.ts"
-import type { AccessQuestion, KeptRule, NewRule, RuleChange, RulesApi } from "./api.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import type { AccessQuestion, KeptRule, NewRule, RuleChange, RulesApi } from "./api.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "reloadRules" | "services">
 

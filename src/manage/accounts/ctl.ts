@@ -2,9 +2,9 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
-import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { listFlags, namedArgument, onlyTenant, tenantFlag } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
+import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the account, such as ann or acme/ann")

@@ -22,11 +22,11 @@ import {
   orNotFound,
   requireWritable
 } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import { verifyAccount } from "../server/verifyAccount.ts"
 import { withinShare } from "../server/withinShare.ts"
 import type { AccountsApi } from "./api.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "requestLimits" | "services">
 

@@ -10,8 +10,8 @@ import { switchFlag } from "../../base/terminal/flags.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, print, printsJson } from "../ctl/subcommand.ts"
-import type { Activation, Subject } from "./api.ts"
 import { tenantEndpoints } from "../ctl/tenantEndpoints.ts"
+import type { Activation, Subject } from "./api.ts"
 
 const words = {
   users: {

@@ -4,9 +4,9 @@ import { treeToToml } from "../../config/renderSettings.ts"
 import { fixedAt, storedSource, valuesInEffect } from "../../config/stored/withStored.ts"
 import { readOnlyBecause } from "../config/draftChange.ts"
 import type { Handlers } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { Activation, ActivationApi } from "./api.ts"
 import { namesShown, type Plan, planForAccessRules, planForUsers } from "./plans.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 export const handlers: Handlers<typeof ActivationApi, Parts<"builtIn" | "currentSettings" | "nodeSettings">> = (
   node

@@ -1,9 +1,9 @@
 // Finds the change of settings that makes the broker use the users or the access rules of its store, and says who gets
 // in after it. Pure. The page, `emqttd ctl` and `emqttd init` show these sentences.
 // A plan removes no authenticator and no source of access rules.
-import { isTlsType } from "../../config/listenerTypes.ts"
-import { isLoopback } from "../../base/platform/addresses.ts"
 import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
+import { isLoopback } from "../../base/platform/addresses.ts"
+import { isTlsType } from "../../config/listenerTypes.ts"
 import { readSources, writeSource } from "../../config/sections/authorization.ts"
 import type { AnonymousAccess, ListenerSettings, Settings } from "../../config/Settings.ts"
 import type { StoredValues } from "../../config/stored/Revision.ts"

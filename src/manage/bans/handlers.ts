@@ -6,9 +6,9 @@ import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { noTenant, refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "services">
 

@@ -1,11 +1,11 @@
 // Follows the events of clients for the checks in checks.ts: who is refused, who is denied, and who keeps reconnecting.
 // Invariant: all parts are bounded, and refusals cannot displace the lost connections.
-import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
+import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
 import { Denials } from "./Denials.ts"
-import { Lockouts } from "./Lockouts.ts"
 import type { KnownDevices } from "./KnownDevices.ts"
+import { Lockouts } from "./Lockouts.ts"
 
 export class ClientTroubles {
   readonly lockouts: Lockouts

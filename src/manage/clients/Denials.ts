@@ -1,9 +1,9 @@
 // Finds the connected clients that the access rules keep from their work. It follows the events of clients.
 // Invariant: the table is bounded, and strangers take no room in it.
 import { isStranger } from "../../access/isStranger.ts"
-import type { EventInfo } from "../../metrics/ClientEvents.ts"
-import type { Sessions } from "../../broker/session/Sessions.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import type { Sessions } from "../../broker/session/Sessions.ts"
+import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import { crowd, maxRefused } from "./Lockouts.ts"
 
 const recentMillis = 5 * 60_000

@@ -1,6 +1,6 @@
 // What the core and other features ask about devices. They go on without it if no extension provides these services.
-import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import { Context } from "effect"
+import type { EventInfo } from "../../metrics/ClientEvents.ts"
 
 export class KnownDevices extends Context.Service<KnownDevices, {
   /** The times are those of the broker's clock. */

@@ -1,12 +1,12 @@
 // Tells devices that are locked out from strangers who fail to log in. It follows the events of clients, and
 // docs/operate/troubleshoot.md explains its rule. A name alone is never evidence, because anybody can claim one.
 // Invariant: all tables are bounded. An accepted CONNECT costs one lookup, and memory only for a new address.
-import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
 import { isPrivate, networkKey } from "../../base/platform/addresses.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
-import type { Sessions } from "../../broker/session/Sessions.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import type { Sessions } from "../../broker/session/Sessions.ts"
+import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
 import type { KnownDevices } from "./KnownDevices.ts"
 
 export const maxRefused = 5_000

@@ -1,6 +1,9 @@
 // The interfaces through which the broker and its administrator use the cluster. app/cluster/prepareNode.ts returns the
 // first one, before the core exists. app/cluster/makeClusteredNode.ts returns the second one, after the recovery.
 import { Context, type Effect, type Scope } from "effect"
+import type { ClientTls } from "../../base/platform/outbound/connect.ts"
+import type { Tcp } from "../../base/platform/Tcp.ts"
+import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
 import type { BridgePlacement } from "../../cluster/BridgePlacement.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { ClusterFailed } from "../../cluster/ClusterFailed.ts"
@@ -23,13 +26,10 @@ import type { ClusterReconciler } from "../../cluster/sessions/reconcile/Cluster
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
-import type { ClientTls } from "../../base/platform/outbound/connect.ts"
-import type { Tcp } from "../../base/platform/Tcp.ts"
+import type { RecordKind } from "../../store/RecordKind.ts"
 import type { HandOver, StateKind, StoredState } from "../../store/StoredState.ts"
 import type { ApiHandler } from "../Principal.ts"
 import type { OtherNodes } from "../server/OtherNodes.ts"
-import type { RecordKind } from "../../store/RecordKind.ts"
 
 /** Set for a recovery broker. It introduces itself with these details from its first link on. */
 export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/RecoveryDetails", {

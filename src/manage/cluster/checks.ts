@@ -1,4 +1,5 @@
 // Finds the alerts about the other members, as this node sees them.
+import { counted } from "../../base/std/text.ts"
 import {
   clocksDiffer,
   clusterTrouble,
@@ -8,7 +9,6 @@ import {
   memberStopped
 } from "../../cluster/alerts.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
-import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 

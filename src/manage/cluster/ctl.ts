@@ -1,18 +1,18 @@
 // `emqttd ctl cluster`. Each worker of a node is a member of its own.
 import { Array, Console, Effect, Schema } from "effect"
 import { Command } from "effect/cli"
-import { formatDuration } from "../../base/std/Quantity.ts"
-import { membersCalled } from "../../config/workerSettings.ts"
 import { noNodeHint, permissionHint } from "../../base/platform/installation.ts"
 import { sumOf } from "../../base/std/collections.ts"
+import { formatDuration } from "../../base/std/Quantity.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, readLifetime, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import { inOrder, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
+import { membersCalled } from "../../config/workerSettings.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print, printsJson, type Target } from "../ctl/subcommand.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 import type { InviteRequest } from "./inviteMessages.ts"
-import { inOrder, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 
 const pollMillis = 100
 /** The recovery of a large store takes minutes. */

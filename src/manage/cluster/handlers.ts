@@ -2,6 +2,9 @@
 // refuses the requests. A change runs in the turn of the cluster's actor.
 import { Effect, Fiber, Schema } from "effect"
 import { Buffer } from "node:buffer"
+import { refusalOf } from "../../base/platform/outbound/addressGuard.ts"
+import { unixPath } from "../../base/platform/Tcp.ts"
+import { ascending, sumOf } from "../../base/std/collections.ts"
 import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Member } from "../../cluster/membership/MemberTable.ts"
@@ -12,15 +15,13 @@ import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { differentSettings } from "../../config/uniformSettings.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
-import { refusalOf } from "../../base/platform/outbound/addressGuard.ts"
-import { unixPath } from "../../base/platform/Tcp.ts"
-import { ascending, sumOf } from "../../base/std/collections.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { type StateKind, stateKinds } from "../../store/StoredState.ts"
 import type { Missing } from "../combining.ts"
 import { refuse, Refused } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { changedNothing, type Handlers, logChange } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import {
   type ClusterApi,
@@ -32,7 +33,6 @@ import {
 } from "./api.ts"
 import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "services">
 

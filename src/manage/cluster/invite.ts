@@ -2,6 +2,9 @@
 // The node checks all that it can before the restart. After a refusal it serves as before.
 import { Effect, Schema } from "effect"
 import { isIPv6 } from "node:net"
+import { isLoopback } from "../../base/platform/addresses.ts"
+import { hostPort, unixPath } from "../../base/platform/Tcp.ts"
+import { formatDuration } from "../../base/std/Quantity.ts"
 import { Invitations, maxOpenInvitations } from "../../cluster/invitations/Invitations.ts"
 import {
   beginMembership,
@@ -15,13 +18,10 @@ import { readClusterFiles } from "../../cluster/readClusterFiles.ts"
 import { catalogOf } from "../../config/Catalog.ts"
 import { withMembership } from "../../config/loadSettings.ts"
 import { clusterListensOn, isEverywhere, nodeNameOf, reachableAddresses } from "../../config/nodeAddresses.ts"
-import { formatDuration } from "../../base/std/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { errorLine, withStored } from "../../config/stored/withStored.ts"
 import { otherWorkers, workersError } from "../../config/workerSettings.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
-import { isLoopback } from "../../base/platform/addresses.ts"
-import { hostPort, unixPath } from "../../base/platform/Tcp.ts"
 import { refuse } from "../errors.ts"
 import { auditChange } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"

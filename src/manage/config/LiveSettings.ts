@@ -3,9 +3,9 @@
 import { Effect } from "effect"
 import { changedForRestart, withLiveTables } from "../../config/changedSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { reloadFailed } from "./alerts.ts"
-import type { Reloaded } from "../node/api.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import type { Reloaded } from "../node/api.ts"
+import { reloadFailed } from "./alerts.ts"
 
 export interface SettingsChange {
   readonly former: Settings

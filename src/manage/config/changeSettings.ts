@@ -3,6 +3,8 @@
 // Invariant: a refused change leaves the store and all nodes as they were, unless the error says otherwise. A revision
 // is stored only after this node has applied it, and the response comes when it is on disk.
 import { Clock, Effect } from "effect"
+import { admitsBy, isWithin, networksOf } from "../../base/platform/network.ts"
+import { unknownAddress } from "../../base/platform/Tcp.ts"
 import { catalogOf } from "../../config/Catalog.ts"
 import { enabledHttpListeners, httpTable, usesHttps } from "../../config/httpListeners.ts"
 import { http } from "../../config/sections/http.ts"
@@ -10,15 +12,13 @@ import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
 import { differenceOf } from "../../config/stored/shownValues.ts"
 import { undoneValues } from "../../config/stored/undoneValues.ts"
-import { admitsBy, isWithin, networksOf } from "../../base/platform/network.ts"
-import { unknownAddress } from "../../base/platform/Tcp.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { awaitDisk, changedNothing, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
-import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { unknownKeys } from "./checks.ts"
+import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { fileWarnings } from "./stored/fileErrors.ts"
 
 type Needs = Parts<

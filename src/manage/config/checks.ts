@@ -1,15 +1,15 @@
 // Finds the settings that are not in force on this node, or differ between the members.
 import packageJson from "../../../package.json" with { type: "json" }
+import { someOf } from "../../base/std/text.ts"
 import type { StoredValues } from "../../config/stored/Revision.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
-import { someOf } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { reloadFailed, settingsDiffer, settingsNotApplied, settingsNotInForce, settingsWarning } from "./alerts.ts"
 import { insteadOfLatest } from "./stored/usableSettings.ts"
 
-type Needs = Parts<"extensions" | "clusteredNode" | "currentSettings" | "nodeSettings" | "services">
+type Needs = Parts<"clusteredNode" | "currentSettings" | "extensions" | "nodeSettings" | "services">
 
 function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): Iterable<Finding> {
   const { errors, inForce, mode, revisions } = node.nodeSettings

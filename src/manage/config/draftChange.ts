@@ -14,8 +14,8 @@ import { clientLimit } from "../../metrics/generalAlerts.ts"
 import { Invalid, type KeyError, refuse, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import type { Parts } from "../server/NodeParts.ts"
-import { usableSettings } from "./stored/usableSettings.ts"
 import { guessMinutes } from "../server/RequestLimits.ts"
+import { usableSettings } from "./stored/usableSettings.ts"
 
 export interface Draft extends ChangedValues {
   /** The revision that the change begins with. */

@@ -1,6 +1,7 @@
 // Shows, describes, exports and changes the stored settings.
 import { Effect, Record, Result, Schema } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { ascending } from "../../base/std/collections.ts"
 import { type Catalog, catalogOf } from "../../config/Catalog.ts"
 import { listSettings } from "../../config/listSettings.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
@@ -12,13 +13,12 @@ import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
 import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
 import { fixedAt, keepsWebSocket, storedSource, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
 import { isFileOnly, isLive, paragraphsOf, type Section, type Setting, summaryOf } from "../../config/table.ts"
-import { ascending } from "../../base/std/collections.ts"
 import { type Handlers, notWritableBecause } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { Config, ConfigApi, RevisionEntry, SettingDeclaration, TableDeclaration } from "./api.ts"
 import { changeSettings, revisionNamed } from "./changeSettings.ts"
 import { readOnlyBecause } from "./draftChange.ts"
 import { maxRevisions } from "./stored/Revisions.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<
   | "auditLog"

@@ -9,11 +9,11 @@ import { isDotName } from "../../base/platform/isDotName.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
 import type { ApiDefinition, apiOf } from "../Api.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
+import type { ResourceLists } from "../Resource.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
-import type { ResourceLists } from "../Resource.ts"
 import { tenantEndpoints } from "./tenantEndpoints.ts"
 
 /** Sends the requests of the call that runs. */

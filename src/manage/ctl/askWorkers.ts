@@ -3,10 +3,10 @@
 // The last worker passes a change on to the other nodes of the cluster.
 // Each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
 import { Data, Effect } from "effect"
-import { requestHttpSocket } from "../../broker/http/requestHttpSocket.ts"
 import { atOnce } from "../../base/otp/inSlices.ts"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import { requestHttpSocket } from "../../broker/http/requestHttpSocket.ts"
 import type { ApiDefinition } from "../Api.ts"
 import { type Combining, everyone } from "../combining.ts"
 import { linesType } from "../pages.ts"

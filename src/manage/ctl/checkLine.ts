@@ -1,6 +1,6 @@
 // The result of `emqttd ctl status --check`, by the conventions of Nagios plugins: one line, and an exit code.
-import { severities } from "../../metrics/AlertKind.ts"
 import { plain } from "../../base/terminal/render.ts"
+import { severities } from "../../metrics/AlertKind.ts"
 import type { Status } from "../node/api.ts"
 import { stateOf } from "../node/stateOf.ts"
 

@@ -3,12 +3,12 @@
 // Each run of `ctl` loads all subcommands. So they import only types from api.ts, and get the HTTP client
 // through this file when they run.
 import { Console, Context, Effect } from "effect"
+import type { Command } from "effect/cli"
 import { askPassword } from "../../base/terminal/askPassword.ts"
 import { ExitCode, type ExitWith, exitWith, JsonErrors } from "../../base/terminal/Exit.ts"
+import { placed, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
-import type { Command } from "effect/cli"
-import { placed, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 import { tenantEndpoints } from "./tenantEndpoints.ts"
 
 /** The help of `emqttd ctl` lists the subcommands by task, in this order. */

@@ -1,9 +1,9 @@
 // Makes the links that log a browser in.
 import { Effect } from "effect"
 import { type Handlers, logChange } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { DashboardApi } from "./api.ts"
 import { makeLoginLink } from "./makeLoginLink.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "currentSettings" | "httpAddresses" | "loginLinks" | "services">
 

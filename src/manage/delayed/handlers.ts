@@ -1,10 +1,10 @@
 // Lists, shows and cancels the delayed messages of this node.
 import { Effect } from "effect"
+import type { Work } from "../../base/otp/inSlices.ts"
+import type { DelayedMessage } from "../../broker/publish/delayed/DelayedMessage.ts"
 import { clientKeyOf } from "../../config/sessionIds.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
-import type { Work } from "../../base/otp/inSlices.ts"
-import type { DelayedMessage } from "../../broker/publish/delayed/DelayedMessage.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
 import { ownScope, type Scope, scopeOf } from "../Scope.ts"

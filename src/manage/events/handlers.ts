@@ -1,14 +1,14 @@
 // Reads the latest events of clients, oldest first, with sentences for people and times of the system clock.
 import { Effect } from "effect"
+import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { EventInfo, RecordedEvent } from "../../metrics/ClientEvents.ts"
 import { describeEvent } from "../../metrics/describeEvent.ts"
-import { getOrInsert, sumOf } from "../../base/std/collections.ts"
+import { KnownDevices } from "../clients/KnownDevices.ts"
 import { type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { ClientEvent, EventsApi } from "./api.ts"
-import { KnownDevices } from "../clients/KnownDevices.ts"
 
 type Needs = Parts<"builtIn" | "extensions" | "recorders" | "services">
 

@@ -4,10 +4,10 @@ import type { Effect } from "effect"
 import type { Command } from "effect/cli"
 import type { ExitWith } from "../../base/terminal/Exit.ts"
 import type { PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
+import type { Catalog } from "../../config/Catalog.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { FindLogin } from "../ctl/remoteNode.ts"
 import type { CtlCommand, Target } from "../ctl/subcommand.ts"
-import type { Catalog } from "../../config/Catalog.ts"
 
 /** Reads the settings that the flags of `emqttd` name. An error ends the command. */
 export type ReadSettings = Effect.Effect<

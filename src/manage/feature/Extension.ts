@@ -1,18 +1,18 @@
 // An extension is a part of a feature that runs in the broker: a scoped layer, and the condition under which its code
 // is loaded. The layer is built once. It asks for parts with `parts`, and joins in later events with `addHooks`.
-import type { CoreParts, NodeParts, PartName, RestoredParts } from "../server/NodeParts.ts"
 import { Context, Data, Effect, Layer } from "effect"
-import { type Part, parts } from "./parts.ts"
-import type { HandOvers, NodeState, Receivers } from "../../store/StoredState.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
-import type { Sweeping } from "../removal/Sweeping.ts"
 import { invariant } from "../../base/std/invariant.ts"
-import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { SettingsChange } from "../config/LiveSettings.ts"
-import type { Family } from "../../metrics/Family.ts"
-import type { Sample } from "../overview/Curves.ts"
 import type { KeyError } from "../../config/SettingsDeclaration.ts"
+import type { AlertKind } from "../../metrics/AlertKind.ts"
+import type { Family } from "../../metrics/Family.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import type { HandOvers, NodeState, Receivers } from "../../store/StoredState.ts"
+import type { SettingsChange } from "../config/LiveSettings.ts"
+import type { Sample } from "../overview/Curves.ts"
+import type { Sweeping } from "../removal/Sweeping.ts"
+import type { CoreParts, NodeParts, PartName, RestoredParts } from "../server/NodeParts.ts"
+import { type Part, parts } from "./parts.ts"
 
 /** The phases of a start in their order, each with the parts that exist by then. */
 export interface PartsOfPhase {

@@ -1,14 +1,14 @@
 // The extensions of one node. The start enters one phase after the other, and all later events loop over `hooks`.
 // Within a phase and within an event, the extensions follow the order of their list.
-import type { Extension, Hooks, PartsOfPhase, Phase } from "./Extension.ts"
-import type { CoreParts } from "../server/NodeParts.ts"
-import { reloadFailed } from "../config/alerts.ts"
 import { Context, Effect, Scope } from "effect"
-import { LazyExtension, type Surroundings } from "./LazyExtension.ts"
 import { invariant } from "../../base/std/invariant.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
-import type { Family } from "../../metrics/Family.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
+import type { Family } from "../../metrics/Family.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { reloadFailed } from "../config/alerts.ts"
+import type { CoreParts } from "../server/NodeParts.ts"
+import type { Extension, Hooks, PartsOfPhase, Phase } from "./Extension.ts"
+import { LazyExtension, type Surroundings } from "./LazyExtension.ts"
 import { contextOfParts } from "./parts.ts"
 
 /** These take their first settings together. They end after the listeners and the links, whose messages pass them. */

@@ -1,14 +1,14 @@
 // The contract between the broker and a feature. Each folder of features/ exports one from its feature.ts, and
 // app/features.ts lists them. Every start and every command loads that file, so it has declarations and no code.
+import type { Effect } from "effect"
+import type { Restriction } from "../../cluster/membership/Restrictions.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
-import type { Management } from "./Management.ts"
+import type { Alerting } from "../../metrics/AlertKind.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
 import type { Extension } from "./Extension.ts"
-import type { Alerting } from "../../metrics/AlertKind.ts"
-import type { Restriction } from "../../cluster/membership/Restrictions.ts"
 import type { LoginMethod } from "./LoginMethod.ts"
-import type { Settings } from "../../config/Settings.ts"
-import type { Effect } from "effect"
+import type { Management } from "./Management.ts"
 
 export interface Feature {
   /** The name of its folder. */

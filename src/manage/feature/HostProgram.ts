@@ -1,8 +1,8 @@
 // What the broker needs from the program that starts it: the command `emqttd`, the library or a test.
-import { refuse, type Refused } from "../errors.ts"
-import type { Reloaded, ReloadPreview } from "../node/api.ts"
 import { Context, Effect } from "effect"
 import type { LogLevel } from "../../config/sections/log.ts"
+import { refuse, type Refused } from "../errors.ts"
+import type { Reloaded, ReloadPreview } from "../node/api.ts"
 import { LogTail } from "../support/LogTail.ts"
 
 export interface HostProgram {

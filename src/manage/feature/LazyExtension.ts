@@ -1,5 +1,9 @@
 // One extension on one node. It builds the layer when it is first needed, and gives it one set of settings after the
 // other. Invariant: the layer is built once, even if the caller that has asked for it is interrupted.
+import { Context, Effect, Fiber, Layer, Scope, Semaphore } from "effect"
+import type { Settings } from "../../config/Settings.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import type { PartName } from "../server/NodeParts.ts"
 import {
   type Change,
   type Extension,
@@ -10,11 +14,7 @@ import {
   type PartsOfPhase,
   type Phase
 } from "./Extension.ts"
-import type { Settings } from "../../config/Settings.ts"
-import { Context, Effect, Fiber, Layer, Scope, Semaphore } from "effect"
 import type { Part } from "./parts.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
-import type { PartName } from "../server/NodeParts.ts"
 
 export interface Surroundings {
   readonly node: PartsOfPhase[Phase]

@@ -1,10 +1,10 @@
 // What a feature adds to the API, the site and the command line.
-import type { Resource } from "../Resource.ts"
-import type { CommandHost, Commands } from "./Commands.ts"
-import type { LazySitePart } from "../web/LazySitePart.ts"
 import type { Effect } from "effect"
-import type { NodeParts } from "../server/NodeParts.ts"
 import type { Settings } from "../../config/Settings.ts"
+import type { Resource } from "../Resource.ts"
+import type { NodeParts } from "../server/NodeParts.ts"
+import type { LazySitePart } from "../web/LazySitePart.ts"
+import type { CommandHost, Commands } from "./Commands.ts"
 
 /** A feature adds a field for what its pages need at once: the form of each type of its tables. */
 export interface DashboardForms {}

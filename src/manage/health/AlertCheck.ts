@@ -2,9 +2,9 @@
 // alertChecks.ts lists those of the core, and a feature adds its own to the monitor. They run without a request, so they
 // import neither `api.ts` nor `handlers.ts` nor code of the cluster, except for types.
 import type { Effect } from "effect"
+import type { Work } from "../../base/otp/inSlices.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
-import type { Work } from "../../base/otp/inSlices.ts"
 
 interface OfKinds {
   /** An alert of these kinds ends when the check no longer finds it. So a kind has only one check. */

@@ -2,16 +2,16 @@
 // the quiet beats of the timer wheel, so it never wakes an idle broker. It needs no store. All times are in ms.
 // Invariant: a check runs at most once at a time, and one that throws or hangs delays no other.
 import { Cause, Effect, Fiber, FiberSet, type Scope } from "effect"
-import { defect } from "../../metrics/generalAlerts.ts"
 import { nextBeat, quietMillis } from "../../base/otp/beats.ts"
 import { countingSteps, inSlices } from "../../base/otp/inSlices.ts"
 import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
 import { Signal } from "../../base/std/hooks.ts"
-import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
-import { type AlertCheck, boundTo, type PlainCheck, type Probe, type Scan } from "./AlertCheck.ts"
-import type { Engine } from "../../store/Engine.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
+import { defect } from "../../metrics/generalAlerts.ts"
+import type { Engine } from "../../store/Engine.ts"
+import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
+import { type AlertCheck, boundTo, type PlainCheck, type Probe, type Scan } from "./AlertCheck.ts"
 
 const idleMillis = 60_000
 /** While the node has traffic, or an alert that can end by itself. */

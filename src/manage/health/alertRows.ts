@@ -3,10 +3,10 @@ import { shownClient, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { type AlertRow, othersInRow } from "../../metrics/AlertRow.ts"
 import { type Alert, otherSubjects, thisNode } from "../../metrics/Alerts.ts"
+import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 import type { Scope } from "../Scope.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { isInForce, silenceKind, silenceName } from "./Silence.ts"
-import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 
 const subjectOf = (node: Parts<"services">, { subject }: Alert): string =>
   subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : subject

@@ -1,8 +1,8 @@
 // Finds the limits at which the listeners refuse new clients.
 import { clientsLockedOut } from "../../access/alerts.ts"
+import { counted } from "../../base/std/text.ts"
 import { addressLimit, limitReached } from "../../broker/listener/alerts.ts"
 import { isLimitOfAddress } from "../../broker/listener/Overload.ts"
-import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import type { Parts } from "../server/NodeParts.ts"
 

@@ -3,8 +3,8 @@ import { Effect } from "effect"
 import { asRefused, refuse } from "../errors.ts"
 import { listListeners } from "../node/nodeStatus.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import type { ListenersApi } from "./api.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import type { ListenersApi } from "./api.ts"
 
 export const handlers: Handlers<typeof ListenersApi, Parts<"auditLog" | "listeners" | "services">> = (node) => {
   const change = Effect.fnUntraced(function* (name: string, action: "start" | "stop") {

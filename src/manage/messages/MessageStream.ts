@@ -3,8 +3,6 @@
 // Invariants: the queue has a limit in bytes. Messages above it are dropped, and the reader learns how many messages
 // are missing and where. After a change of the access rules the subscriptions are checked again before the next message
 // is sent. A message of a shared group that the reader does not get goes back to the group.
-import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
-import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../broker/retain/RetainedTree.ts"
 import type { Route, Subscriber } from "../../broker/router/Route.ts"
 import type { Subscription } from "../../broker/router/Subscription.ts"
@@ -18,6 +16,8 @@ import {
   sizeOf
 } from "../../broker/session/outgoing/MemoryHolder.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
+import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
+import type { Message } from "../../mqtt/Message.ts"
 
 type Entry =
   | { readonly _tag: "Message"; readonly message: Message; readonly isRetained: boolean }

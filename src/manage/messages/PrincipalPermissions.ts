@@ -1,8 +1,8 @@
 // Caches the permissions of the principals that publish over HTTP.
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { sessionIdOfClaim } from "../../config/sessionIds.ts"
 import type { Principal } from "../Principal.ts"
 

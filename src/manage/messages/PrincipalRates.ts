@@ -1,10 +1,10 @@
 // Limits the rate at which each principal publishes over HTTP.
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { clientLimit } from "../../metrics/generalAlerts.ts"
-import { BoundedMap } from "../../base/std/BoundedMap.ts"
-import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import type { Principal } from "../Principal.ts"
 import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 

@@ -2,17 +2,17 @@
 // The status of a publish is 200 only if every message was accepted. If one is not valid, none is published.
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
-import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { sumOf } from "../../base/std/collections.ts"
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { BodyError, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
 import type { MessagesApi, PublishedMessage } from "./api.ts"
 import { eventStream } from "./eventStream.ts"
 import { openStream } from "./openStream.ts"
 import { maxPublishList, type MessageError, type PublishedResult, publishMessages } from "./publishMessages.ts"
 import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services" | "streams">
 

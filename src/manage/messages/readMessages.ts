@@ -2,8 +2,8 @@
 // of thousands of messages. The schema NewMessage in api.ts describes the same form.
 // An error names the field and the values that it accepts.
 import { Buffer } from "node:buffer"
-import type { PublishProperties, QoS, UserProperties } from "../../mqtt/Packet.ts"
 import { writeJson } from "../../base/platform/json/writeJson.ts"
+import type { PublishProperties, QoS, UserProperties } from "../../mqtt/Packet.ts"
 import { isObject } from "../server/readJsonBody.ts"
 
 /** A message as the request has it. Its topic and properties are not checked yet. */

@@ -1,10 +1,12 @@
 // An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it, and
 // `bridge test` does on a socket of its own. Each request gets exactly one response or fails, at the latest when the
 // broker has been silent for `timeoutMillis`.
+import { hostPort } from "../../base/platform/hostPort.ts"
+import type { TcpSocket } from "../../base/platform/Tcp.ts"
+import { errorCode, errorMessage } from "../../base/std/errors.ts"
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack } from "../../mqtt/decodeConnack.ts"
-import { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import {
   type ClientConnect,
   type ClientSubscribe,
@@ -21,9 +23,7 @@ import { Output } from "../../mqtt/Output.ts"
 import { type AcknowledgementType, noMaximumPacketSize, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { hostPort } from "../../base/platform/hostPort.ts"
-import type { TcpSocket } from "../../base/platform/Tcp.ts"
-import { errorCode, errorMessage } from "../../base/std/errors.ts"
+import { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import { type BrokerAccess, socketTo } from "./BrokerAccess.ts"
 import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
 

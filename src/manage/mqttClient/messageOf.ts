@@ -1,7 +1,7 @@
 // Makes a message of what a client has received, or is about to send.
-import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
+import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 
 type Content = Pick<ReceivedPublish, "topic" | "qos" | "retain" | "properties"> & { readonly payload: Uint8Array }
 

@@ -1,9 +1,9 @@
 // The endpoints for the state of the node and its settings.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
+import { sumOf } from "../../base/std/collections.ts"
 import type { Severity } from "../../metrics/AlertKind.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"
-import { sumOf } from "../../base/std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"

@@ -4,10 +4,10 @@
 // Invariant: the number of subjects and of their chunks is bounded. Only newer chunks push a chunk out, time does not.
 import { Effect, Record } from "effect"
 import { Buffer } from "node:buffer"
-import type { EventLog } from "../../metrics/EventLog.ts"
-import { setupProblem, upkeepFailed } from "../../metrics/generalAlerts.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { setupProblem, upkeepFailed } from "../../metrics/generalAlerts.ts"
 import { storeFailing } from "../../store/alerts.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow } from "../../store/Engine.ts"

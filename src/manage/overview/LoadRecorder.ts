@@ -2,9 +2,9 @@
 // Every ten seconds it adds a sample to the curves.
 // Time and memory do not depend on the number of clients or messages.
 import { Record } from "effect"
+import { sumOf } from "../../base/std/collections.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { Counters } from "../../metrics/Counters.ts"
-import { sumOf } from "../../base/std/collections.ts"
 import type { CurrentLoad, Load, LoadHistory } from "./api.ts"
 import { type CurveName, curveNames, type CurveRange, curveRanges, type SubjectKind } from "./curveNames.ts"
 import type { Curves, Sample } from "./Curves.ts"

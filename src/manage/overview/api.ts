@@ -1,8 +1,8 @@
 // The endpoints that say how the broker is doing: its load, and what needs attention.
 import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { concernKinds, severities } from "../../metrics/AlertKind.ts"
 import { sumOf } from "../../base/std/collections.ts"
+import { concernKinds, severities } from "../../metrics/AlertKind.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { curveNames, curveRanges, joinValues, rounded } from "./curveNames.ts"

@@ -1,7 +1,7 @@
 // `emqttd ctl attention` has one row for each usual reason of dropped messages, whoever they were for.
-import { describeDrops, dropReasons } from "../../metrics/dropReasons.ts"
-import type { Alert } from "../../metrics/Alerts.ts"
 import { sumOf } from "../../base/std/collections.ts"
+import type { Alert } from "../../metrics/Alerts.ts"
+import { describeDrops, dropReasons } from "../../metrics/dropReasons.ts"
 import type { Concern } from "./api.ts"
 
 export type ConcernOfAlert = readonly [Alert, Concern]

@@ -2,9 +2,9 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import type { Handlers } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { CurvesResponse, OverviewApi } from "./api.ts"
 import { concernsOf } from "./concernsOf.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"builtIn" | "monitor" | "recorders" | "services">
 

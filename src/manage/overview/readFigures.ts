@@ -1,7 +1,7 @@
 // Reads the figures for the curves of a node. Each is a number that some part keeps, so clients cost no time.
 import type { Parts } from "../server/NodeParts.ts"
-import type { NodeFigures } from "./LoadRecorder.ts"
 import type { Sample } from "./Curves.ts"
+import type { NodeFigures } from "./LoadRecorder.ts"
 
 export const readFigures = (
   { engine, extensions, services }: Parts<"engine" | "extensions" | "services">

@@ -1,11 +1,11 @@
 // Finds the largest owners of this node, in slices. It reads the sessions themselves, because the ledger has their owners
 // only under a quota or at a limit.
-import { type Owner, shownOwner } from "../../metrics/ledger/Owner.ts"
-import { Tally } from "../../metrics/ledger/Tally.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
+import { increment } from "../../base/std/collections.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { sessionResources } from "../../broker/session/SessionTallies.ts"
-import { increment } from "../../base/std/collections.ts"
+import { type Owner, shownOwner } from "../../metrics/ledger/Owner.ts"
+import { Tally } from "../../metrics/ledger/Tally.ts"
 import { withinLimit } from "../pages.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"

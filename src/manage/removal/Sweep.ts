@@ -1,28 +1,28 @@
 // Finds all that one node has of a removal, and counts or deletes it. It works in slices, and waits for the store after
 // each portion. Every step can be repeated, so a crash only leaves work for the next start.
 import { Effect } from "effect"
-import { clientKeyOf, tenantOfSession } from "../../config/sessionIds.ts"
-import { tenantOfTopic } from "../../config/tenantNames.ts"
-import type { Message } from "../../mqtt/Message.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
+import { increment, sumOf } from "../../base/std/collections.ts"
 import type { KeptBirth } from "../../broker/publish/Births.ts"
 import type { Retainer } from "../../broker/retain/Retainer.ts"
 import { tenantOfGroup } from "../../broker/router/Queues.ts"
 import type { Session } from "../../broker/session/Session.ts"
-import { increment, sumOf } from "../../base/std/collections.ts"
+import { clientKeyOf, tenantOfSession } from "../../config/sessionIds.ts"
+import { tenantOfTopic } from "../../config/tenantNames.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
+import { KnownDevices } from "../clients/KnownDevices.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost } from "../server/pageResponse.ts"
+import { endSession } from "../sessions/endSession.ts"
 import { SessionSteps } from "../sessions/SessionSteps.ts"
 import type { Counts, Item } from "./items.ts"
 import { recordsOfTenants, tenantIn } from "./recordsOfTenants.ts"
-import type { Target } from "./Target.ts"
-import { KnownDevices } from "../clients/KnownDevices.ts"
 import type { Sweeping } from "./Sweeping.ts"
-import { endSession } from "../sessions/endSession.ts"
+import type { Target } from "./Target.ts"
 
-type Needs = Parts<"builtIn" | "features" | "clusteredNode" | "extensions" | "services" | "sessions" | "trafficWatch">
+type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "features" | "services" | "sessions" | "trafficWatch">
 
 const portion = 200
 /** Nodes of the tree of retained messages in one step (otp/inSlices.ts). */

@@ -1,8 +1,8 @@
 // A running sweep (Sweep.ts), as an extension sees it.
-import type { Item } from "./items.ts"
-import type { Target } from "./Target.ts"
 import { Effect } from "effect"
 import type { StoreFailure } from "../../store/Engine.ts"
+import type { Item } from "./items.ts"
+import type { Target } from "./Target.ts"
 
 export interface Sweeping {
   readonly target: Target

@@ -2,10 +2,10 @@
 // Invariant: the marker and the changes of named.ts are in one batch. The rest follows from the marker, on every node.
 import { Effect } from "effect"
 import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
-import type { TenantKey } from "../../config/tenantNames.ts"
 import { nameError } from "../../access/users/nameError.ts"
 import { until } from "../../base/otp/until.ts"
 import { increment } from "../../base/std/collections.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import type { Missing } from "../combining.ts"
 import { refuse } from "../errors.ts"

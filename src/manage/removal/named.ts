@@ -2,9 +2,10 @@
 // the credentials of a user. Only the node that gets the request changes them, in the batch of the marker. A node that
 // did so later could hit the records of a successor.
 import { Effect } from "effect"
+import { ownRules } from "../../access/rules/ownRules.ts"
 import type { Who } from "../../access/rules/Rule.ts"
-import { qualifiedUserName, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import { InputError } from "../../base/std/InputError.ts"
+import { qualifiedUserName, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { silenceKind } from "../health/Silence.ts"
 import { Author } from "../Principal.ts"
@@ -13,7 +14,6 @@ import { type Parts, selectInSlices } from "../server/NodeParts.ts"
 import { atMost } from "../server/pageResponse.ts"
 import type { Item } from "./items.ts"
 import { tenantIn } from "./recordsOfTenants.ts"
-import { ownRules } from "../../access/rules/ownRules.ts"
 
 export interface NamedChange {
   readonly item: Item

@@ -4,16 +4,16 @@
 import { Effect, Queue, type Scope } from "effect"
 import { keyOfTenant } from "../../access/tenants/Tenant.ts"
 import type { TenantChange } from "../../access/tenants/Tenants.ts"
+import { backoffMillis } from "../../base/std/backoff.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { backoffMillis } from "../../base/std/backoff.ts"
 import { storeTrouble } from "../../store/alerts.ts"
 import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<
-  "builtIn" | "features" | "clusteredNode" | "currentSettings" | "extensions" | "services" | "sessions" | "trafficWatch"
+  "builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "features" | "services" | "sessions" | "trafficWatch"
 >
 
 /** Asks a node how many removals it has not finished. */

@@ -2,13 +2,13 @@
 // the other nodes learn of the deletion in the usual way.
 // A request never deletes a message that arrived after the request.
 import { Effect } from "effect"
-import { sessionIdOf } from "../../config/sessionIds.ts"
-import { Message } from "../../mqtt/Message.ts"
-import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { publishAcknowledged, PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../../broker/publish/Source.ts"
 import type { RetainedReading } from "../../broker/retain/RetainedTree.ts"
+import { sessionIdOf } from "../../config/sessionIds.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
 import { ownScope, type Scope, scopeOf, wholeBroker } from "../Scope.ts"

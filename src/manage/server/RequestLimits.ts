@@ -1,10 +1,10 @@
 // What the requests to one node have used of the limits that they share. The API and the other parts of the site all
 // count here.
-import { Tally } from "../../metrics/ledger/Tally.ts"
 import { Semaphore } from "effect"
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
+import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
+import { Tally } from "../../metrics/ledger/Tally.ts"
 import { PrincipalPermissions } from "../messages/PrincipalPermissions.ts"
 import { PrincipalRates } from "../messages/PrincipalRates.ts"
 

@@ -1,11 +1,11 @@
 // Scatter-gather: asks several nodes and makes one response of theirs, in the form that the endpoint declares
 // (../combining.ts). The time limit of OtherNodes applies to every request. The response names each missing node.
 import { Buffer } from "node:buffer"
-import type { ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { errorMessage } from "../../base/std/errors.ts"
 import { unicodeEscape } from "../../base/std/text.ts"
+import type { ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { All, Combining, Merged, Missing, NodeResponse, RequestParts } from "../combining.ts"
 import { comparePositions, type PageHead, type Position, readCursor, withinLimit } from "../pages.ts"
 import { bytesResponse } from "./bytesResponse.ts"

@@ -1,11 +1,11 @@
 // Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
 import { Array as Arrays } from "effect"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { NodeParts } from "./NodeParts.ts"
-import type { NodeApi } from "./NodeApi.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { ApiDefinition } from "../Api.ts"
 import type { Feature } from "../feature/Feature.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
+import type { NodeApi } from "./NodeApi.ts"
+import type { NodeParts } from "./NodeParts.ts"
 
 /** Pauses before and after `load`, so the broker can read its sockets and respond. */
 export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {

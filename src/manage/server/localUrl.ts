@@ -1,7 +1,7 @@
 // Returns the URL at which browsers and programs on this machine reach the HTTP API, without a slash at its end.
-import type { Settings } from "../../config/Settings.ts"
-import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
 import { hostPort } from "../../base/platform/Tcp.ts"
+import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
+import type { Settings } from "../../config/Settings.ts"
 
 /** An open listener of the API. */
 export interface HttpAddress {

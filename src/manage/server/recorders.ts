@@ -1,12 +1,12 @@
 // The parts of the management API that have to watch the node from its start. All others wait for the first request.
 import { ClientEvents } from "../../metrics/ClientEvents.ts"
 import { ClientTroubles } from "../clients/ClientTroubles.ts"
+import { KnownDevices } from "../clients/KnownDevices.ts"
 import { processMetrics } from "../metrics/processMetrics.ts"
 import { Curves } from "../overview/Curves.ts"
 import { LoadRecorder } from "../overview/LoadRecorder.ts"
 import { readFigures } from "../overview/readFigures.ts"
 import type { Parts } from "./NodeParts.ts"
-import { KnownDevices } from "../clients/KnownDevices.ts"
 
 type Needs = Parts<
   | "alertKinds"

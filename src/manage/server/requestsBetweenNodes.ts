@@ -3,11 +3,11 @@
 // A response to another node concerns this node alone, so requests cannot loop.
 import { randomUUID } from "node:crypto"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
+import { admitsWithin, shareOf } from "../../broker/http/principalLimits.ts"
 import { type ApiRequests, maxForPeer, maxResponseBytes } from "../../cluster/requests/ApiRequests.ts"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
-import { admitsWithin, shareOf } from "../../broker/http/principalLimits.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import { type ApiHandler, inTenant, type Principal, roles } from "../Principal.ts"

@@ -4,10 +4,10 @@
 // A socket file that another process listens on is never removed.
 import { Data, Deferred, Effect, Exit, type Scope } from "effect"
 import * as path from "node:path"
-import type { Settings } from "../../config/Settings.ts"
-import { serveOnSocket } from "../../broker/http/serveOnSocket.ts"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { hasPrivateSockets, probeSocket, removeSocket } from "../../base/platform/unixSocket.ts"
+import { serveOnSocket } from "../../broker/http/serveOnSocket.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { type ApiHandler, ctlPrincipal } from "../Principal.ts"
 import type { Parts } from "./NodeParts.ts"

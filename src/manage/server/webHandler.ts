@@ -7,6 +7,7 @@ import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup }
 import { setImmediate as nextRound } from "node:timers/promises"
 import { Decimal } from "../../base/platform/json/Json.ts"
 import { writeJson } from "../../base/platform/json/writeJson.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { type ApiDefinition, RequestCheck, RoleCheck } from "../Api.ts"
 import { declarationOf, isOpenToTenants, rolesFor } from "../endpoint.ts"
 import { Invalid } from "../errors.ts"
@@ -20,13 +21,12 @@ import {
   refusalOfTenant,
   withoutPayloads
 } from "../Principal.ts"
+import type { Resource } from "../Resource.ts"
 import { resourcesOf } from "../resources.ts"
 import { audited, type Handler } from "./Handlers.ts"
+import type { NodeApi, UnknownFields } from "./NodeApi.ts"
 import { type NodeParts, showsPayloads } from "./NodeParts.ts"
 import { BodyError, readJsonBody } from "./readJsonBody.ts"
-import type { NodeApi, UnknownFields } from "./NodeApi.ts"
-import type { Resource } from "../Resource.ts"
-import { invariant } from "../../base/std/invariant.ts"
 
 /**
  * Building all groups at once would block the event loop. The returned function builds one layer in each round of the

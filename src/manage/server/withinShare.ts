@@ -1,7 +1,7 @@
 // Divides the limit of a kind of record between the operator and the tenants, so that none of them can use it up.
 import { Effect } from "effect"
-import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import { refuse, type Refused } from "../errors.ts"
 import { type Parts, runInSlices } from "./NodeParts.ts"
 import { atMost } from "./pageResponse.ts"

@@ -1,10 +1,10 @@
 // Finds the longest queues of sessions and shared groups, and those that removed bridges and message rules have left.
+import { counted } from "../../base/std/text.ts"
+import { abandonedQueue, jobStuck, longQueue } from "../../broker/session/alerts.ts"
+import type { Session } from "../../broker/session/Session.ts"
 import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
-import { abandonedQueue, jobStuck, longQueue } from "../../broker/session/alerts.ts"
-import type { Session } from "../../broker/session/Session.ts"
-import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import type { Parts } from "../server/NodeParts.ts"
 

@@ -1,9 +1,9 @@
 // Lists, shows and ends sessions. It reads plain values. A change runs in the turn of the session.
 import { Effect } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import type { Session } from "../../broker/session/Session.ts"
+import { shownId } from "../../config/sessionIds.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"

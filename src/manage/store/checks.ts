@@ -1,9 +1,9 @@
 // Finds the alerts about the store and its disk.
 import { Effect } from "effect"
 import { statfs } from "node:fs/promises"
-import { thisNode } from "../../metrics/Alerts.ts"
-import { abandonedSessions } from "../../broker/session/alerts.ts"
 import { bytesText, counted } from "../../base/std/text.ts"
+import { abandonedSessions } from "../../broker/session/alerts.ts"
+import { thisNode } from "../../metrics/Alerts.ts"
 import {
   diskNearlyFull,
   storeDamaged,

@@ -1,7 +1,7 @@
 // `emqttd ctl store`.
 import { Command } from "effect/cli"
-import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
+import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { askAndPrint, inHelp } from "../ctl/subcommand.ts"
 import type { StoreStatus } from "./api.ts"
 

@@ -1,13 +1,13 @@
 // The steps that the subcommands of `emqttd store` share. They work on the files, without a broker.
 import { Clock, Effect } from "effect"
+import { prepareDataDirectory } from "../../base/terminal/dataDirectory.ts"
+import { ExitCode, exitWith, failIfInterrupted, orExit } from "../../base/terminal/Exit.ts"
+import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import type { ImportRefused } from "../../store/transfer/importStores.ts"
 import { keepsNothing } from "../../store/workers/workerStores.ts"
-import { ExitCode, exitWith, failIfInterrupted, orExit } from "../../base/terminal/Exit.ts"
-import { prepareDataDirectory } from "../../base/terminal/dataDirectory.ts"
-import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 
 export const runJob = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) => failIfInterrupted(orExit(work))
 

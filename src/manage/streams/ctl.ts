@@ -3,7 +3,6 @@
 import { Console, Effect, Stream } from "effect"
 import { Command, Flag } from "effect/cli"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
-import { lossText } from "../../broker/stream/reading/LogSource.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../base/terminal/Exit.ts"
 import {
   choiceFlag,
@@ -15,6 +14,7 @@ import {
   textFlag
 } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../base/terminal/render.ts"
+import { lossText } from "../../broker/stream/reading/LogSource.ts"
 import type { Missing } from "../combining.ts"
 import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"

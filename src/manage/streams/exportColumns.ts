@@ -1,11 +1,11 @@
 // Exports chosen fields of chosen topics as a table: one row for each message that has one of them.
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
-import { validateTopicName } from "../../mqtt/Topic.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { writeJson } from "../../base/platform/json/writeJson.ts"
 import { tryOr } from "../../base/std/errors.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
+import { validateTopicName } from "../../mqtt/Topic.ts"
 import { Invalid } from "../errors.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import type { ExportQuery } from "./api.ts"

@@ -3,11 +3,11 @@
 // After any other gap the response has all readable messages, but breaks off at its end, and the log says why.
 import { Effect, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { withoutInnerFormulas } from "../../base/platform/spreadsheetText.ts"
 import { lossText } from "../../broker/stream/reading/LogSource.ts"
 import type { CursorPage } from "../../broker/stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
+import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { downloadHeaders } from "../server/jointResponse.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"

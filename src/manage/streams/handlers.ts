@@ -2,8 +2,8 @@
 // Long responses are written here, because the schemas of the API would encode them at once and hold the event loop.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { shownStream } from "../../broker/stream/tenantStreamNames.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { CurrentPrincipal } from "../Principal.ts"

@@ -1,10 +1,10 @@
 // Describes the part of each stream that this node keeps, for the API and for the metrics.
-import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import type { Stream } from "../../broker/stream/Stream.ts"
 import type { Streams } from "../../broker/stream/Streams.ts"
 import { shownStream } from "../../broker/stream/tenantStreamNames.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { ListedStream, StreamPart } from "./api.ts"
 
 export const contentOf = ({ bytes, logs, readers }: Stream): Omit<StreamPart, "node"> => {

@@ -1,9 +1,9 @@
 // Makes the metrics of the streams. A node without streams has none of them. Each node counts the messages that it
 // keeps and its own readers, so the sum over all nodes is right.
-import { counter, type Family, gauge } from "../../metrics/Family.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import type { Stream, StreamTotals } from "../../broker/stream/Stream.ts"
 import type { Streams } from "../../broker/stream/Streams.ts"
+import { counter, type Family, gauge } from "../../metrics/Family.ts"
 import { contentOf } from "./listStreams.ts"
 
 export const streamFamilies = (all: Streams): ReadonlyArray<Family> => {

@@ -1,11 +1,11 @@
 // Downsamples a field of one topic over a range, for a chart. The work runs in slices, and only one batch of messages
 // is in memory, however long the range is.
 import { Effect } from "effect"
-import { validateTopicName } from "../../mqtt/Topic.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { Position } from "../../broker/stream/reading/Position.ts"
 import type { StreamLoss } from "../../broker/stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
+import { validateTopicName } from "../../mqtt/Topic.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"

@@ -1,8 +1,8 @@
 // Sessions need the streams, so the core makes them. They take settings as the first extension.
-import { addHooks, type Extension } from "../feature/Extension.ts"
 import { Effect, Layer } from "effect"
-import { streamFamilies } from "./metrics.ts"
+import { addHooks, type Extension } from "../feature/Extension.ts"
 import { parts } from "../feature/parts.ts"
+import { streamFamilies } from "./metrics.ts"
 
 const layer = Layer.effectDiscard(
   Effect.flatMap(parts("services"), ({ services: { streams } }) =>

@@ -1,7 +1,7 @@
 // Writes the messages of a stream as text, in steps that hold up no client. Pages and exports use it.
-import { shownId } from "../../config/sessionIds.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import type { StreamMessage } from "../../broker/stream/reading/StreamMessage.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import { payloadFields, propertyFields } from "../messages/messageFields.ts"
 import type { KeptMessage } from "./api.ts"
 

@@ -1,10 +1,10 @@
 // Lists subscriptions and the queues of shared groups, and subscribes and unsubscribes clients. A change runs in the turn
 // of the session.
 import { Effect } from "effect"
-import { reasonName } from "../../mqtt/ReasonCode.ts"
 import type { Subscription } from "../../broker/router/Subscription.ts"
 import { AdministratorRequest, type ConnectionEvent } from "../../broker/session/ClientConnection.ts"
 import type { Session } from "../../broker/session/Session.ts"
+import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { subscriptionRow } from "../clients/handlers.ts"
 import { NotFound, refuse, type Refused } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"

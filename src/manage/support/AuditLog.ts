@@ -2,11 +2,11 @@
 // The store is read at the first use, so the log costs nothing at the start.
 import { Effect, Option, Record, Schema } from "effect"
 import { randomBytes } from "node:crypto"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { increment } from "../../base/std/collections.ts"
 import { tenantNameOf } from "../../config/tenantNames.ts"
 import { fieldsAsTexts, type LogFields, withShownId } from "../../metrics/EventLog.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
-import { readRoundedJson } from "../../base/platform/json/readJson.ts"
-import { increment } from "../../base/std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { CurrentPrincipal } from "../Principal.ts"

@@ -6,8 +6,8 @@ import { logLevels } from "../../config/sections/log.ts"
 import { type All, alone, everyone, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
-import { lastOfEachKind } from "./LogTail.ts"
 import { AuditEntry, maxAuditEntries } from "./AuditEntry.ts"
+import { lastOfEachKind } from "./LogTail.ts"
 
 export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels) })
 

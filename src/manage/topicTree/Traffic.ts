@@ -1,9 +1,9 @@
 // Counts published messages by topic and by publisher, and keeps the last value of each topic. `count` runs for every
 // message while somebody asks for these figures (TrafficWatch.ts).
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
-import type { Message } from "../../mqtt/Message.ts"
 import type { MessageCounter } from "../../broker/publish/MessageHooks.ts"
 import { longestName, maxLevels, shortValueBytes } from "../../broker/stream/KeptTopics.ts"
+import type { Message } from "../../mqtt/Message.ts"
 
 const windowMillis = 5_000
 

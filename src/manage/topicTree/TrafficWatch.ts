@@ -1,9 +1,9 @@
 // Lets Traffic count messages only while somebody asks for the topic tree or the rates of clients.
 // Counting stops two minutes after the last request. A message then costs only one comparison. After an hour the memory
 // is free.
-import { tenantOfTopic } from "../../config/tenantNames.ts"
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
+import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import { tenantOfTopic } from "../../config/tenantNames.ts"
 import { type Meter, Traffic } from "./Traffic.ts"
 
 /** This is long enough to go to a terminal, publish something and come back. */

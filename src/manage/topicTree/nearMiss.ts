@@ -1,9 +1,9 @@
 // Finds the filter that a client probably meant by one that matches no known topic. Pure.
 // Invariant: one search costs at most `maxSteps`, however many topics there are.
-import { nearest } from "../../config/suggest.ts"
-import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { longestName, maxLevels } from "../../broker/stream/KeptTopics.ts"
+import { nearest } from "../../config/suggest.ts"
+import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { NearMiss } from "./api.ts"
 
 export interface KnownTopics<Entry> {

@@ -1,13 +1,13 @@
 // Lists topic filters and their subscribers. It reads the subscriptions of the sessions, because these can be read in
 // slices while they change. The table of the router cannot.
 import { Effect } from "effect"
-import { isOfClient, shownId } from "../../config/sessionIds.ts"
-import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { Matches } from "../../broker/router/Matches.ts"
 import type { Route } from "../../broker/router/Route.ts"
 import type { Subscription } from "../../broker/router/Subscription.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
+import { isOfClient, shownId } from "../../config/sessionIds.ts"
+import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import { Invalid } from "../errors.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import type { Handlers } from "../server/Handlers.ts"

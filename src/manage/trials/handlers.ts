@@ -1,9 +1,9 @@
 // Tries the token of a client.
 import { Effect } from "effect"
 import { type Handlers, logChange } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { TokenDraft, TrialsApi } from "./api.ts"
 import { bounded, settingsOf } from "./dryRun.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<"api" | "auditLog" | "builtIn" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
 

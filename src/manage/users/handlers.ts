@@ -5,9 +5,9 @@ import { makeUser, type NewPassword, userError } from "../../access/users/makeUs
 import { nameError } from "../../access/users/nameError.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import { isRestricted, isStoredLogin, type User } from "../../access/users/User.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
-import { InputError } from "../../base/std/InputError.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, noTenant, refuse, Refused } from "../errors.ts"
@@ -23,10 +23,10 @@ import {
   logChange,
   requireWritable
 } from "../server/Handlers.ts"
-import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
-import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
-import { limitToOwnTopics } from "./limitToOwnTopics.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
+import { limitToOwnTopics } from "./limitToOwnTopics.ts"
+import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 
 type Needs = Parts<
   "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "requestLimits" | "services"

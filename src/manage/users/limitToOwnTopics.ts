@@ -1,9 +1,9 @@
 // Limits users to some topics, such as those below their name, with ordinary access rules that concern nobody else.
 // These outlast a user, because its clients may still be connected, and its wills may still be published.
 import type { KeptRule, RuleTable } from "../../access/rules/RuleDatabase.ts"
+import { InputError } from "../../base/std/InputError.ts"
 import { shortUserName, type TenantKey } from "../../config/tenantNames.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
-import { InputError } from "../../base/std/InputError.ts"
 import { obstacleToRule } from "../accessRules/handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 

@@ -2,12 +2,12 @@
 import type { Logins } from "../../access/accounts/Logins.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
-import type { Settings } from "../../config/Settings.ts"
 import type { HttpRemote } from "../../broker/http/HttpServer.ts"
-import type { ApiHandler, Principal } from "../Principal.ts"
-import type { NodeParts } from "../server/NodeParts.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import type { ApiHandler, Principal } from "../Principal.ts"
+import type { NodeParts } from "../server/NodeParts.ts"
 
 export interface SiteRequest {
   readonly request: Request

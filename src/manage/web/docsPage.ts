@@ -1,11 +1,11 @@
 // Responds to /openapi.json and /docs: the description of the management API for programs and for people. Both need no
 // credentials, because they are the same for every broker of this version.
+import type { NodeApi } from "../server/NodeApi.ts"
 import { Html, html, htmlPage } from "./htmlPage.ts"
 import { type ApiDocument, type JsonSchema, openApi, type Operation } from "./openApi.ts"
 import { isKnownHost, type PageRules } from "./pageGuard.ts"
 import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest } from "./SiteRequest.ts"
-import type { NodeApi } from "../server/NodeApi.ts"
 
 /** `rules` returns the settings in force. */
 export const docsPart = (api: NodeApi, rules: () => PageRules): SitePart => {

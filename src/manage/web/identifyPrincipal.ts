@@ -4,6 +4,7 @@
 // No response says whether the name or the secret was wrong.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
+import type { CheckAccessToken } from "../../access/accounts/LoginProvider.ts"
 import { principalNameOf } from "../../access/accounts/Logins.ts"
 import {
   type Authentication,
@@ -11,7 +12,6 @@ import {
   chainFor,
   credentialsKey
 } from "../../access/authentication/Authentication.ts"
-import { withToken } from "../../access/rules/clientClaims.ts"
 import {
   type Allow,
   checkedUserName,
@@ -20,27 +20,27 @@ import {
 } from "../../access/authentication/Authenticator.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
 import type { ApiKey } from "../../access/keys/ApiKey.ts"
+import { withToken } from "../../access/rules/clientClaims.ts"
 import { nobodyKnown, type RuleFile, type Subject } from "../../access/rules/Rule.ts"
 import { isMisplaced } from "../../access/tenants/isMisplaced.ts"
 import type { Tenants } from "../../access/tenants/Tenants.ts"
-import type { Settings } from "../../config/Settings.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { ClientHooks } from "../../broker/connection/ConnectionServices.ts"
 import type { HttpRemote } from "../../broker/http/HttpServer.ts"
 import { proxyPrincipalName } from "../../broker/http/proxyLogin.ts"
-import { inTenant, type Principal, refusalOfTenant } from "../Principal.ts"
+import { mountpointFor } from "../../broker/session/mountpoint.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { callerIsTold, setupProblem } from "../../metrics/generalAlerts.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { mountpointFor } from "../../broker/session/mountpoint.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
-import type { CheckAccessToken } from "../../access/accounts/LoginProvider.ts"
+import { inTenant, type Principal, refusalOfTenant } from "../Principal.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { basicCredentials, bearerToken, type KnownPrincipals, type KnownPrincipalsParts } from "./KnownPrincipals.ts"
 import { loginsOf, refuseCookie } from "./loginCookie.ts"
 import { isLoginToken } from "./LoginTokens.ts"
 import { refuseAmbientLogin } from "./pageGuard.ts"
 import { errorResponse } from "./responses.ts"
-import type { Parts } from "../server/NodeParts.ts"
 
 export interface IdentifyParts extends KnownPrincipalsParts {
   readonly known: KnownPrincipals

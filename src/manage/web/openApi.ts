@@ -1,9 +1,9 @@
 // Makes the OpenAPI document of the management API from its one definition in manage/Api.ts. /openapi.json sends it,
 // and docsPage.ts shows it to people.
 // Nothing in the document is secret or belongs to this node, because it needs no credentials.
-import packageJson from "../../../package.json" with { type: "json" }
 import { Context, Option, Record, SchemaAST } from "effect"
 import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"
+import packageJson from "../../../package.json" with { type: "json" }
 import type { ApiDefinition } from "../Api.ts"
 import { declarationOf, rolesFor } from "../endpoint.ts"
 import type { PrincipalRole } from "../Principal.ts"

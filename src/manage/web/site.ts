@@ -4,13 +4,14 @@
 // the metrics if `http.open_metrics` allows it. Health checks do not come here.
 import type { HttpHandler } from "../../broker/http/HttpServer.ts"
 import { upgradeOf } from "../../broker/http/Upgrade.ts"
+import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { type ApiHandler, closedToTenants, type Principal } from "../Principal.ts"
 import { allNodes } from "../server/allNodes.ts"
 import { showsPayloads } from "../server/NodeParts.ts"
-import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
 import { type IdentifyParts, identifyPrincipal } from "./identifyPrincipal.ts"
+import { loadedOnRequest, type SiteHost } from "./LazySitePart.ts"
 import { tokenHeader } from "./loginCookie.ts"
 import { manualPart } from "./manual/manualPart.ts"
 import { metricsPart, nodeMetrics } from "./metrics/metricsPart.ts"
@@ -20,7 +21,6 @@ import { reportRefusedPage } from "./reportRefusedPage.ts"
 import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
 import { whileAllowed } from "./whileAllowed.ts"
-import { loadedOnRequest, type SiteHost } from "./LazySitePart.ts"
 
 export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api">): HttpHandler => {
   const { clientHooks } = parts.node.services

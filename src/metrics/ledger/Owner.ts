@@ -1,8 +1,8 @@
 // Decides who is charged for what a client makes the broker hold.
 // A client cannot choose its owner. Client ids and unverified user names do not count.
+import { networkKey } from "../../base/platform/addresses.ts"
 import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import type { Message, Origin } from "../../mqtt/Message.ts"
-import { networkKey } from "../../base/platform/addresses.ts"
 
 /** The store and other nodes have the same text. The log and the API have `shownOwner`. */
 export type Owner = `${"user" | "key" | "address" | "listener"} ${string}` | TenantOwner | typeof noOwner

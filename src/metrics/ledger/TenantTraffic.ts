@@ -1,9 +1,9 @@
 // Counts the traffic of each tenant, until features/tenants/usage/UsageRecorder.ts takes it. Plain state.
 // Invariant: only a tenant with traffic since the last `take` has an entry.
-import type { TenantKey } from "../../config/tenantNames.ts"
-import type { Family } from "../Family.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
+import type { Family } from "../Family.ts"
 
 export const noTraffic = () => ({
   messages_in: 0,

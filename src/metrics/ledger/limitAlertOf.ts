@@ -1,9 +1,9 @@
 // Chooses the alert for a client that has reached its own limit. An anonymous client on the internet could be anybody,
 // so it must not page the operator. The quota of a tenant has its own alert, whose subject is the log's field `owner`.
+import { isPrivate } from "../../base/platform/addresses.ts"
 import type { AlertKind } from "../AlertKind.ts"
 import type { Alerts } from "../Alerts.ts"
 import { clientLimit, harmlessLimit, tenantQuota } from "../generalAlerts.ts"
-import { isPrivate } from "../../base/platform/addresses.ts"
 import { isTenant, type Owner, shownOwner } from "./Owner.ts"
 
 /** The names of `Ledger.nameOf`. */

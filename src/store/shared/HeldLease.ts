@@ -2,8 +2,8 @@
 // other members. The broker finds it with `leaseOf`. The watch gets a roster only with a renewal. So a node without its
 // own lease sees no other lease as lost.
 import { Deferred, Effect } from "effect"
-import type { LogSink } from "../../metrics/EventLog.ts"
 import { Signal } from "../../base/std/hooks.ts"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
 import { allowedSilence, leaseMillis, LeaseWatch, renewMillis } from "./LeaseWatch.ts"
 import { Stage } from "./OwnerTable.ts"

@@ -2,8 +2,8 @@
 // rows.
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
-import type { LogSink } from "../../metrics/EventLog.ts"
 import { newDatabase } from "../../base/platform/sqlite.ts"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder } from "../log/LossRecorder.ts"
 import { runNow } from "../log/Tables.ts"

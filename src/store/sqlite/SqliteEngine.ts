@@ -4,11 +4,11 @@
 import { Effect, Latch } from "effect"
 import { statfsSync } from "node:fs"
 import * as path from "node:path"
-import type { LogSink } from "../../metrics/EventLog.ts"
 import { missingSqlite } from "../../base/platform/sqlite.ts"
 import { type LeanThread, threads } from "../../base/platform/threads.ts"
 import { errorMessage, tryOr } from "../../base/std/errors.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import {
   type Changes,
   type Engine,

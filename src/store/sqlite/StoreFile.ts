@@ -3,8 +3,8 @@
 // it is open, no other process can open the same file for writing. The lock file beside it ensures that.
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
-import type { LogSink } from "../../metrics/EventLog.ts"
 import { checkDataFile, createDataFile } from "../../base/platform/dataFiles.ts"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import type { StoredHighest } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadResult } from "../log/LogStore.ts"

@@ -3,10 +3,10 @@
 // Invariant: after a crash at any point, the next start finds the damaged database or the complete new one.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import type { LogSink } from "../../metrics/EventLog.ts"
 import { createFreshDataFile, syncFolder } from "../../base/platform/dataFiles.ts"
 import { newDatabase } from "../../base/platform/sqlite.ts"
 import { errorCode, errorMessage } from "../../base/std/errors.ts"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import type { Loss } from "../Loss.ts"
 import { StoreError, storeError } from "./failures.ts"
 import { formatOf } from "./layout.ts"

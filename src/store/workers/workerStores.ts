@@ -2,9 +2,9 @@
 // node may have run with another number of workers. The store of a node without workers is that of worker 1.
 import { Effect, type Scope } from "effect"
 import * as fs from "node:fs"
-import type { Settings } from "../../config/Settings.ts"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { errorCode, errorMessage } from "../../base/std/errors.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { type OpenReader, type StoreFailure, storeFailure, type StoreReader } from "../Engine.ts"
 import { mayHaveData } from "../transfer/emptyStore.ts"
 import { possibleStores, type WorkerStore } from "./WorkerStore.ts"

@@ -1,10 +1,10 @@
 // Limits the CPU time and the memory of password checks. All authenticators and the logins of operators share one
 // admission queue. Cheap hashes are checked at once, and never wait.
 import { Effect } from "effect"
+import { type AdmissionLimits, AdmissionQueue, type Applicant, type Busy } from "../../../base/otp/AdmissionQueue.ts"
 import type { AuthenticationSettings } from "../../../config/Settings.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { type AdmissionLimits, AdmissionQueue, type Applicant, type Busy } from "../../../base/otp/AdmissionQueue.ts"
 import { whenAdmitted } from "../../whenAdmitted.ts"
 import type { AuthenticatorFailure, AuthResult, Deny } from "../Authenticator.ts"
 import { type HashCapacity, weightOf } from "./hashCapacity.ts"

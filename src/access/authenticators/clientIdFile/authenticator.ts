@@ -2,14 +2,14 @@
 // id may connect only from its own addresses. It allows no other client id and no other address. It checks no user
 // name, so the client's user name does not count.
 import { Effect } from "effect"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
+import type { AuthClientIdFileSettings } from "../../../config/sections/authenticators/clientIdFile.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { allow, type Authenticator, deny, unknownClientId } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
 import { AddressRange } from "../../rules/AddressRange.ts"
 import { type FileError, type LineParser } from "../passwordFileParser.ts"
 import { readLineFile } from "../readLineFile.ts"
-import type { AuthClientIdFileSettings } from "../../../config/sections/authenticators/clientIdFile.ts"
 
 interface ParsedClientIds {
   /** An empty list means any address. */

@@ -1,9 +1,9 @@
 // The authenticator "dynamic_security": the clients in the file of Mosquitto's plugin of that name. Only a client with
 // the right password learns that its user is disabled or bound to another client id.
 import { Effect } from "effect"
+import { inTimeSlices } from "../../../base/otp/inSlices.ts"
 import { setupProblem } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { inTimeSlices } from "../../../base/otp/inSlices.ts"
 import { type Authenticator, type AuthResult, deny } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
 import type { PasswordChecks } from "../../authentication/passwords/PasswordChecks.ts"

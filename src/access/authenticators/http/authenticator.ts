@@ -3,8 +3,8 @@
 // password goes to the service and nowhere else.
 import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { InputError } from "../../../base/std/InputError.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import {
   type Authenticator,
   type AuthenticatorFailure,

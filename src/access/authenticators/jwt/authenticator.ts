@@ -2,10 +2,11 @@
 // give the names, the superuser flag, access rules and the end of the connection. Before a token is verified, only its
 // issuer is used, to choose the keys.
 import { Effect, Predicate } from "effect"
+import { InputError } from "../../../base/std/InputError.ts"
+import type { AuthJwtSettings } from "../../../config/sections/authenticators/jwt.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { InputError } from "../../../base/std/InputError.ts"
 import { idTokensUsed, tokenClaimMissing } from "../../alerts.ts"
 import {
   type AdmittedClient,
@@ -26,7 +27,6 @@ import { claimAt, type Claims } from "../../tokens/claims.ts"
 import type { KeysHost } from "../../tokens/RemoteKeys.ts"
 import { quoted, readToken, type TokenRefusal, tokenRefusal, whyNoToken } from "../../tokens/Token.ts"
 import { mismatch, type Verification, type VerifiedToken } from "../../tokens/TokenVerifier.ts"
-import type { AuthJwtSettings } from "../../../config/sections/authenticators/jwt.ts"
 import { type Issuer, makeIssuers } from "./makeIssuers.ts"
 
 export interface JwtOptions extends Pick<AuthJwtSettings, "from" | "maxTokenLength"> {

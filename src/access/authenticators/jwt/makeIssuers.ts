@@ -3,6 +3,11 @@
 import { Clock, Effect, Redacted } from "effect"
 import { dialLimitsOf } from "../../../config/guard/dialLimitsOf.ts"
 import { readSecret, spaceAround } from "../../../config/Secret.ts"
+import {
+  type AuthJwtSettings,
+  type IssuerSettings,
+  jwtAlgorithms
+} from "../../../config/sections/authenticators/jwt.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { isTenantName } from "../../../config/tenantNames.ts"
 import type { Made } from "../../backends/Backend.ts"
@@ -11,11 +16,6 @@ import { keySetOfPem, parseKeySet, secretKey, type SigningKey } from "../../toke
 import { type KeyAddress, type KeysHost, RemoteKeys } from "../../tokens/RemoteKeys.ts"
 import { quoted } from "../../tokens/Token.ts"
 import { TokenVerifier, type VerifierOptions } from "../../tokens/TokenVerifier.ts"
-import {
-  type AuthJwtSettings,
-  type IssuerSettings,
-  jwtAlgorithms
-} from "../../../config/sections/authenticators/jwt.ts"
 
 export interface Issuer {
   /** "auth_jwt" or "jwt_issuers.NAME". */

@@ -3,6 +3,7 @@
 // escaped, so it is a value in a DN or filter, never a part of its syntax. If a search finds two entries, the client is
 // refused. The broker uses the directory's spelling of the user name.
 import { Effect } from "effect"
+import type { AuthLdapSettings } from "../../../config/sections/authenticators/ldap.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import {
   type Allow,
@@ -21,7 +22,6 @@ import { cutTemplate, fill, type Names, type Template, valueOf } from "../../bac
 import { readReachSettings } from "../../backends/transport.ts"
 import { withTenant } from "../../tenants/namedTenant.ts"
 import { denyWhenBusy, namesOf } from "../databaseAuthenticator.ts"
-import type { AuthLdapSettings } from "../../../config/sections/authenticators/ldap.ts"
 import type { LdapConnection, LdapEntry } from "./openLdap.ts"
 
 const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, reason)

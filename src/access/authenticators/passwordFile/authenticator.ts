@@ -1,8 +1,8 @@
 // The authenticator "password_file": users and password hashes of a file. Checking an unknown user takes as long as
 // checking a wrong password. The client gets the same response to both.
 import { Effect } from "effect"
-import { setupProblem } from "../../../metrics/generalAlerts.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
+import { setupProblem } from "../../../metrics/generalAlerts.ts"
 import {
   type Authenticator,
   noPassword,

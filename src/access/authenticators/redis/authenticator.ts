@@ -3,6 +3,7 @@
 // from the settings, and a client's names are only ever part of an argument.
 import { Effect } from "effect"
 import { InputError } from "../../../base/std/InputError.ts"
+import type { AuthRedisSettings } from "../../../config/sections/authenticators/redis.ts"
 import {
   type Backend,
   type BackendFailure,
@@ -25,7 +26,6 @@ import {
 import { type AclRow, rowsOfHash } from "../../backends/rulesOfRows.ts"
 import { readReachSettings } from "../../backends/transport.ts"
 import { fromDatabase } from "../databaseAuthenticator.ts"
-import type { AuthRedisSettings } from "../../../config/sections/authenticators/redis.ts"
 
 interface CommandTemplate {
   readonly words: ReadonlyArray<Template>

@@ -2,10 +2,10 @@
 // leasedStores.ts and gossipedStores.ts say when a store is due, and how to get it.
 // Invariant: a store is removed only after its recovery broker has left the cluster and holds nothing.
 import { Effect, type Scope } from "effect"
+import { until } from "../../../base/otp/until.ts"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { goodNews } from "../../../metrics/generalAlerts.ts"
-import { until } from "../../../base/otp/until.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import type { Broker } from "../../Broker.ts"
 import { type AdoptedStore, checkMillis, runRecoveryBroker } from "./runRecoveryBroker.ts"

@@ -3,12 +3,12 @@
 // Invariant: a process whose store was adopted gets no link any more, because the sessions in its memory are outdated.
 import { Effect, Schedule } from "effect"
 import { randomUUID } from "node:crypto"
+import { until } from "../../../base/otp/until.ts"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import type { NodeDetails } from "../../../cluster/Introductions.ts"
 import { schemaOf, withSchema } from "../../../config/storeUrl.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { logSink } from "../../../metrics/logSink.ts"
-import { until } from "../../../base/otp/until.ts"
 import type { Engine } from "../../../store/Engine.ts"
 import {
   type MemberStore,

@@ -3,10 +3,10 @@
 // Gossip only proposes an adoption, because in a split brain each side counts the other as dead. Only a lost lease
 // permits it.
 import { Effect } from "effect"
+import { until } from "../../../base/otp/until.ts"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import { type ClusteredNode, isInMinority } from "../../../manage/cluster/ClusteredNode.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { until } from "../../../base/otp/until.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
 import { openMemberStore } from "../../../store/shared/openMemberStore.ts"
 import type { MemberRow } from "../../../store/shared/SharedDatabase.ts"

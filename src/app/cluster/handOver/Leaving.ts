@@ -1,6 +1,8 @@
 // Takes a node out of its cluster. `ctl cluster leave`, a recovery broker and a former worker all go this way.
 // Invariant: without `force`, a node leaves only in a turn in which it holds nothing. Otherwise it stays a member.
 import { Effect, Record } from "effect"
+import { until } from "../../../base/otp/until.ts"
+import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import { inClusterTurn } from "../../../cluster/sessions/inClusterTurn.ts"
 import {
   type HeldState,
@@ -8,15 +10,13 @@ import {
   leavingReason,
   type RestoredNode
 } from "../../../manage/cluster/ClusteredNode.ts"
+import type { Extensions } from "../../../manage/feature/Extensions.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { callerIsTold, nothingIsLost } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { until } from "../../../base/otp/until.ts"
-import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import type { HandOver, HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
 import { auditHandOver } from "./auditHandOver.ts"
-import type { Extensions } from "../../../manage/feature/Extensions.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const maxRounds = 10

@@ -4,10 +4,10 @@ import { Effect } from "effect"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import { giveToFirst } from "../../../manage/cluster/giveToFirst.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { KeyedEntries } from "../../../manage/support/AuditLog.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
-import { giveToFirst } from "../../../manage/cluster/giveToFirst.ts"
 
 /** The response comes when the entries are on disk. */
 const auditEntries = requestKind<KeyedEntries, boolean>("audit entries")

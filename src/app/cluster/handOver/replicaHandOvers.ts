@@ -1,20 +1,20 @@
 // The hand-overs of the kinds of state that all nodes share. Replication moves them, so a hand-over only verifies that
 // one receiver has committed each entry.
 import { Effect } from "effect"
+import { untilNone } from "../../../base/otp/until.ts"
+import { sumOf } from "../../../base/std/collections.ts"
+import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import type { Peer } from "../../../cluster/Bus.ts"
 import type { Replica } from "../../../cluster/replicas/Replica.ts"
 import { bucketCount, type Timestamp, winsOver } from "../../../cluster/replicas/Timestamps.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { revisionKindName } from "../../../manage/config/stored/Revisions.ts"
-import { untilNone } from "../../../base/otp/until.ts"
-import type { SessionServices } from "../../../broker/session/SessionServices.ts"
-import { sumOf } from "../../../base/std/collections.ts"
+import type { RecordKind } from "../../../store/RecordKind.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
-import type { StartedBroker } from "./Leaving.ts"
 import { recordKinds } from "../../recordKinds.ts"
-import type { RecordKind } from "../../../store/RecordKind.ts"
+import type { StartedBroker } from "./Leaving.ts"
 
 type AnyReplica = Pick<Replica<unknown>, "requestTimestamps" | "timestampListeners" | "timestamps">
 type Entry = readonly [key: string, timestamp: Timestamp & { readonly deleted: boolean }]

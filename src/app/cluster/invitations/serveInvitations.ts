@@ -1,6 +1,9 @@
 // The side of a running member: it gives the secret to nodes that have a token, and keeps its peers on disk. With
 // workers, the first one does this.
 import { Effect, Equal, Schema } from "effect"
+import { hostPort } from "../../../base/platform/Tcp.ts"
+import { ascending } from "../../../base/std/collections.ts"
+import { errorMessage } from "../../../base/std/errors.ts"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import { Invitations } from "../../../cluster/invitations/Invitations.ts"
 import { JoinRequest, JoinResponse, newInvitationHint } from "../../../cluster/invitations/joining.ts"
@@ -11,9 +14,6 @@ import { nodeAddressOf } from "../../../config/sections/cluster.ts"
 import { nodeOfWorker, otherWorkers } from "../../../config/workerSettings.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { callerIsTold } from "../../../metrics/generalAlerts.ts"
-import { hostPort } from "../../../base/platform/Tcp.ts"
-import { ascending } from "../../../base/std/collections.ts"
-import { errorMessage } from "../../../base/std/errors.ts"
 import type { Broker } from "../../Broker.ts"
 
 /** One peer that responds is enough for a start. */

@@ -14,11 +14,11 @@ import { type Allow, checkedUserName, type Credentials } from "../../../access/a
 import { parseClaims, withToken } from "../../../access/rules/clientClaims.ts"
 import type { Subject } from "../../../access/rules/Rule.ts"
 import { isNamedByAuthenticator } from "../../../access/tenants/TenantGate.ts"
+import { TokenBucket } from "../../../base/std/TokenBucket.ts"
 import { shortUserName, tenantNameOf } from "../../../config/tenantNames.ts"
 import { encodeAuth } from "../../../mqtt/encodeControl.ts"
 import type { Auth } from "../../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
-import { TokenBucket } from "../../../base/std/TokenBucket.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { validateAuth } from "./EnhancedAuth.ts"
 

@@ -8,16 +8,16 @@ import { checkedUserName } from "../../../access/authentication/Authenticator.ts
 import { distrustOf } from "../../../access/certificates/distrustOf.ts"
 import type { Subject } from "../../../access/rules/Rule.ts"
 import { isMisplaced, misplaced } from "../../../access/tenants/isMisplaced.ts"
+import { revoked } from "../../../base/platform/ClientTrust.ts"
 import { isReservedClientId, sessionIdOf } from "../../../config/sessionIds.ts"
 import { ownBridgeAdvice } from "../../../config/settingsWarnings.ts"
+import { TopicTemplate } from "../../../config/TopicTemplate.ts"
 import { markName } from "../../../mqtt/bridgeMark.ts"
 import { controlCharacter, hasControl, haveControl } from "../../../mqtt/controlCharacters.ts"
 import { PacketType } from "../../../mqtt/Packet.ts"
 import { ProtocolError } from "../../../mqtt/ProtocolError.ts"
-import { TopicTemplate } from "../../../config/TopicTemplate.ts"
 import { type MqttRefusal, ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../../mqtt/Topic.ts"
-import { revoked } from "../../../base/platform/ClientTrust.ts"
 import type { ClientConnection } from "../../session/ClientConnection.ts"
 import {
   fitsMount,

@@ -5,9 +5,9 @@
 // batch is committed, unless the subscribers have acknowledged its message.
 import type { Recorded } from "../../../mqtt/Message.ts"
 import { PacketType } from "../../../mqtt/Packet.ts"
-import type { Forward } from "../../router/RemoteRoutes.ts"
 import type { Deferral } from "../../../store/Deferrals.ts"
 import type { Journal, Waiter } from "../../../store/Journal.ts"
+import type { Forward } from "../../router/RemoteRoutes.ts"
 
 /** PUBACK, PUBREC or PUBCOMP. */
 export type AckType = 4 | 5 | 7

@@ -1,10 +1,10 @@
 // Rate limits for publishers, with token buckets: those of one client, and the quota of one owner.
+import type { Timed, Timer, TimerWheel } from "../../../base/otp/TimerWheel.ts"
+import { TokenBucket } from "../../../base/std/TokenBucket.ts"
 import type { LimitsSettings } from "../../../config/Settings.ts"
 import { limitAlertOf } from "../../../metrics/ledger/limitAlertOf.ts"
 import { type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
-import type { Timed, Timer, TimerWheel } from "../../../base/otp/TimerWheel.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
-import { TokenBucket } from "../../../base/std/TokenBucket.ts"
 
 /** Says what to do with a PUBLISH. "read" means that the client is within its rate, or will be slowed down. */
 export type Verdict = "read" | "refuse"

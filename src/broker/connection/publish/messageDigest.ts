@@ -3,13 +3,13 @@
 // The result never changes, because the store and other nodes have it.
 import type { Buffer } from "node:buffer"
 import { crc32 } from "../../../base/platform/crc32.ts"
+import { fnv1a } from "../../../base/std/hash.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { Property } from "../../../mqtt/Properties.ts"
 import { propertiesStart } from "../../../mqtt/publishLayout.ts"
 import { skipPublishProperty } from "../../../mqtt/publishProperties.ts"
 import type { TopicName } from "../../../mqtt/TopicTable.ts"
 import { isPlaceholder } from "../../session/AwaitingPubrel.ts"
-import { fnv1a } from "../../../base/std/hash.ts"
 
 /** From this size on, the runtime's CRC-32 makes up for the cost of its call. */
 const nativeFrom = 512

@@ -1,8 +1,8 @@
 // The certificates of one table of the settings, as examineTls.ts takes them, and what it returns.
+import type { TlsCertificates } from "../../../base/platform/TlsContext.ts"
 import { sniEntry } from "../../../config/sections/listener.ts"
 import type { ListenerSettings } from "../../../config/Settings.ts"
 import type { AlertKind, NoAlert } from "../../../metrics/AlertKind.ts"
-import type { TlsCertificates } from "../../../base/platform/TlsContext.ts"
 
 /** The alerts begin these numbers of days before an expiry. */
 export const dueDays = 30

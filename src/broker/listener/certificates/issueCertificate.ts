@@ -4,12 +4,12 @@
 // type has its own CA, because a device that needs RSA may be unable to verify an ECDSA signature.
 import { Effect, Result } from "effect"
 import { X509Certificate } from "node:crypto"
-import type { KeyType } from "../../../config/sections/acme.ts"
-import { buildDate } from "../../../base/otp/SteadyClock.ts"
-import { pemBlocks } from "../../../base/platform/pem.ts"
 import { isSignedBy, rotationsIn, type Side, withRotations } from "../../../access/certificates/rotations.ts"
 import { caNames, readUpload, type Upload } from "../../../access/uploads/Upload.ts"
+import { buildDate } from "../../../base/otp/SteadyClock.ts"
+import { pemBlocks } from "../../../base/platform/pem.ts"
 import { ascending } from "../../../base/std/collections.ts"
+import type { KeyType } from "../../../config/sections/acme.ts"
 import { listCas, type ListedCa, trustedName } from "./listCas.ts"
 import {
   type CertifiedKey,

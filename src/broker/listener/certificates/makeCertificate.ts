@@ -15,11 +15,11 @@ import {
 } from "node:crypto"
 import { isIP } from "node:net"
 import { caTitles, type Side } from "../../../access/certificates/rotations.ts"
-import type { KeyType } from "../../../config/sections/acme.ts"
 import { buildDate } from "../../../base/otp/SteadyClock.ts"
 import { extensionOf, partsOf, signedFields } from "../../../base/platform/der.ts"
 import { tenantQualifier } from "../../../base/platform/peerName.ts"
 import { derOf, pemBlocks } from "../../../base/platform/pem.ts"
+import type { KeyType } from "../../../config/sections/acme.ts"
 import { newSerial } from "./newSerial.ts"
 import * as der from "./writeDer.ts"
 

@@ -2,11 +2,11 @@
 // request into the bytes of a response. A rejected client gets a text that explains the port, and the operator gets one
 // line in the log.
 // A response contains nothing that the client sent, except the subprotocol, which must be a known one.
-import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
-import { type HttpRequest, parseRequest } from "../../http/parseRequest.ts"
 import { isLoopback } from "../../../base/platform/addresses.ts"
 import { acceptanceOf, hasToken, listOf } from "../../../base/platform/httpHead.ts"
 import { unknownAddress } from "../../../base/platform/Tcp.ts"
+import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
+import { type HttpRequest, parseRequest } from "../../http/parseRequest.ts"
 
 export interface UpgradeRules {
   /** The paths of the listener, without a query, such as "/mqtt". */

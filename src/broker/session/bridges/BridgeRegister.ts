@@ -2,8 +2,8 @@
 // name under which remote brokers know this cluster. Each entry is a record of the store, and the cluster copies it to
 // all nodes. Owned by Sessions.
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
-import { bridgeZone, isBridgeZone } from "../../../config/sessionIds.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
+import { bridgeZone, isBridgeZone } from "../../../config/sessionIds.ts"
 import type { RecordKind } from "../../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"

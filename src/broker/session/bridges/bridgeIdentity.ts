@@ -4,8 +4,8 @@
 // cluster, the oldest name wins.
 import { randomBytes } from "node:crypto"
 import { join } from "node:path"
-import type { Settings } from "../../../config/Settings.ts"
 import { readDataFile, replaceDataFile } from "../../../base/platform/dataFiles.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import type { BridgeIdentity, BridgeRegister } from "./BridgeRegister.ts"
 
 /** This file keeps the name, even if the broker stores nothing else. */

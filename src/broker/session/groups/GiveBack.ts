@@ -9,15 +9,15 @@
 // Invariant: one batch removes a delivery from the session and adds it to the queue. So a crash neither loses nor
 // repeats it.
 import type { Message } from "../../../mqtt/Message.ts"
-import { groupKeyOf } from "../../router/Queues.ts"
-import { isShared } from "../../router/Subscription.ts"
 import { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import { type DeliveryPage, DeliveryState, hasMore } from "../../../store/Engine.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
+import { groupKeyOf } from "../../router/Queues.ts"
+import { isShared } from "../../router/Subscription.ts"
 import { type Range, storedMessage, widened } from "../outgoing/Backlog.ts"
 import type { GroupQueue } from "./GroupQueue.ts"
-import type { Return } from "./SubQueues.ts"
 import type { MemberSession } from "./Members.ts"
+import type { Return } from "./SubQueues.ts"
 
 const pageSize = 512
 /** A longer queue goes to disk first, so that it comes back in pages and holds up nobody. */

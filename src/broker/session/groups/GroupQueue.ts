@@ -3,11 +3,14 @@
 // publisher's turn adds a message, and a task of the scheduler gives the messages out.
 // Invariants: one batch of the store removes a message here and records it for its member or node, so a crash neither
 // loses nor repeats it. The queue ends when it is empty, or when the group has no member on any node.
+import type { Task } from "../../../base/otp/Scheduler.ts"
+import type { Timed, Timer } from "../../../base/otp/TimerWheel.ts"
+import { backoffMillis } from "../../../base/std/backoff.ts"
+import { sumOf } from "../../../base/std/collections.ts"
 import { leastCapacity } from "../../../config/sections/queue.ts"
 import { operatorForbids, raisedBeside } from "../../../metrics/generalAlerts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import type { Task } from "../../../base/otp/Scheduler.ts"
-import type { Timed, Timer } from "../../../base/otp/TimerWheel.ts"
+import type { StoredSession } from "../../../store/Engine.ts"
 import {
   isLocalGroup,
   type MemberCounts,
@@ -20,9 +23,6 @@ import {
 } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
-import { backoffMillis } from "../../../base/std/backoff.ts"
-import { sumOf } from "../../../base/std/collections.ts"
-import type { StoredSession } from "../../../store/Engine.ts"
 import { sessionLost } from "../alerts.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
@@ -32,8 +32,6 @@ import { type Audience, reportDrops, unwantedEnd } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { hasFailed } from "./attempts.ts"
 import type { QueueStatus } from "./Groups.ts"
-import { routeTo, type SubQueue } from "./SubQueue.ts"
-import { type Return, SubQueues } from "./SubQueues.ts"
 import {
   accepts,
   type Connected,
@@ -48,6 +46,8 @@ import {
   Payer,
   qosFor
 } from "./Members.ts"
+import { routeTo, type SubQueue } from "./SubQueue.ts"
+import { type Return, SubQueues } from "./SubQueues.ts"
 
 /** The list of all queues, as one of them sees it. */
 export interface QueueList {

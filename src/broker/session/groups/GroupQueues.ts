@@ -1,15 +1,15 @@
 // All queues of shared groups on this node. The router and the cluster put messages into them, and sessions report
 // what concerns them. Plain code, called in the turns of all these parts.
 // Invariant: `ofMember` lists a queue for a subscriber exactly while the queue has it among its members.
+import { getOrInsert, sumOf } from "../../../base/std/collections.ts"
+import { invariant } from "../../../base/std/invariant.ts"
 import { leastCapacity } from "../../../config/sections/queue.ts"
 import type { GroupPolicy } from "../../../config/sections/router.ts"
 import type { Message } from "../../../mqtt/Message.ts"
+import type { StoredSession } from "../../../store/Engine.ts"
 import { groupKeyOf, isLocalGroup, type Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
-import { getOrInsert, sumOf } from "../../../base/std/collections.ts"
-import { invariant } from "../../../base/std/invariant.ts"
-import type { StoredSession } from "../../../store/Engine.ts"
 import { DropLog } from "../outgoing/DropLog.ts"
 import { noLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -17,8 +17,8 @@ import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueList } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
 import { JobPolicies } from "./JobPolicies.ts"
-import { hasCapacityLeft, routeTo } from "./SubQueue.ts"
 import { isMember, isSession, limitOf, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Members.ts"
+import { hasCapacityLeft, routeTo } from "./SubQueue.ts"
 
 export class GroupQueues implements Groups, QueueList, Queues {
   isStarted = true

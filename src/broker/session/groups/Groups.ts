@@ -2,10 +2,10 @@
 // interface. It stands apart because the queues use the services of sessions, which include them.
 import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import type { MemberCounts } from "../../router/Queues.ts"
-import type { Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../../store/Engine.ts"
 import type { StoredQueue } from "../../../store/StoredState.ts"
+import type { MemberCounts } from "../../router/Queues.ts"
+import type { Subscriber } from "../../router/Route.ts"
 import type { EvictableQueue } from "../outgoing/planEviction.ts"
 
 export interface QueueStatus {

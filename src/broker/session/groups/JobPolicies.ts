@@ -4,6 +4,9 @@
 // Invariants: a job that has failed goes to a member without other jobs, and only a failure there can give it up. So a
 // poison message takes no other job with it. One batch removes a job from its member, and stores it for its group or as
 // a dead letter.
+import type { Timed, Timer } from "../../../base/otp/TimerWheel.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { counted } from "../../../base/std/text.ts"
 import type { GroupPolicy } from "../../../config/sections/router.ts"
 import { clientKeyOf, isOfClient, shownClient } from "../../../config/sessionIds.ts"
 import type { Finding } from "../../../metrics/Alerts.ts"
@@ -11,20 +14,17 @@ import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { parseSharedFilter } from "../../../mqtt/Topic.ts"
-import type { Timed, Timer } from "../../../base/otp/TimerWheel.ts"
+import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import { groupKeyOf } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
-import { getOrInsert } from "../../../base/std/collections.ts"
-import { counted } from "../../../base/std/text.ts"
-import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import { deadLetterKept, jobStuck, jobTimedOut, sessionLost } from "../alerts.ts"
 import { ExchangeState, type InflightEntry } from "../outgoing/InflightWindow.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { attemptsOf, failedOnce, hasFailed } from "./attempts.ts"
 import type { Jobs, MemberConnection } from "./Jobs.ts"
-import type { Return } from "./SubQueues.ts"
 import { hasRoom, isSession, type MemberSession, qosFor } from "./Members.ts"
 import { publishDeadLetter } from "./publishDeadLetter.ts"
+import type { Return } from "./SubQueues.ts"
 
 interface Group {
   readonly key: string

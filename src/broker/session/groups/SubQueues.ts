@@ -8,8 +8,8 @@ import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import type { StoredSession } from "../../../store/Engine.ts"
 import { forgetName } from "../../../store/messageId.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { type ParentQueue, SubQueue } from "./SubQueue.ts"
 import { accepts } from "./Members.ts"
+import { type ParentQueue, SubQueue } from "./SubQueue.ts"
 
 /** The messages that one member gives back, oldest first. */
 export interface Return {

@@ -1,5 +1,6 @@
 // Publishes a job that its group has given up, under MOUNTPOINT + TOPIC/GROUP/REASON/ATTEMPTS/ORIGINAL_TOPIC.
 // Invariant: the dead letter joins the present batch of the store, in which the caller removes the job.
+import { counted } from "../../../base/std/text.ts"
 import type { GroupPolicy } from "../../../config/sections/router.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
@@ -7,7 +8,6 @@ import { Message } from "../../../mqtt/Message.ts"
 import { ProtocolError } from "../../../mqtt/ProtocolError.ts"
 import { matches, parseSharedFilter } from "../../../mqtt/Topic.ts"
 import { brokerSource, type Source } from "../../publish/Source.ts"
-import { counted } from "../../../base/std/text.ts"
 import { jobsDeadLettered } from "../alerts.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { attemptsOf } from "./attempts.ts"

@@ -3,11 +3,11 @@
 // by its id: its publisher's node and its position. One block has a bit for each of 256 ids. The window moves
 // with its session.
 // Invariant: a bit is stored in the same batch as its delivery. So the session has the message, or has had it.
-import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { RecordReader } from "../../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../../store/records/RecordWriter.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 
 /** The key is the number of the session. For a block, a line break and the name of the block follow. */
 export const dedupKind = "session_receipts"

@@ -4,15 +4,15 @@
 // renews and ends deduplication windows in its turn.
 // The session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
+import { getOrInsert } from "../../../base/std/collections.ts"
 import { headerLength } from "../../../mqtt/FrameReader.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import type { MessageId } from "../../router/RemoteRoutes.ts"
-import { Route } from "../../router/Route.ts"
-import { isShared } from "../../router/Subscription.ts"
-import { getOrInsert } from "../../../base/std/collections.ts"
 import { DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
 import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../../store/messageId.ts"
 import { messageOf } from "../../../store/storedMessage.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
+import { Route } from "../../router/Route.ts"
+import { isShared } from "../../router/Subscription.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
 import { type DedupState, DedupWindow } from "./DedupWindow.ts"

@@ -1,10 +1,10 @@
 // The cluster, as sessions and their registry see it. If this node does not hold a client id, the registry claims the
 // id before it opens the session. The response may bring the session from another node. The cluster implements both
 // interfaces. A node without a cluster has `null` instead and asks nobody.
-import type { Message } from "../../../mqtt/Message.ts"
-import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { Signal } from "../../../base/std/hooks.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../../store/Engine.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { DedupState, DedupWindows } from "./DedupWindow.ts"
 import type { TakenFrom, TakenRange } from "./TakenDeliveries.ts"
 

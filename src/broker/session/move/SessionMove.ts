@@ -3,8 +3,8 @@
 // session's turn, but the registry calls `outdate` and `applyRecord` in its own.
 // Invariant: no client resumes an outdated session, and its will is published only to replace its own retained status.
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { SessionRow } from "../../../store/Engine.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { sessionReplaced } from "../alerts.ts"
 import type { LastWill } from "../LastWill.ts"
 import { MovedMessages, type ReceivingSession } from "./MovedMessages.ts"

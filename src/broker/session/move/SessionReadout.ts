@@ -2,14 +2,14 @@
 // session still takes messages. A durable session is read from the store, others from memory.
 // No page repeats a delivery of an earlier one. Until `finish` the session is complete and can
 // still stay on this node.
+import { invariant } from "../../../base/std/invariant.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import type { Route } from "../../router/Route.ts"
-import { isShared } from "../../router/Subscription.ts"
-import { invariant } from "../../../base/std/invariant.ts"
 import { DeliveryState, hasMore, type StoredDelivery } from "../../../store/Engine.ts"
 import { contentOf } from "../../../store/storedMessage.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
+import type { Route } from "../../router/Route.ts"
+import { isShared } from "../../router/Subscription.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
 import type { Session } from "../Session.ts"
 import { subscriptionRow } from "../subscriptions/Subscriptions.ts"

@@ -2,11 +2,11 @@
 // node says that its session has ended, it may offer them again after a crash of either node. The store has these
 // ranges in the batch of the deliveries themselves, and they move with the session. A delivery that was
 // taken is not taken again, even if the session has moved on.
-import { isShared } from "../../router/Subscription.ts"
 import type { StoredDelivery } from "../../../store/Engine.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { RecordReader } from "../../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../../store/records/RecordWriter.ts"
+import { isShared } from "../../router/Subscription.ts"
 
 export const takenKind = "session_taken"
 

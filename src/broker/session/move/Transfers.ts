@@ -3,13 +3,13 @@
 // Invariant: if the store has two sessions of one client and the messages of both count, one is marked as outdated. So
 // a crash during a move or a merge loses none of them.
 import { Permissions } from "../../../access/rules/Permissions.ts"
-import { sessionIdOf } from "../../../config/sessionIds.ts"
-import { parseOwner } from "../../../metrics/ledger/Owner.ts"
-import { raisedBeside } from "../../../metrics/generalAlerts.ts"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { aclFilter } from "../../router/Subscription.ts"
 import { invariant } from "../../../base/std/invariant.ts"
+import { sessionIdOf } from "../../../config/sessionIds.ts"
+import { raisedBeside } from "../../../metrics/generalAlerts.ts"
+import { parseOwner } from "../../../metrics/ledger/Owner.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../../store/whenCommitted.ts"
+import { aclFilter } from "../../router/Subscription.ts"
 import { applyRules } from "../access/applyRules.ts"
 import { sessionLost } from "../alerts.ts"
 import { changeOwner } from "../charges.ts"

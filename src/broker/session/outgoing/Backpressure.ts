@@ -2,8 +2,8 @@
 // stays in the socket until the client reads it, and in flight until the client acknowledges it. Plain state of the
 // QueuedMemory.
 // A client that has taken everything gets a small message at once. No session waits for ever for others.
-import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import { sumOf } from "../../../base/std/collections.ts"
+import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import type { Waiter } from "../../../store/Journal.ts"
 import { FairShares } from "./FairShares.ts"
 import { largePacket, littleBytes } from "./MemoryHolder.ts"

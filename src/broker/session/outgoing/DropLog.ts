@@ -2,11 +2,11 @@
 // Each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
 // full, the log gets one line. Each `qos` is the one at which the message was owed.
 import { notificationPublisher } from "../../../config/sessionIds.ts"
-import { reportTenantQuota } from "../../../metrics/ledger/limitAlertOf.ts"
-import { noOwner, type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
 import type { RecordedEvent } from "../../../metrics/ClientEvents.ts"
 import { dropReasons } from "../../../metrics/dropReasons.ts"
 import { nothingIsLost, raisedBeside } from "../../../metrics/generalAlerts.ts"
+import { reportTenantQuota } from "../../../metrics/ledger/limitAlertOf.ts"
+import { noOwner, type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
 import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

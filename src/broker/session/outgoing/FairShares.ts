@@ -1,8 +1,8 @@
 // Divides memory that is short by max-min fairness: first among the owners, then among the holders of each owner. Plain
 // code.
 // A share is cut only when all larger ones have been cut to its size.
-import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import { sumOf } from "../../../base/std/collections.ts"
+import type { Owner } from "../../../metrics/ledger/Owner.ts"
 
 export interface Claim {
   readonly owner: Owner

@@ -2,11 +2,11 @@
 // finished. Owned by one session.
 // Invariant: an identifier names at most one entry. An entry leaves only when the client has finished its exchange or
 // the session ends.
+import { invariant } from "../../../base/std/invariant.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
-import type { Route } from "../../router/Route.ts"
-import { invariant } from "../../../base/std/invariant.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
+import type { Route } from "../../router/Route.ts"
 import { sizeOf } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
 

@@ -3,8 +3,8 @@
 // beyond `capacity` messages. It returns every message that it drops, and the caller counts it.
 import { baseCapacity, storedCapacity } from "../../../config/sections/queue.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
+import type { Route } from "../../router/Route.ts"
 import { admit, type LimitKey, type QueueState, type Verdict, type WhenFull } from "./admit.ts"
 import { sizeOf } from "./MemoryHolder.ts"
 import { type CapacityParts, exceedsBurst, mayGrow, type QueueClient, type QueueLoad } from "./queueCapacity.ts"

@@ -1,11 +1,11 @@
 // The way out to one client: ranges of bytes that are written to the socket once a turn. The connection and its session
 // append to it. The scheduler flushes it when no actor has anything left to do. Bytes leave in the order in
 // which they were appended, and nothing leaves after `close`.
+import type { Scheduler, Task } from "../../../base/otp/Scheduler.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import type { Frame } from "../../../mqtt/Message.ts"
 import type { Output } from "../../../mqtt/Output.ts"
 import type { ProtocolVersion } from "../../../mqtt/Packet.ts"
-import type { Scheduler, Task } from "../../../base/otp/Scheduler.ts"
 import { largePacket } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
 

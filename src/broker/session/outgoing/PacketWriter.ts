@@ -8,9 +8,9 @@ import { PacketType } from "../../../mqtt/Packet.ts"
 import type { PublishHop } from "../../../mqtt/publishLayout.ts"
 import type { Route } from "../../router/Route.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
+import type { SessionServices } from "../SessionServices.ts"
 import { countSent, type DropLog } from "./DropLog.ts"
 import type { InflightEntry } from "./InflightWindow.ts"
-import type { SessionServices } from "../SessionServices.ts"
 
 // All sessions share one record, because the packet path must not allocate. Each call fills it before it uses it.
 const hop: PublishHop = {

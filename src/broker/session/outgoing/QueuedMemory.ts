@@ -4,9 +4,9 @@
 // memory does not grow with the store.
 // Invariant: a message counts once, however many sessions hold it. Each session that holds it adds the cost of one
 // delivery.
+import { sumOf } from "../../../base/std/collections.ts"
 import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import { sumOf } from "../../../base/std/collections.ts"
 import { Backpressure, type Sender } from "./Backpressure.ts"
 import { FairShares } from "./FairShares.ts"
 import {

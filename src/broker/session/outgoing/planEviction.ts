@@ -2,8 +2,8 @@
 // The technique is weighted water-filling: a queue is cut only when all queues with a larger product of size and
 // absence have been cut to its product. Short queues are protected, as far as they fit into a common allowance.
 // Tenants come first in this: only those with the most stored bytes lose any. The operator's queues count as one tenant.
-import { baseCapacity } from "../../../config/sections/queue.ts"
 import { sumOf } from "../../../base/std/collections.ts"
+import { baseCapacity } from "../../../config/sections/queue.ts"
 import { levelOf } from "./FairShares.ts"
 
 /** The sending half of a session, or a sub-queue in the queue of a group. */

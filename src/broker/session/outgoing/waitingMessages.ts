@@ -5,8 +5,8 @@
 //   a message in flight    its client is connected    its client is away
 //   QoS 1                  stays                      is deleted
 //   QoS 2                  stays                      is deleted, and the client gets PUBREL to free the identifier
-import type { Message } from "../../../mqtt/Message.ts"
 import { firstWhere } from "../../../base/std/SortedMap.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
 import { storedMessage } from "./Backlog.ts"

@@ -1,5 +1,6 @@
 // The session of a message rule. It keeps the results of the rule instead of the messages. So messages without a result
 // are never stored, and its results do not change when they are tried again.
+import { SetOnce } from "../../../base/std/hooks.ts"
 import { ruleZone } from "../../../config/sessionIds.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { Route } from "../../router/Route.ts"
@@ -9,7 +10,6 @@ import { ExchangeState, type InflightEntry } from "../outgoing/InflightWindow.ts
 import { Session, type SessionRegistry } from "../Session.ts"
 import type { Sessions } from "../Sessions.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { SetOnce } from "../../../base/std/hooks.ts"
 
 export type ResultsOf = (session: RuleSession, message: Message) => ReadonlyArray<Message>
 

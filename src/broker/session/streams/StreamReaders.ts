@@ -3,10 +3,10 @@
 // Invariant: a durable session records its position in the batch of the deliveries that have moved it.
 import { Effect } from "effect"
 import { Message } from "../../../mqtt/Message.ts"
+import type { Waiter } from "../../../store/Journal.ts"
 import { isHiddenFrom } from "../../router/hiddenTopics.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { StreamBookmark, Subscription } from "../../router/Subscription.ts"
-import type { Waiter } from "../../../store/Journal.ts"
 import { readerBehind, readerIsTold } from "../../stream/alerts.ts"
 import type { ReadingSession } from "../../stream/ReaderCounts.ts"
 import { findSuccessor } from "../../stream/reading/findLast.ts"

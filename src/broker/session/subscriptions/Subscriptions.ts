@@ -2,8 +2,8 @@
 // in a short array, which takes a fifth of a Map's memory. Invariant: a topic filter is in here at most once.
 import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import { parseSharedFilter } from "../../../mqtt/Topic.ts"
-import type { Subscription } from "../../router/Subscription.ts"
 import type { SubscriptionRow } from "../../../store/Engine.ts"
+import type { Subscription } from "../../router/Subscription.ts"
 import { readBookmark, writeBookmark } from "../streams/streamRequests.ts"
 
 /** Up to this number, subscriptions are searched one by one. */

@@ -2,9 +2,9 @@
 // calls this in its turn. SUBACK and UNSUBACK follow once the router has the change, and the store too if
 // the session is durable.
 import type { Settings } from "../../../config/Settings.ts"
+import { clientLimit } from "../../../metrics/generalAlerts.ts"
 import { limitAlertOf } from "../../../metrics/ledger/limitAlertOf.ts"
 import { type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
-import { clientLimit } from "../../../metrics/generalAlerts.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest, Unsubscribe } from "../../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import {
@@ -15,6 +15,7 @@ import {
   validateTopicFilter
 } from "../../../mqtt/Topic.ts"
 import { isShared, type Subscription } from "../../router/Subscription.ts"
+import { shownStream } from "../../stream/tenantStreamNames.ts"
 import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
 import type { HeldAck } from "../HeldAcks.ts"
@@ -22,7 +23,6 @@ import { isWithinTenant, unmountedFilter } from "../mountpoint.ts"
 import type { SessionMove } from "../move/SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
-import { shownStream } from "../../stream/tenantStreamNames.ts"
 import { bookmarkFor, fullTopicsOf, maxStreamSubscriptions, withStreamRequests } from "../streams/streamRequests.ts"
 import { automaticAs, subscriptionCost, type SubscriptionHolder, Subscriptions } from "./Subscriptions.ts"
 

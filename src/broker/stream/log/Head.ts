@@ -2,8 +2,8 @@
 // its log cuts it into the blocks of a segment. Plain state of one StreamLog.
 // Invariant: nobody keeps a selection beyond the present turn, because a later head may get the same buffer.
 import { Buffer } from "node:buffer"
-import type { Message } from "../../../mqtt/Message.ts"
 import { invariant } from "../../../base/std/invariant.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import { RecordWriter } from "../../../store/records/RecordWriter.ts"
 import { Items, maxItems, type Selection, type TopicChoice, writeItem } from "./items.ts"
 

@@ -4,8 +4,8 @@
 // Invariants: readers see only committed messages. An offset is never used twice, not even after a backup was restored,
 // because each start continues at the present time in microseconds.
 // Timestamps ascend within a segment, and a step of the system clock begins a new one.
-import type { Message } from "../../../mqtt/Message.ts"
 import { isCalendarSet } from "../../../base/otp/SteadyClock.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import type { BlockStore } from "./BlockStore.ts"
 import { Head } from "./Head.ts"

@@ -1,8 +1,8 @@
 // Reads the logs of all streams back at the start. It reads no block. A missing run or segment becomes a gap in its
 // log, and a missing record of a log costs no message.
 import { Effect } from "effect"
-import type { EventLog } from "../../../metrics/EventLog.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
+import type { EventLog } from "../../../metrics/EventLog.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
 import type { Engine, RecordRow } from "../../../store/Engine.ts"
 import { historyDamaged } from "../alerts.ts"

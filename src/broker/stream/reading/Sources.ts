@@ -2,11 +2,11 @@
 // Invariants: each owner has a bounded share of the questions under way. So a long replay delays others by a few pages
 // at most. The pages that wait for slow readers take a bounded amount of memory.
 import { Effect } from "effect"
-import type { Owner } from "../../../metrics/ledger/Owner.ts"
-import { Tally } from "../../../metrics/ledger/Tally.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { SetOnce } from "../../../base/std/hooks.ts"
 import { invariant } from "../../../base/std/invariant.ts"
+import type { Owner } from "../../../metrics/ledger/Owner.ts"
+import { Tally } from "../../../metrics/ledger/Tally.ts"
 import type { Absence, LogRequestName, LogRequests, LogSource, RemoteSources, Responses } from "./LogSource.ts"
 
 /** Requests to one node that are under way: of all owners, and of one. A `watch` only waits, so it does not count. */

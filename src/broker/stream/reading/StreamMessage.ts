@@ -1,6 +1,8 @@
 // One message that a reader gets from a stream. Its values are decoded when they are asked for.
 import { Buffer } from "node:buffer"
 import { copyBytes } from "../../../base/std/copyBytes.ts"
+import { isOfTenant, shownId } from "../../../config/sessionIds.ts"
+import { responseTopicWithin } from "../../../config/tenantNames.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import type { PublishProperties, QoS } from "../../../mqtt/Packet.ts"
 import { Property } from "../../../mqtt/Properties.ts"
@@ -8,8 +10,6 @@ import { Shape } from "../../../mqtt/publishLayout.ts"
 import { parsePublishProperties, skipPublishProperty, writeString } from "../../../mqtt/publishProperties.ts"
 import { uncachedName } from "../../../mqtt/TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "../../../mqtt/variableByteInteger.ts"
-import { isOfTenant, shownId } from "../../../config/sessionIds.ts"
-import { responseTopicWithin } from "../../../config/tenantNames.ts"
 import type { Items } from "../log/items.ts"
 import type { Responses } from "./LogSource.ts"
 

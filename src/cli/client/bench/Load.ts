@@ -5,10 +5,10 @@ import { performance } from "node:perf_hooks"
 import type { BrokerAccess } from "../../../manage/mqttClient/BrokerAccess.ts"
 import { BrokerClient } from "../../../manage/mqttClient/BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../../../manage/mqttClient/BrokerFailed.ts"
-import type { ReceivedPublish } from "../../../mqtt/ReceivedPublish.ts"
+import { messageOf } from "../../../manage/mqttClient/messageOf.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../../mqtt/Packet.ts"
-import { messageOf } from "../../../manage/mqttClient/messageOf.ts"
+import type { ReceivedPublish } from "../../../mqtt/ReceivedPublish.ts"
 
 export interface LoadRequest {
   readonly broker: BrokerAccess

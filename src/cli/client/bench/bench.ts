@@ -3,10 +3,10 @@ import { performance } from "node:perf_hooks"
 import { setTimeout as sleep } from "node:timers/promises"
 import { hostPort } from "../../../base/platform/hostPort.ts"
 import { onSignals } from "../../../base/platform/Signals.ts"
+import { printError, type Warn } from "../../../base/terminal/StandardOutput.ts"
 import { brokerOf, versionOf } from "../brokerOf.ts"
 import { type ClientArguments, UsageError } from "../ClientArguments.ts"
 import type { benchOptions } from "../options.ts"
-import { printError, type Warn } from "../../../base/terminal/StandardOutput.ts"
 import { Load, type LoadRequest } from "./Load.ts"
 
 type BenchArguments = ClientArguments<keyof typeof benchOptions>

@@ -3,10 +3,10 @@
 // RemoteSessions in its own turn, and they post their work. All other code runs in the cluster's turns.
 // Invariant: a durable client gets no session without the database, and no second one while its owner is out of reach.
 import { Effect, Schedule } from "effect"
-import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
-import type { EventLog } from "../../../metrics/EventLog.ts"
 import type { Claimed, ClaimRequest } from "../../../broker/session/move/RemoteSessions.ts"
 import { isSuperseded } from "../../../broker/session/move/WaitingConnects.ts"
+import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
+import type { EventLog } from "../../../metrics/EventLog.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { type OwnerTable, Stage } from "../../../store/shared/OwnerTable.ts"
 import { clusterTrouble } from "../../alerts.ts"

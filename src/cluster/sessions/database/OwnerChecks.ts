@@ -2,12 +2,12 @@
 // here, and when it ends. All sessions are checked after the start and with each new link. Plain code in the cluster's
 // turns. Owned by DatabaseOwnership.
 // Invariant: a client id is not checked while this node claims it or its session moves.
-import { kindOf } from "../../../config/sessionIds.ts"
 import { forNext } from "../../../base/std/collections.ts"
+import { kindOf } from "../../../config/sessionIds.ts"
 import type { OwnerChange, OwnerRow } from "../../../store/shared/OwnerTable.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import { Wanted } from "../orderFrames.ts"
 import type { Takeover } from "../Takeover.ts"
-import type { ClusterContext } from "../ClusterContext.ts"
 import { maxChanges, type OwnerBatches } from "./OwnerBatches.ts"
 
 export interface OwnerChecksOptions extends ClusterContext {

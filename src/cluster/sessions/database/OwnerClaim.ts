@@ -3,9 +3,9 @@
 // Invariants: a claim is granted only if the row names this node and has the claim's token. The former owner may delete
 // its copy only after the row names this node. A CONNECT that only one user may make takes no token before its user is
 // checked, because a token supersedes all other claims.
-import { kindOf } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../broker/session/move/RemoteSessions.ts"
 import { isSuperseded } from "../../../broker/session/move/WaitingConnects.ts"
+import { kindOf } from "../../../config/sessionIds.ts"
 import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { FrameKind } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"

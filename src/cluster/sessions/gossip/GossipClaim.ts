@@ -1,10 +1,10 @@
 // The claim of one CONNECT, from top to bottom: find the session in the index or by a poll, and fetch it from its holder.
 // A clean start ends it instead. Plain code in the cluster's turns. Owned by GossipOwnership.
 // Invariant: a client that wants to resume gets a new session only if no member has one, or that member is overdue.
-import { isOfClient } from "../../../config/sessionIds.ts"
 import { sessionReplaced } from "../../../broker/session/alerts.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../broker/session/move/RemoteSessions.ts"
 import { isSuperseded } from "../../../broker/session/move/WaitingConnects.ts"
+import { isOfClient } from "../../../config/sessionIds.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import type { OnArrival } from "../Arrivals.ts"
 import { Wanted } from "../orderFrames.ts"

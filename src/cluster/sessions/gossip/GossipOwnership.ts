@@ -4,10 +4,10 @@
 // runs in the cluster's turns.
 // Invariants: a copy that was sent serves again only if its receiver has not stored it. A copy with a later rival only
 // donates its messages.
-import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
+import { forNext } from "../../../base/std/collections.ts"
 import type { Claimed, ClaimRequest, Start } from "../../../broker/session/move/RemoteSessions.ts"
 import type { Session } from "../../../broker/session/Session.ts"
-import { forNext } from "../../../base/std/collections.ts"
+import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import { FrameKind, type MemberChange, type Peer } from "../../Bus.ts"
 import type { SessionGaps } from "../../forward/SessionGaps.ts"
 import type { ClusterContext } from "../ClusterContext.ts"

@@ -2,10 +2,10 @@
 // link and then each change. The list of an absent member stays, so its clients can be told from all others. Plain code
 // in the cluster's turns. The registry reads it, and calls `changed`.
 // Invariant: a node lists only what it has committed. So nobody yields to a copy that a crash undoes.
-import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
-import type { Session } from "../../../broker/session/Session.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { fnv1a, mixed } from "../../../base/std/hash.ts"
+import type { Session } from "../../../broker/session/Session.ts"
+import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { FrameKind } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"

@@ -1,8 +1,8 @@
 // Decides how long clients wait for an absent member. After that time the member is overdue, and its sessions are
 // replaced. Plain code in the cluster's turns.
 // Invariant: another worker of this node is awaited after any absence and without a deadline, unless it is removed.
-import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import { SetOnce } from "../../../base/std/hooks.ts"
+import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { Names } from "../orderFrames.ts"

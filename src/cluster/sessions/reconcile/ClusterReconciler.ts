@@ -1,14 +1,14 @@
 // Repairs the sessions of one node after a split brain, a restart or a pause. It puts the parts of this folder
 // together, and decides whether a will is still valid. The registry and the sessions call the methods of Reconciler in
 // their own turns. While the cluster is settled, the only work here for a CONNECT is to copy its will.
-import { tickMillisAt } from "../../../config/crowding.ts"
-import type { Message } from "../../../mqtt/Message.ts"
+import { Signal } from "../../../base/std/hooks.ts"
 import type { MessageId } from "../../../broker/router/RemoteRoutes.ts"
 import { LastWill } from "../../../broker/session/LastWill.ts"
 import { DedupWindow, DedupWindows, type StoredWindows } from "../../../broker/session/move/DedupWindow.ts"
 import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "../../../broker/session/move/RemoteSessions.ts"
 import type { SessionServices } from "../../../broker/session/SessionServices.ts"
-import { Signal } from "../../../base/std/hooks.ts"
+import { tickMillisAt } from "../../../config/crowding.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import { type BusPart, FrameKind, type Peer } from "../../Bus.ts"
 import { fromMillis } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"

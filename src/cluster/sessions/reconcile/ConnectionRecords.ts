@@ -3,9 +3,9 @@
 // peers, with one frame for all changes of a turn. On a new link a node sends its own records, and also sends records
 // on behalf of some other nodes (anti-entropy).
 // Invariant: the tokens of a record only grow, so records can arrive twice and in any order.
-import type { ConnectionRecord } from "../../../broker/session/move/RemoteSessions.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { rendezvous } from "../../../base/std/hash.ts"
+import type { ConnectionRecord } from "../../../broker/session/move/RemoteSessions.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { type BusPart, FrameKind, type Peer } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"

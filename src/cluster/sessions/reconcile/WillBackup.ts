@@ -4,9 +4,9 @@
 // Invariant: a node that sees less than half of the machines publishes no wills, because it may be the one that is cut
 // off. For the same reason, a node whose lease has run out publishes none of an absent node.
 import { Effect } from "effect"
+import { forNext } from "../../../base/std/collections.ts"
 import type { WillCopy } from "../../../broker/session/move/RemoteSessions.ts"
 import type { SessionServices } from "../../../broker/session/SessionServices.ts"
-import { forNext } from "../../../base/std/collections.ts"
 import { clusterTrouble } from "../../alerts.ts"
 import { type BusPart, FrameKind, type Peer } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"

@@ -1,7 +1,7 @@
 // `[auth_certificate]`: which client certificates are logins.
-import { authenticatorType } from "../authenticatorType.ts"
 import { text, wordList } from "../../settingCodecs.ts"
 import { setting } from "../../table.ts"
+import { authenticatorType } from "../authenticatorType.ts"
 
 export const declaration = authenticatorType({
   explanation: `

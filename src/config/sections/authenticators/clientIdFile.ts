@@ -1,7 +1,7 @@
 // `[auth_client_id_file]`: a file with the client ids that may connect.
-import { authenticatorType } from "../authenticatorType.ts"
 import { choice, filePath } from "../../settingCodecs.ts"
 import { setting } from "../../table.ts"
+import { authenticatorType } from "../authenticatorType.ts"
 
 export const declaration = authenticatorType({
   explanation: `

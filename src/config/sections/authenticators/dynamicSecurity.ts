@@ -1,7 +1,7 @@
 // `[auth_dynamic_security]`: the users of Mosquitto's plugin of that name.
-import { authenticatorType } from "../authenticatorType.ts"
 import { filePath } from "../../settingCodecs.ts"
 import { setting } from "../../table.ts"
+import { authenticatorType } from "../authenticatorType.ts"
 
 export const declaration = authenticatorType({
   explanation: `

@@ -1,6 +1,6 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
 // requests are the original's auth_req, super_req and acl_req.
-import { authenticatorType, backendFields } from "../authenticatorType.ts"
+import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 import {
   addressText,
   choice,
@@ -15,7 +15,7 @@ import {
 } from "../../settingCodecs.ts"
 import { shownParameter } from "../../shownAddress.ts"
 import { setting } from "../../table.ts"
-import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
+import { authenticatorType, backendFields } from "../authenticatorType.ts"
 
 const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))
 const method = choice(["post", "get", "json"])

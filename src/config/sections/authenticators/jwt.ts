@@ -1,6 +1,6 @@
 // `[auth_jwt]` and `[jwt_issuers.<name>]`: which tokens are accepted, who signs them, and what their claims mean.
 import { Redacted } from "effect"
-import { authenticatorType } from "../authenticatorType.ts"
+import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 import {
   addressText,
   choice,
@@ -17,7 +17,7 @@ import {
 } from "../../settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../table.ts"
 import { isTenantName } from "../../tenantNames.ts"
-import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
+import { authenticatorType } from "../authenticatorType.ts"
 
 export const jwtAlgorithms = [
   ...["HS", "RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`)),

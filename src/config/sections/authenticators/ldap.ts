@@ -1,7 +1,7 @@
 // `[auth_ldap]`: users in an LDAP directory.
-import { address, authenticatorType, backendFields, template } from "../authenticatorType.ts"
 import { integer, secret, text, trueOrFalse } from "../../settingCodecs.ts"
 import { setting } from "../../table.ts"
+import { address, authenticatorType, backendFields, template } from "../authenticatorType.ts"
 
 const entryName = text("the name of an entry")
 

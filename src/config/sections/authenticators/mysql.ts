@@ -1,6 +1,6 @@
 // `[auth_mysql]`: users and access rules in MySQL or MariaDB.
-import { address, authenticatorType, sqlFields } from "../authenticatorType.ts"
 import { setting } from "../../table.ts"
+import { address, authenticatorType, sqlFields } from "../authenticatorType.ts"
 
 export const declaration = authenticatorType({
   database: "mysql",

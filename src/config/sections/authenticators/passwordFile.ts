@@ -1,7 +1,7 @@
 // `[auth_password_file]`: a file with users and password hashes.
-import { authenticatorType } from "../authenticatorType.ts"
 import { filePath } from "../../settingCodecs.ts"
 import { setting } from "../../table.ts"
+import { authenticatorType } from "../authenticatorType.ts"
 
 export const declaration = authenticatorType({
   explanation: `

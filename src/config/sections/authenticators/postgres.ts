@@ -1,6 +1,6 @@
 // `[auth_postgres]`: users and access rules in PostgreSQL.
-import { address, authenticatorType, sqlFields } from "../authenticatorType.ts"
 import { setting } from "../../table.ts"
+import { address, authenticatorType, sqlFields } from "../authenticatorType.ts"
 
 export const declaration = authenticatorType({
   database: "postgres",

@@ -1,4 +1,5 @@
 // `[auth_redis]`: users and access rules in Redis, with the original's three commands.
+import { setting } from "../../table.ts"
 import {
   address,
   authenticatorType,
@@ -7,7 +8,6 @@ import {
   passwordForm,
   template
 } from "../authenticatorType.ts"
-import { setting } from "../../table.ts"
 
 export const declaration = authenticatorType({
   database: "redis",

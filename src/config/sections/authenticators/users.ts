@@ -1,7 +1,7 @@
 // `[auth_users]`: the users in the node's own store.
-import { authenticatorType } from "../authenticatorType.ts"
 import { choice, integer } from "../../settingCodecs.ts"
 import { setting } from "../../table.ts"
+import { authenticatorType } from "../authenticatorType.ts"
 
 export const declaration = authenticatorType({
   explanation: `

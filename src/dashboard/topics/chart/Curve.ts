@@ -1,6 +1,6 @@
 // The values of one field over time, its outages, and the axis on which a chart draws it.
-import type { ChartPoint, ChartState } from "../../../manage/streams/api.ts"
 import type { Missing } from "../../../manage/combining.ts"
+import type { ChartPoint, ChartState } from "../../../manage/streams/api.ts"
 
 /** An interval of a stream, with its middle as time. A live value is its own minimum, mean and maximum. */
 export type Point = Omit<ChartPoint, "count">

@@ -1,8 +1,8 @@
 // A channel brings notifications to a person: by e-mail, through a webhook, or on an MQTT topic. It formats and sends
 // one notification. Grouping, throttling and retries are not its job.
 import { Data, type Effect } from "effect"
-import type { Settings } from "../../../config/Settings.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
 
 /** The results of a message rule with `notify`. */

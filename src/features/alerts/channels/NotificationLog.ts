@@ -1,8 +1,8 @@
 // What one channel has been told, and how the alerts of the cluster differ from that. Each node that has the channel
 // keeps such a log, and merges those of the others: the higher revision of an entry wins. Plain code without a timer.
 // Invariant: an alert that the channel wants stays here until its begin and its end have been sent.
-import { type AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
 import { getOrInsert, increment, sumOf } from "../../../base/std/collections.ts"
+import { type AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
 import type { Notification } from "./Channel.ts"
 import { holdMillis, type Sighting } from "./OwnAlerts.ts"
 import { afterSending, allowedAt, burst, refillMillis, type Urgency } from "./throttle.ts"

@@ -1,9 +1,9 @@
 // The alerts of this node as channels see them. An alert is ripe when it has lasted for the `delayMillis` of its kind.
 // Its end is held back, and longer each time that it has returned (flap damping). Plain code without a timer.
 // Invariant: a ripe alert stays in the list for at least `holdMillis`, so every node sees it.
+import { BoundedMap } from "../../../base/std/BoundedMap.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import type { Alert, Alerts } from "../../../metrics/Alerts.ts"
-import { BoundedMap } from "../../../base/std/BoundedMap.ts"
 
 /** The row of an alert whose end is held back has `ended_at`. */
 export interface Sighting {

@@ -2,9 +2,9 @@
 // failure, and only if no other node is to send it. Plain code without a timer and without I/O.
 // Invariant: at most one notification is on its way. A failed one changes nothing, so a retry has all that waits then.
 import { createHash } from "node:crypto"
-import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import { backoffMillis, withJitter } from "../../../base/std/backoff.ts"
 import { sumOf } from "../../../base/std/collections.ts"
+import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import type { ChannelFailed, Notification } from "./Channel.ts"
 import { type Changes, NotificationLog } from "./NotificationLog.ts"
 import type { RuleResults } from "./RuleResults.ts"

@@ -1,13 +1,13 @@
 // Keeps the notification log of each channel as one record, as best effort: nothing waits for the store. Without the
 // record, a restart repeats the begins of the active alerts.
 import { Effect } from "effect"
-import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { raisedBeside } from "../../../metrics/generalAlerts.ts"
+import { eachRecord } from "../../../store/eachRecord.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { notificationLogKind } from "../../../store/StoredState.ts"
 import type { LogState, NotificationLog } from "./NotificationLog.ts"
-import { eachRecord } from "../../../store/eachRecord.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 type Logs = ReadonlyMap<string, { readonly sender: { readonly log: NotificationLog } }>
 

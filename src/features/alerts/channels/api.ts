@@ -1,11 +1,11 @@
 // The endpoints for channels. They are tables of the settings, so PATCH /api/v1/config adds and removes them.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { severities } from "../../../metrics/AlertKind.ts"
 import { type All, alone, joinByName, merged, missing } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../../manage/errors.ts"
 import { SinkDryRun } from "../../../manage/trials/api.ts"
+import { severities } from "../../../metrics/AlertKind.ts"
 
 /** The times are in ms since 1970. */
 export const ListedChannel = Schema.Struct({

@@ -1,8 +1,8 @@
 // Gives this node's alerts to another node that has a channel. That loads the notifier here too.
-import { NotifierService } from "./NotifierService.ts"
-import { ownCluster } from "../../../manage/feature/Extension.ts"
 import { Effect, Layer } from "effect"
+import { ownCluster } from "../../../manage/feature/Extension.ts"
 import { parts } from "../../../manage/feature/parts.ts"
+import { NotifierService } from "./NotifierService.ts"
 import { viewRequest } from "./viewRequest.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {

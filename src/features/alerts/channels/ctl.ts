@@ -1,13 +1,13 @@
 // `emqttd ctl channels`.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
-import { channelTypes } from "../settings/channels.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { namedArgument, switchFlag, textFlag } from "../../../base/terminal/flags.ts"
 import { aligned, plain, timeText } from "../../../base/terminal/render.ts"
 import { changeSettings, readAssignments } from "../../../manage/config/ctl.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import type { SinkDryRun } from "../../../manage/trials/api.ts"
+import { channelTypes } from "../settings/channels.ts"
 import type { ChannelList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the channel, as in [channels.<name>]")

@@ -1,13 +1,13 @@
 // Lists the channels of this node, and tests them.
 import { Effect } from "effect"
 import { shownSecretAddress } from "../../../config/settingCodecs.ts"
-import type { ChannelSettings } from "../settings/channels.ts"
-import type { ChannelStatus } from "./ChannelStatus.ts"
 import type { Handlers } from "../../../manage/server/Handlers.ts"
-import { dryRunChannel } from "./dryRun/handlers.ts"
-import type { ChannelsApi, ListedChannel } from "./api.ts"
-import { NotifierService } from "./NotifierService.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
+import type { ChannelSettings } from "../settings/channels.ts"
+import type { ChannelsApi, ListedChannel } from "./api.ts"
+import type { ChannelStatus } from "./ChannelStatus.ts"
+import { dryRunChannel } from "./dryRun/handlers.ts"
+import { NotifierService } from "./NotifierService.ts"
 
 type Needs = Parts<
   "api" | "auditLog" | "currentSettings" | "extensions" | "nodeSettings" | "requestLimits" | "services"

@@ -1,10 +1,10 @@
 // Runs the heartbeat while the settings have one.
 import { Effect, FiberHandle, Layer } from "effect"
-import { parts } from "../../../manage/feature/parts.ts"
-import { addHooks } from "../../../manage/feature/Extension.ts"
-import { runHeartbeat } from "./types/heartbeat.ts"
-import { heartbeatFailing } from "./alerts.ts"
 import { isDeepStrictEqual } from "node:util"
+import { addHooks } from "../../../manage/feature/Extension.ts"
+import { parts } from "../../../manage/feature/parts.ts"
+import { heartbeatFailing } from "./alerts.ts"
+import { runHeartbeat } from "./types/heartbeat.ts"
 
 /** A broker that crashes soon after each start must not look alive. */
 const provingMillis = 30_000

@@ -1,14 +1,14 @@
 // Runs the notifier of a node. It sends nothing before the node is ready.
 import { Effect, Layer } from "effect"
-import { addHooks, type ExtensionFailed } from "../../../manage/feature/Extension.ts"
-import { alertRow } from "../../../manage/health/alertRows.ts"
 import { type ClusteredNode, isOutOfCluster } from "../../../manage/cluster/ClusteredNode.ts"
+import { addHooks, type ExtensionFailed } from "../../../manage/feature/Extension.ts"
+import { parts } from "../../../manage/feature/parts.ts"
+import { alertRow } from "../../../manage/health/alertRows.ts"
+import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { channelFamilies } from "./ChannelStatus.ts"
 import { Notifier } from "./Notifier.ts"
-import type { Peers } from "./PeerViews.ts"
-import { parts } from "../../../manage/feature/parts.ts"
-import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { NotifierService } from "./NotifierService.ts"
+import type { Peers } from "./PeerViews.ts"
 import { unknownKinds } from "./unknownKinds.ts"
 
 const peersOf = (clusteredNode: ClusteredNode): Peers => {

@@ -2,11 +2,11 @@
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
 import type { Settings } from "../../../config/Settings.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
+import type { DryRunStep, SinkDryRun } from "../../../manage/trials/api.ts"
 import type { ChannelSettings } from "../settings/channels.ts"
 import type { ChannelFailed } from "./Channel.ts"
 import { openChannel } from "./types/openChannel.ts"
-import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
-import type { DryRunStep, SinkDryRun } from "../../../manage/trials/api.ts"
 
 const failedStep = (step: string) => ({ message, response }: ChannelFailed): DryRunStep => ({
   step,

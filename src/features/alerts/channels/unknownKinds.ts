@@ -1,9 +1,9 @@
 // Finds the names in the setting `kinds` of a channel that no part of the broker declares.
+import { catalogOf } from "../../../config/Catalog.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import { nearest } from "../../../config/suggest.ts"
 import type { ChannelSettings } from "../settings/channels.ts"
-import type { Settings } from "../../../config/Settings.ts"
-import { catalogOf } from "../../../config/Catalog.ts"
 
 export const unknownKinds = (
   settings: Settings,

@@ -1,6 +1,5 @@
 // The silences in force, and the dialog that adds one.
 import { useEffect } from "preact/hooks"
-import type { AlertKinds, Silences as SilencesResponse } from "../api.ts"
 import { ask, withQuery } from "../../../dashboard/state/api.ts"
 import { isOfferedAlertKind, useFeatures } from "../../../dashboard/state/inUse.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
@@ -13,6 +12,7 @@ import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
 import { showError } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Time } from "../../../dashboard/widgets/Text.tsx"
+import type { AlertKinds, Silences as SilencesResponse } from "../api.ts"
 import { alertTexts } from "./texts.ts"
 
 const t = alertTexts.silences

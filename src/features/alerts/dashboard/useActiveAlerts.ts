@@ -1,10 +1,10 @@
 // The active alerts of all nodes, and the health that follows from them.
-import type { ActiveAlerts } from "../api.ts"
-import type { JointStatus } from "../../../manage/node/api.ts"
-import type { HealthState } from "../../../metrics/AlertRow.ts"
 import { isOpen } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { inTenant } from "../../../dashboard/state/tenants.ts"
+import type { JointStatus } from "../../../manage/node/api.ts"
+import type { HealthState } from "../../../metrics/AlertRow.ts"
+import type { ActiveAlerts } from "../api.ts"
 
 export type ActiveAlert = ActiveAlerts["alerts"][number]
 

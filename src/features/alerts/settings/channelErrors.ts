@@ -1,13 +1,13 @@
 // Checks that the settings of a channel fit its type and each other. Pure.
 // A setting that a type would not use is an error, so a login or a CA is never ignored.
 import { Redacted } from "effect"
-import type { CrossError } from "../../../config/SettingsDeclaration.ts"
-import { validateTopicName } from "../../../mqtt/Topic.ts"
 import { namesFile } from "../../../config/Secret.ts"
-import { channelForms, type ChannelSettings, typeFields, typesWith } from "./channels.ts"
 import { isAddressOf, quotedList } from "../../../config/settingCodecs.ts"
 import type { Settings } from "../../../config/Settings.ts"
+import type { CrossError } from "../../../config/SettingsDeclaration.ts"
 import { type Tree, valueAt } from "../../../config/SettingsSource.ts"
+import { validateTopicName } from "../../../mqtt/Topic.ts"
+import { channelForms, type ChannelSettings, typeFields, typesWith } from "./channels.ts"
 
 type Found = ReadonlyArray<readonly [key: string, message: string]>
 

@@ -5,13 +5,13 @@ import { Array, Console, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { syncFolder } from "../../../base/platform/dataFiles.ts"
-import { beginBundle } from "../copy/backupFile.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../../base/terminal/fileErrorReason.ts"
 import { plain } from "../../../base/terminal/render.ts"
 import { standardStream } from "../../../base/terminal/standardStreams.ts"
-import type { BackupStore } from "../api.ts"
 import { ask, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import type { BackupStore } from "../api.ts"
+import { beginBundle } from "../copy/backupFile.ts"
 
 export const fetchBackup = Effect.fnUntraced(
   function* (given: string) {

@@ -1,15 +1,15 @@
 // Carries out `emqttd store backup` and `restore`.
 import { Console, Effect } from "effect"
 import * as fs from "node:fs"
+import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
+import { printError } from "../../../base/terminal/StandardOutput.ts"
+import { refuseTerminal, standardStream } from "../../../base/terminal/standardStreams.ts"
 import type { Settings } from "../../../config/Settings.ts"
+import { log, megabytes, prepared, runJob, suffix } from "../../../manage/store/storeJob.ts"
+import { findStores } from "../../../store/workers/workerStores.ts"
 import { backUpNode } from "../copy/backUpNode.ts"
 import { restoreBackup } from "../copy/restoreBackup.ts"
-import { findStores } from "../../../store/workers/workerStores.ts"
-import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
-import { refuseTerminal, standardStream } from "../../../base/terminal/standardStreams.ts"
-import { printError } from "../../../base/terminal/StandardOutput.ts"
 import { backupFromInput, backUpToOutput } from "./streamBackup.ts"
-import { log, megabytes, prepared, runJob, suffix } from "../../../manage/store/storeJob.ts"
 
 const onlySqlite = (settings: Settings, instead: string) =>
   settings.store.engine === "postgres"

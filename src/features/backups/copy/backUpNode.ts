@@ -8,10 +8,10 @@ import { type StoreFailure, storeFailure } from "../../../store/Engine.ts"
 import { requireSoundWal } from "../../../store/sqlite/integrity.ts"
 import { attempt, failureOf, openSnapshots, openSqliteReader } from "../../../store/sqlite/openReader.ts"
 import { isInUse } from "../../../store/sqlite/takeLock.ts"
+import { CopyRoom } from "../../../store/transfer/CopyRoom.ts"
 import { mayHaveData } from "../../../store/transfer/emptyStore.ts"
 import { checkStore } from "../../../store/transfer/exportStore.ts"
 import { beginBackup, beginBundle, type Bundle, pieceBytes, temporaryFile } from "./backupFile.ts"
-import { CopyRoom } from "../../../store/transfer/CopyRoom.ts"
 import { copySnapshot, snapshotBytes, tidyCopy } from "./copySnapshot.ts"
 
 export interface BackupJob {

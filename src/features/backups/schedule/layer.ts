@@ -1,11 +1,11 @@
 // The loop of the scheduled backups. It sleeps until one is due or the settings change.
-import { checks } from "../checks.ts"
 import { Effect, Latch, Layer } from "effect"
-import { ScheduledBackups } from "./BackupStatus.ts"
-import { backupGauges } from "../metrics.ts"
-import { BackupSchedule } from "./BackupSchedule.ts"
 import { addHooks } from "../../../manage/feature/Extension.ts"
 import { parts } from "../../../manage/feature/parts.ts"
+import { checks } from "../checks.ts"
+import { backupGauges } from "../metrics.ts"
+import { BackupSchedule } from "./BackupSchedule.ts"
+import { ScheduledBackups } from "./BackupStatus.ts"
 
 /** A timer cannot wait for more than 24 days. */
 const maxSleepMillis = 86_400_000

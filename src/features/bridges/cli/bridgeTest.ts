@@ -1,18 +1,18 @@
 // `emqttd bridge test`: connects to each address of a bridge step by step, and says which step fails and what to do.
 // Exit code 0 means that the bridge works with all of its addresses.
 import { Console, Effect } from "effect"
+import { tryOr } from "../../../base/std/errors.ts"
+import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
+import { plain } from "../../../base/terminal/render.ts"
 import { savedIdentity } from "../../../broker/session/bridges/bridgeIdentity.ts"
-import { adviceFor, certificateJson, certificateText, stepJson, stepText } from "../dryRun/stepText.ts"
-import { type AddressDryRun, dryRunClientId, type StepFailed, type StepName, tryAddress } from "../dryRun/tryRemote.ts"
 import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import { remoteClientId } from "../../../config/sessionIds.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
 import { nearest } from "../../../config/suggest.ts"
 import { validateTopicName } from "../../../mqtt/Topic.ts"
-import { tryOr } from "../../../base/std/errors.ts"
-import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
-import { plain } from "../../../base/terminal/render.ts"
+import { adviceFor, certificateJson, certificateText, stepJson, stepText } from "../dryRun/stepText.ts"
+import { type AddressDryRun, dryRunClientId, type StepFailed, type StepName, tryAddress } from "../dryRun/tryRemote.ts"
 import type { BridgeSettings } from "../settings/bridges.ts"
 
 export interface BridgeTest {

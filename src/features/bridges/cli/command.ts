@@ -2,9 +2,9 @@
 // runs.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
-import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import type { ExitWith } from "../../../base/terminal/Exit.ts"
 import { switchFlag, textFlag } from "../../../base/terminal/flags.ts"
+import type { LoadedSettings } from "../../../config/loadSettings.ts"
 
 export const bridgeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const test = Command.make("test", {

@@ -1,17 +1,17 @@
 // Tries the draft of a bridge.
 import { Effect } from "effect"
-import type { BridgeSettings } from "../settings/bridges.ts"
-import { adviceFor, certificateText, stepText } from "./stepText.ts"
-import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "./tryRemote.ts"
 import { dialLimitsOf } from "../../../config/guard/dialLimitsOf.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
-import { validateTopicName } from "../../../mqtt/Topic.ts"
 import { Invalid } from "../../../manage/errors.ts"
 import { type Handlers, logChange } from "../../../manage/server/Handlers.ts"
-import type { DryRunStep } from "../../../manage/trials/api.ts"
-import type { BridgeDraft, BridgeDryRun, BridgeTrialApi } from "./api.ts"
-import { bounded, longestStepMillis, named, settingsOf } from "../../../manage/trials/dryRun.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
+import type { DryRunStep } from "../../../manage/trials/api.ts"
+import { bounded, longestStepMillis, named, settingsOf } from "../../../manage/trials/dryRun.ts"
+import { validateTopicName } from "../../../mqtt/Topic.ts"
+import type { BridgeSettings } from "../settings/bridges.ts"
+import type { BridgeDraft, BridgeDryRun, BridgeTrialApi } from "./api.ts"
+import { adviceFor, certificateText, stepText } from "./stepText.ts"
+import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "./tryRemote.ts"
 
 type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services" | "sessions">
 

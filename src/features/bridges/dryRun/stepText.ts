@@ -1,12 +1,12 @@
 // Describes the steps of `emqttd bridge test`, as a line for people or as JSON for programs, and says what to do about
 // one that has failed. Pure.
-import type { ReceivedConnack } from "../../../mqtt/decodeConnack.ts"
-import { noMaximumPacketSize } from "../../../mqtt/Packet.ts"
-import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import { dialRefusedCode } from "../../../base/platform/outbound/addressGuard.ts"
 import { certificateRequired } from "../../../base/platform/outbound/dialFailure.ts"
 import { dayOf, listedNames, type SeenCertificate, unknownCaCodes } from "../../../base/platform/outbound/dialTls.ts"
 import { bytesText } from "../../../base/std/text.ts"
+import type { ReceivedConnack } from "../../../mqtt/decodeConnack.ts"
+import { noMaximumPacketSize } from "../../../mqtt/Packet.ts"
+import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import type { DryRun, Step, StepFailed } from "./tryRemote.ts"
 
 export const certificateText = ({ issuer, names, validTo }: SeenCertificate): string =>

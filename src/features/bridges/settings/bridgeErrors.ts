@@ -2,7 +2,15 @@
 // loop, and values that a cloud service refuses. Pure; used by decodeSettings, and for a bridge that the management API
 // adds.
 import { Redacted } from "effect"
+import { type DialAddress, dialAddress } from "../../../base/platform/outbound/dialAddress.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { InputError } from "../../../base/std/InputError.ts"
+import { formatDuration } from "../../../base/std/Quantity.ts"
+import { describeValue } from "../../../config/settingCodecs.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import type { CrossError } from "../../../config/SettingsDeclaration.ts"
+import type { Path } from "../../../config/SettingsSource.ts"
+import { shownAddress } from "../../../config/shownAddress.ts"
 import {
   hasWildcard,
   isSystemTopic,
@@ -11,17 +19,9 @@ import {
   validateTopicName
 } from "../../../mqtt/Topic.ts"
 import { intersection, overlaps } from "../../../mqtt/topicRelations.ts"
-import { type DialAddress, dialAddress } from "../../../base/platform/outbound/dialAddress.ts"
-import { getOrInsert } from "../../../base/std/collections.ts"
-import { InputError } from "../../../base/std/InputError.ts"
 import { azureDevice, azureTopics } from "./bridgePresets.ts"
-import { formatDuration } from "../../../base/std/Quantity.ts"
 import type { BridgeSettings, BridgeTopic } from "./bridges.ts"
 import { type RemoteLimits, remoteLimits, topicError } from "./remoteLimits.ts"
-import { describeValue } from "../../../config/settingCodecs.ts"
-import type { Settings } from "../../../config/Settings.ts"
-import type { Path } from "../../../config/SettingsSource.ts"
-import { shownAddress } from "../../../config/shownAddress.ts"
 
 /** Each entry is compared with the others, so their number has a limit. */
 const maxTopics = 1000

@@ -4,8 +4,8 @@
 import { dialAddress } from "../../../base/platform/outbound/dialAddress.ts"
 import { tryOr } from "../../../base/std/errors.ts"
 import { InputError } from "../../../base/std/InputError.ts"
-import { type BridgePreset, presetNames, remoteLimits } from "./remoteLimits.ts"
 import { isTree, mergeTrees, type Tree } from "../../../config/SettingsSource.ts"
+import { type BridgePreset, presetNames, remoteLimits } from "./remoteLimits.ts"
 
 const hostNames: ReadonlyArray<readonly [sign: RegExp, preset: BridgePreset]> = [
   [/\.iot(?:-fips)?\.[^.]+\.amazonaws\.com(?:\.cn)?$/i, "aws"],

@@ -1,6 +1,6 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
-import { presetNames, type RemoteLimits, remoteLimits } from "./remoteLimits.ts"
+import { whenFull } from "../../../config/sections/queue.ts"
 import { maxBridgeConnections } from "../../../config/sessionIds.ts"
 import {
   addressList,
@@ -29,7 +29,7 @@ import {
   tableList,
   type ValuesOf
 } from "../../../config/table.ts"
-import { whenFull } from "../../../config/sections/queue.ts"
+import { presetNames, type RemoteLimits, remoteLimits } from "./remoteLimits.ts"
 
 export const bridgeDirections = ["out", "in", "both"] as const
 

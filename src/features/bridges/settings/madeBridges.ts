@@ -5,8 +5,8 @@ import { dialAddress } from "../../../base/platform/outbound/dialAddress.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { type MadeBridge, madeBridgeName } from "../../../broker/session/bridges/MadeBridge.ts"
 import { brokerLimitsOf } from "../../../config/guard/dialLimitsOf.ts"
-import { bridgeDefaults, type BridgeSettings, bridgeTopicDefaults } from "./bridges.ts"
 import type { Settings } from "../../../config/Settings.ts"
+import { bridgeDefaults, type BridgeSettings, bridgeTopicDefaults } from "./bridges.ts"
 
 /**
  * The address of a node: `name@host`, `host:port`, an IP address, a host name with a dot, or an address as in the

@@ -4,10 +4,10 @@
 // messages. Its memory is limited. It drops only messages from or to the publisher that closes a loop, and only if an
 // equal message has just crossed the bridge.
 import { randomInt } from "node:crypto"
-import { hashPayload } from "../../../mqtt/hashPayload.ts"
-import type { Message } from "../../../mqtt/Message.ts"
 import { fnv1a } from "../../../base/std/hash.ts"
 import { invariant } from "../../../base/std/invariant.ts"
+import { hashPayload } from "../../../mqtt/hashPayload.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import type { BridgeTopic } from "../settings/bridges.ts"
 
 /** The messages with one topic and payload since a point in time. */

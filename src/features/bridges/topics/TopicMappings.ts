@@ -1,11 +1,11 @@
 // The topics of one bridge: which local topics go to the remote broker and under which names, and the reverse. Pure,
 // except for its memory of the last results. If several mappings match a topic, the first one in the settings counts.
-import type { BridgeTopic } from "../settings/bridges.ts"
-import { type RemoteLimits, remoteLimits, topicError } from "../settings/remoteLimits.ts"
 import { controlCharacter, hasControl } from "../../../mqtt/controlCharacters.ts"
 import type { QoS, SubscriptionRequest } from "../../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../../mqtt/PublishDecoder.ts"
 import { levelsOf, matches, validateTopicName } from "../../../mqtt/Topic.ts"
+import type { BridgeTopic } from "../settings/bridges.ts"
+import { type RemoteLimits, remoteLimits, topicError } from "../settings/remoteLimits.ts"
 
 export interface Mapped {
   readonly topic: string

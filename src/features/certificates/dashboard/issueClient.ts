@@ -1,7 +1,7 @@
 // Issues a client certificate. Only the response has its key, so a certificate whose response is lost is revoked.
 import { newSerial } from "../../../broker/listener/certificates/newSerial.ts"
-import type { ClientCertificateIssued } from "../api.ts"
 import { messageOf, RequestRefused, send } from "../../../dashboard/state/api.ts"
+import type { ClientCertificateIssued } from "../api.ts"
 
 export const issueClient = async (wanted: object): Promise<ClientCertificateIssued> => {
   const serial = newSerial()

@@ -1,7 +1,7 @@
 // The texts of the broker's own CAs, of their certificates, and of ACME.
+import type { KeyType } from "../../../config/sections/acme.ts"
 import { counted } from "../../../dashboard/format/numbers.ts"
 import type { Ca } from "../caApi.ts"
-import type { KeyType } from "../../../config/sections/acme.ts"
 
 export const caTexts = {
   title: "The broker's CAs",

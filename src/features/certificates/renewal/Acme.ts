@@ -4,11 +4,11 @@
 // the first name orders. After a failure the next one tries, because the cause may be local. Both sides of a split may
 // order, which costs one more certificate.
 import { Effect, Exit, Latch, Redacted, Result, Scope } from "effect"
-import { maxUploads } from "../../../access/uploads/Uploads.ts"
 import { readUpload, type Upload } from "../../../access/uploads/Upload.ts"
-import { requestKind } from "../../../cluster/requests/RequestKind.ts"
-import { uploadsFolder } from "../../../config/guard/filesFolder.ts"
-import { type AcmeSettings, directoryUrl, domainsOf } from "../../../config/sections/acme.ts"
+import { maxUploads } from "../../../access/uploads/Uploads.ts"
+import { replaceDataFile } from "../../../base/platform/dataFiles.ts"
+import { errorMessage, tryOr } from "../../../base/std/errors.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import { renewalFailing } from "../../../broker/listener/alerts.ts"
 import {
   accountStem,
@@ -28,15 +28,15 @@ import {
   servedCertificate,
   shortDigest
 } from "../../../broker/listener/renewedCertificates.ts"
-import { type AcmeOrder, acmeOrderKind } from "../AcmeOrder.ts"
+import { requestKind } from "../../../cluster/requests/RequestKind.ts"
+import { uploadsFolder } from "../../../config/guard/filesFolder.ts"
+import { type AcmeSettings, directoryUrl, domainsOf } from "../../../config/sections/acme.ts"
 import { awaitReplicas } from "../../../manage/cluster/awaitReplicas.ts"
 import { isOutOfCluster } from "../../../manage/cluster/ClusteredNode.ts"
 import { awaitDisk, notWritableBecause } from "../../../manage/server/Handlers.ts"
 import { nodeName } from "../../../manage/server/NodeParts.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
-import { replaceDataFile } from "../../../base/platform/dataFiles.ts"
-import { errorMessage, tryOr } from "../../../base/std/errors.ts"
-import { InputError } from "../../../base/std/InputError.ts"
+import { type AcmeOrder, acmeOrderKind } from "../AcmeOrder.ts"
 import {
   type Attempts,
   begun,

@@ -1,8 +1,8 @@
 // Decides when the certificate from ACME is due: when the CA suggests it, or else at two thirds of its lifetime. Each
 // node asks for itself and keeps the response in memory, so an idle broker writes nothing.
 import { Effect } from "effect"
-import type { Settings } from "../../../config/Settings.ts"
 import { type Issued, renewalTime } from "../../../broker/listener/renewedCertificates.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { nothingIsLost } from "../../../metrics/generalAlerts.ts"
 

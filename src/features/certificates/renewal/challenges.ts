@@ -3,11 +3,11 @@
 // tokens. The response proves nothing for another account.
 import { Effect, Scope } from "effect"
 import { createHash, createPrivateKey } from "node:crypto"
-import { type AcmeSettings } from "../../../config/sections/acme.ts"
-import { defaultListener } from "../../../config/Settings.ts"
 import { HttpServer } from "../../../broker/http/HttpServer.ts"
 import { bind } from "../../../broker/listener/bind.ts"
 import { plainTransport } from "../../../broker/listener/transport.ts"
+import { type AcmeSettings } from "../../../config/sections/acme.ts"
+import { defaultListener } from "../../../config/Settings.ts"
 import type { NodeParts } from "../../../manage/server/NodeParts.ts"
 import { defect as defectAlert } from "../../../metrics/generalAlerts.ts"
 

@@ -5,6 +5,7 @@
 import { Effect, Result } from "effect"
 import { dueIssuer, isSignedBy, rotationsIn } from "../../../access/certificates/rotations.ts"
 import { readUpload } from "../../../access/uploads/Upload.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import { configuredCertificates } from "../../../broker/listener/certificateFiles.ts"
 import { caOf } from "../../../broker/listener/certificates/issueCertificate.ts"
 import { renewCertificate } from "../../../broker/listener/certificates/makeCertificate.ts"
@@ -16,7 +17,6 @@ import {
   renewedStem
 } from "../../../broker/listener/renewedCertificates.ts"
 import { notWritableBecause } from "../../../manage/server/Handlers.ts"
-import { InputError } from "../../../base/std/InputError.ts"
 import type { RenewalFailure, RenewingNode } from "./RenewalStatus.ts"
 
 /** Returns the certificates that are due and could not be renewed. */

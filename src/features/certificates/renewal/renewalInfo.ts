@@ -2,10 +2,10 @@
 // the CA's way to report a revocation.
 import { Effect, Schema } from "effect"
 import { createHash } from "node:crypto"
-import type { Settings } from "../../../config/Settings.ts"
-import type { Issued } from "../../../broker/listener/renewedCertificates.ts"
 import { extensionOf, partsOf, signedFields } from "../../../base/platform/der.ts"
 import { derOf, pemBlocks } from "../../../base/platform/pem.ts"
+import type { Issued } from "../../../broker/listener/renewedCertificates.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import { expect, openServer, retryAfter, step, unexpected } from "./AcmeServer.ts"
 
 const RenewalInfo = Schema.Struct({

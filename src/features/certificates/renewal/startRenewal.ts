@@ -2,13 +2,13 @@
 // CA. The code for either is loaded only when it is needed.
 import { Clock, Effect, Latch, type Scope } from "effect"
 import { stageOf } from "../../../access/certificates/rotations.ts"
-import { uploadsFolder } from "../../../config/guard/filesFolder.ts"
-import { renewalFailing } from "../../../broker/listener/alerts.ts"
-import { needsSuccessor, readRenewed } from "../../../broker/listener/renewedCertificates.ts"
-import { listenersExamined } from "../../../manage/listeners/examinedInForce.ts"
-import { defect as defectAlert } from "../../../metrics/generalAlerts.ts"
 import { untilBeat } from "../../../base/otp/beats.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
+import { renewalFailing } from "../../../broker/listener/alerts.ts"
+import { needsSuccessor, readRenewed } from "../../../broker/listener/renewedCertificates.ts"
+import { uploadsFolder } from "../../../config/guard/filesFolder.ts"
+import { listenersExamined } from "../../../manage/listeners/examinedInForce.ts"
+import { defect as defectAlert } from "../../../metrics/generalAlerts.ts"
 import type { Acme } from "./Acme.ts"
 import type { RenewalFailure, RenewalStatus, RenewingNode } from "./RenewalStatus.ts"
 

@@ -6,10 +6,10 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { BrokerClient } from "../../../manage/mqttClient/BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../../../manage/mqttClient/BrokerFailed.ts"
+import { messageOf } from "../../../manage/mqttClient/messageOf.ts"
 import { SubscriptionOption } from "../../../mqtt/encodeClient.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
-import { messageOf } from "../../../manage/mqttClient/messageOf.ts"
 
 /** The keys are topics. */
 export type RetainedMessages = ReadonlyMap<string, Message>

@@ -2,9 +2,9 @@
 // runs.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import type { ExitWith } from "../../../base/terminal/Exit.ts"
 import { requiredFlag, switchFlag, textFlag } from "../../../base/terminal/flags.ts"
+import type { LoadedSettings } from "../../../config/loadSettings.ts"
 
 /** `settings` identify the node that gets the messages. */
 export const copyCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {

@@ -4,12 +4,12 @@ import { systemNow } from "../../../manage/health/alertRows.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { alarmOf } from "../../../metrics/alarmOf.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
+import type { ActiveAlerts } from "../../alerts/index.ts"
 import type { AskApi } from "./askApi.ts"
 import { type EmqxRoutes, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
 import { invalidParameter, textParameter } from "./parameters.ts"
-import type { ActiveAlerts } from "../../alerts/index.ts"
 
 const asEmqx = (node: Parts<"clusteredNode" | "services">) => (row: AlertRow) => ({
   node: nodeNames(node)(row.node),

@@ -2,9 +2,11 @@
 // their own: each asks NodeParts or /api/v1. docs/reference/api.md lists them.
 // The same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect, Schema } from "effect"
+import packageJson from "../../../../package.json" with { type: "json" }
+import { tryOr } from "../../../base/std/errors.ts"
 import { Author, closedToTenants, type Principal, refusalOf, rolesOfMethod } from "../../../manage/Principal.ts"
 import { auditInBulk } from "../../../manage/server/Handlers.ts"
-import { tryOr } from "../../../base/std/errors.ts"
+import type { SiteHost } from "../../../manage/web/LazySitePart.ts"
 import type { SitePart, SiteRequest } from "../../../manage/web/SiteRequest.ts"
 import { alarmsRoutes } from "./alarms.ts"
 import { askApi } from "./askApi.ts"
@@ -26,8 +28,6 @@ import { retainedRoutes } from "./retained.ts"
 import { rulesRoutes } from "./rules.ts"
 import { subscriptionsRoutes } from "./subscriptions.ts"
 import { usersRoutes } from "./users.ts"
-import packageJson from "../../../../package.json" with { type: "json" }
-import type { SiteHost } from "../../../manage/web/LazySitePart.ts"
 
 const prefix = "/api/v5"
 

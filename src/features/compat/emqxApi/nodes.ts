@@ -1,10 +1,10 @@
 // EMQX's endpoints for the nodes of the cluster and for the present load, which exporters and dashboards read.
 import { Effect } from "effect"
 import { loadavg } from "node:os"
-import { combinedStatus, type Counts, type JointStatus, type Status } from "../../../manage/node/api.ts"
-import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import { getOrInsert, sumOf } from "../../../base/std/collections.ts"
 import { RateMeter } from "../../../base/std/RateMeter.ts"
+import { combinedStatus, type Counts, type JointStatus, type Status } from "../../../manage/node/api.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { AskApi } from "./askApi.ts"
 import { type EmqxRequest, type EmqxRoutes, notFound } from "./EmqxRoute.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"

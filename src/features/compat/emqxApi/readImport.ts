@@ -2,10 +2,10 @@
 import { Effect, Result, Schema } from "effect"
 import { Buffer } from "node:buffer"
 import { userError } from "../../../access/users/makeUser.ts"
-import { isObject } from "../../../manage/server/readJsonBody.ts"
 import { decodeText } from "../../../base/platform/decodeText.ts"
 import { JsonError, readJson } from "../../../base/platform/json/readJson.ts"
 import { type CsvError, type CsvField, type CsvRow, damageOf, readCsv } from "../../../base/platform/readCsv.ts"
+import { isObject } from "../../../manage/server/readJsonBody.ts"
 import { badRequest, decodeAs, type EmqxError, type EmqxRequest } from "./EmqxRoute.ts"
 import { choiceParameter } from "./parameters.ts"
 

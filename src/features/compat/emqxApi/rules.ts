@@ -4,12 +4,12 @@
 import { Effect, Record, Schema } from "effect"
 import { readRuleTable } from "../../../access/rules/parseTomlRules.ts"
 import type { RuleTable } from "../../../access/rules/RuleDatabase.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import { TopicTemplate } from "../../../config/TopicTemplate.ts"
 import type { NewRule } from "../../../manage/accessRules/api.ts"
 import { asksBuiltInRules, changeRules, listRules } from "../../../manage/accessRules/handlers.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
-import { getOrInsert } from "../../../base/std/collections.ts"
-import { InputError } from "../../../base/std/InputError.ts"
 import {
   alreadyExists,
   badRequest,

@@ -3,9 +3,9 @@
 // Invariants: the settings are valid, because a value that emqttd would refuse becomes a note. A closed gate stays
 // closed, whatever a converter sets before or afterwards.
 import { Result } from "effect"
+import { formatDuration, parseDuration, parseSize } from "../../../base/std/Quantity.ts"
 import type { Catalog } from "../../../config/Catalog.ts"
 import { decodeSettings, formatError } from "../../../config/decodeSettings.ts"
-import { formatDuration, parseDuration, parseSize } from "../../../base/std/Quantity.ts"
 import { treeToToml } from "../../../config/renderSettings.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { isTree, mergeTrees, type Path, type Tree, valueAt, withoutPaths } from "../../../config/SettingsSource.ts"

@@ -10,9 +10,9 @@ import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { aligned, plain } from "../../../base/terminal/render.ts"
 import { enableFlag, offerActivation } from "../../../manage/activation/ctl.ts"
 import { ask, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import { hasClientFiles, onFile, saveClientFiles } from "../../certificates/cli/index.ts"
 import type { ImportPlan } from "./api.ts"
 import { batchesOf, countOf, devicesCsv } from "./importFiles.ts"
-import { hasClientFiles, onFile, saveClientFiles } from "../../certificates/cli/index.ts"
 
 /** A request has at most 1 MiB, so the file goes compressed. */
 const readPacked = Effect.fnUntraced(function* (file: string) {

@@ -10,15 +10,13 @@ import { readRuleTable } from "../../../access/rules/parseTomlRules.ts"
 import { userError } from "../../../access/users/makeUser.ts"
 import { nameError } from "../../../access/users/nameError.ts"
 import type { User } from "../../../access/users/User.ts"
-import { validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { inTimeSlices, type Steps } from "../../../base/otp/inSlices.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { counted } from "../../../base/std/text.ts"
 import { awaitReplicas } from "../../../manage/cluster/awaitReplicas.ts"
-import type { DeviceLabel } from "../DeviceLabel.ts"
-import { labelError } from "../labelError.ts"
 import { refuse } from "../../../manage/errors.ts"
 import { changedNothing, commitChange, type Handlers, requireWritable } from "../../../manage/server/Handlers.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { bindingError, hashed, obstacleToRestriction } from "../../../manage/users/handlers.ts"
 import {
   asksStoreFirst,
@@ -28,12 +26,14 @@ import {
   placeOfLimits,
   ruleWords
 } from "../../../manage/users/limitToOwnTopics.ts"
+import { validateTopicFilter } from "../../../mqtt/Topic.ts"
+import { clientNameRule, isClientName } from "../../certificates/index.ts"
+import type { DeviceLabel } from "../DeviceLabel.ts"
+import { devicesOn } from "../DevicesService.ts"
+import { labelError } from "../labelError.ts"
 import type { ImportPlan, ImportRequest, NewDevice, OnboardingApi, PlannedRow, PlanRequest } from "./api.ts"
 import { batchesOf } from "./importFiles.ts"
 import { readDevices } from "./readDevices.ts"
-import { devicesOn } from "../DevicesService.ts"
-import { clientNameRule, isClientName } from "../../certificates/index.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "requestLimits" | "services">
 

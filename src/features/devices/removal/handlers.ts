@@ -7,17 +7,18 @@
 // Each step can be repeated.
 import { Effect } from "effect"
 import { hash } from "node:crypto"
+import { ownRules } from "../../../access/rules/ownRules.ts"
 import { builtIn } from "../../../access/rules/RuleDatabase.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { counted } from "../../../base/std/text.ts"
+import { logRule } from "../../../manage/accessRules/handlers.ts"
 import { addBan } from "../../../manage/bans/handlers.ts"
 import { awaitReplicas } from "../../../manage/cluster/awaitReplicas.ts"
 import type { Missing } from "../../../manage/combining.ts"
 import { refuse } from "../../../manage/errors.ts"
 import { CurrentPrincipal } from "../../../manage/Principal.ts"
 import { removeAllRetained } from "../../../manage/retained/handlers.ts"
-import { logRule } from "../../../manage/accessRules/handlers.ts"
 import { type Scope, scopeOf, tenantField } from "../../../manage/Scope.ts"
 import {
   auditInBulk,
@@ -30,11 +31,10 @@ import {
 import { type Parts, selectInSlices } from "../../../manage/server/NodeParts.ts"
 import { jsonOf, requestOf, whyRefused } from "../../../manage/server/OtherNodes.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
+import { devicesOn } from "../DevicesService.ts"
 import type { DeviceRemovalApi, DeviceTraces, RemovalItem, RemovalQuery, RemovalStep } from "./api.ts"
 import { namesIn, planCredentials } from "./planCredentials.ts"
 import { takeStep } from "./takeStep.ts"
-import { ownRules } from "../../../access/rules/ownRules.ts"
-import { devicesOn } from "../DevicesService.ts"
 
 type Needs = Parts<
   | "auditLog"

@@ -1,10 +1,10 @@
 // Counts or deletes the devices of a removed tenant or user, with their labels.
-import type { Device } from "../Device.ts"
-import { userOf } from "./takeStep.ts"
 import { Effect } from "effect"
-import { atMost } from "../../../manage/server/pageResponse.ts"
 import type { Sweeping } from "../../../manage/removal/Sweeping.ts"
+import { atMost } from "../../../manage/server/pageResponse.ts"
+import type { Device } from "../Device.ts"
 import type { Devices } from "../Devices.ts"
+import { userOf } from "./takeStep.ts"
 
 const isOfTarget = ({ target }: Sweeping) => (one: Device): boolean =>
   target.hasOwn(one.clientId, userOf(one), () => one.connectedAt)

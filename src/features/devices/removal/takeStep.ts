@@ -1,18 +1,18 @@
 // One node's part in the removal of a device: it reports what it has, drops the will, or ends all of it.
 import { Effect } from "effect"
-import { clientKeyOf, shownId, tenantOfSession } from "../../../config/sessionIds.ts"
-import type { Connection } from "../../../broker/connection/Connection.ts"
 import type { Work } from "../../../base/otp/inSlices.ts"
+import type { Connection } from "../../../broker/connection/Connection.ts"
 import type { DelayedMessage } from "../../../broker/publish/delayed/DelayedMessage.ts"
+import { clientKeyOf, shownId, tenantOfSession } from "../../../config/sessionIds.ts"
 import { disconnectClients } from "../../../manage/clients/handlers.ts"
 import type { Scope } from "../../../manage/Scope.ts"
 import { type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
+import { dropWill, endSession } from "../../../manage/sessions/endSession.ts"
 import { askSession } from "../../../manage/sessions/handlers.ts"
 import type { Device } from "../Device.ts"
-import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 import { devicesOn } from "../DevicesService.ts"
-import { dropWill, endSession } from "../../../manage/sessions/endSession.ts"
+import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 
 type NodeNeeds = Parts<"extensions" | "listeners" | "services" | "sessions">
 

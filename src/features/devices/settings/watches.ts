@@ -1,7 +1,7 @@
 // `[watches.<name>]`: alerts for devices and topics that have stopped.
+import { isPlainFilter } from "../../../config/sections/streams.ts"
 import { duration, integer, textList } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
-import { isPlainFilter } from "../../../config/sections/streams.ts"
 
 const filters = textList(`topic filters such as "sensors/+", without a prefix such as $share/`, isPlainFilter)
 const limit = duration("1s", "365d", "never")

@@ -1,18 +1,18 @@
 // Finds the watched devices that are late. A node judges the devices of its own list, and asks the other nodes before it
 // calls one late. The first node by name also looks for the named devices that no node lists, such as those of a dead
 // node. All times are in ms on the broker's clock, and 0 stands for never.
-import { formatDuration } from "../../../base/std/Quantity.ts"
-import type { WatchSettings } from "../settings/watches.ts"
-import { sessionIdOf, shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../base/otp/inSlices.ts"
+import { formatDuration } from "../../../base/std/Quantity.ts"
+import { sessionIdOf, shownId } from "../../../config/sessionIds.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { Device } from "../Device.ts"
 import { type Devices, isDeviceId } from "../Devices.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { devicesOn } from "../DevicesService.ts"
+import type { WatchSettings } from "../settings/watches.ts"
 import { type Lateness, type Moment, timeText } from "./Lateness.ts"
 import type { DeviceAges } from "./peerRequests.ts"
 import { deviceSelector, isPattern } from "./selection.ts"
 import { maxStored } from "./StoredWatches.ts"
-import { devicesOn } from "../DevicesService.ts"
 
 type Needs = Parts<"extensions" | "services">
 

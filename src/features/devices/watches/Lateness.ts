@@ -1,11 +1,11 @@
 // The devices or topics that one scan has found late. All times are in ms on the broker's clock.
 // Invariant: what was late stays late until there is a later sign of life, also during a grace period.
-import type { WatchSettings } from "../settings/watches.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
 import { shownClient } from "../../../config/sessionIds.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { AlertKind } from "../../../metrics/AlertKind.ts"
 import { type Finding, maxSubjects, otherSubjects } from "../../../metrics/Alerts.ts"
-import { getOrInsert } from "../../../base/std/collections.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
+import type { WatchSettings } from "../settings/watches.ts"
 
 export const timeText = ({ services }: Parts<"services">, at: number): string =>
   `${new Date(services.scheduler.clock.toSystemTime(at)).toISOString().slice(0, 19).replace("T", " ")} UTC`

@@ -4,11 +4,11 @@ import { Effect, Schema } from "effect"
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { TokenBucket } from "../../../base/std/TokenBucket.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { atMost } from "../../../manage/server/pageResponse.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { jsonCodec } from "../../../store/RecordKind.ts"
 import { loader, recordState, watchedTopicsKind, watchStateKind } from "../../../store/StoredState.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
-import { atMost } from "../../../manage/server/pageResponse.ts"
 import { topicEvents, type TopicRow, type WatchedTopics } from "./WatchedTopics.ts"
 
 const Times = Schema.Array(Schema.Tuple([Schema.String, Schema.Finite]))

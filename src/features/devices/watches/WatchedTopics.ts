@@ -2,13 +2,13 @@
 // of them: nodes exchange a topic when it is new, forgotten or due, and the later event wins. A forgotten topic leaves
 // a tombstone, so that neither another node nor its retained message brings it back.
 // Invariant: each topic matches a watch, and `held` of a watch counts its topics without the tombstones.
-import type { WatchSettings } from "../settings/watches.ts"
-import type { Message } from "../../../mqtt/Message.ts"
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { sameMillis } from "../../../base/otp/SteadyClock.ts"
+import { sumOf } from "../../../base/std/collections.ts"
 import type { MessageCounter } from "../../../broker/publish/MessageHooks.ts"
 import type { Retainer } from "../../../broker/retain/Retainer.ts"
-import { sumOf } from "../../../base/std/collections.ts"
+import type { Message } from "../../../mqtt/Message.ts"
+import type { WatchSettings } from "../settings/watches.ts"
 import { topicSelector } from "./selection.ts"
 
 /** "retained": the watch has found a retained message at that time, and has seen no message since. */

@@ -1,7 +1,7 @@
 // Finds the devices and topics that are late, and the watches that cannot see all their devices.
 import { counted } from "../../../base/std/text.ts"
-import type { AlertCheck } from "../../../manage/health/AlertCheck.ts"
 import { absentMembers } from "../../../manage/cluster/checks.ts"
+import type { AlertCheck } from "../../../manage/health/AlertCheck.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { deviceMissing, topicSilent, watchIncomplete } from "./alerts.ts"
 import { isPattern } from "./selection.ts"

@@ -1,12 +1,12 @@
 // Responds to the watches of other nodes, and hands the watched topics over. A request about a device loads the watcher.
-import type { HandOver, Receivers } from "../../../store/StoredState.ts"
-import { addHooks, ownCluster } from "../../../manage/feature/Extension.ts"
 import { Effect, Layer } from "effect"
+import type { Lifecycle } from "../../../manage/cluster/ClusteredNode.ts"
+import { addHooks, ownCluster } from "../../../manage/feature/Extension.ts"
+import { parts } from "../../../manage/feature/parts.ts"
+import type { HandOver, Receivers } from "../../../store/StoredState.ts"
 import { coveredRequest, devicesRequest, saveRequest, topicsRequest } from "./peerRequests.ts"
 import type { Watcher } from "./Watcher.ts"
 import { WatcherService } from "./WatcherService.ts"
-import type { Lifecycle } from "../../../manage/cluster/ClusteredNode.ts"
-import { parts } from "../../../manage/feature/parts.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const { lifecycle, requests } = yield* ownCluster

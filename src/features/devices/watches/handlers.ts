@@ -1,13 +1,13 @@
 // Lists the watches and their topics, and forgets topics.
 import { Effect } from "effect"
-import { validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { Invalid, NotFound } from "../../../manage/errors.ts"
 import { commitChange, type Handlers } from "../../../manage/server/Handlers.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { pageResponse } from "../../../manage/server/pageResponse.ts"
+import { validateTopicFilter } from "../../../mqtt/Topic.ts"
 import type { WatchesApi } from "./api.ts"
 import { topicSelector } from "./selection.ts"
 import { WatcherService } from "./WatcherService.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
 

@@ -1,15 +1,15 @@
 // Runs the watches of a node.
-import { checks } from "./checks.ts"
-import { tenantMountpoint } from "../../../config/tenantNames.ts"
 import { Context, Effect, Layer } from "effect"
-import { topicSelector } from "./selection.ts"
-import { WatcherService } from "./WatcherService.ts"
-import { Watcher } from "./Watcher.ts"
-import { devicesOn } from "../DevicesService.ts"
-import { parts } from "../../../manage/feature/parts.ts"
+import { tenantMountpoint } from "../../../config/tenantNames.ts"
 import { WatchedDevices } from "../../../manage/clients/KnownDevices.ts"
 import { addHooks } from "../../../manage/feature/Extension.ts"
+import { parts } from "../../../manage/feature/parts.ts"
 import { storeTrouble } from "../../../store/alerts.ts"
+import { devicesOn } from "../DevicesService.ts"
+import { checks } from "./checks.ts"
+import { topicSelector } from "./selection.ts"
+import { Watcher } from "./Watcher.ts"
+import { WatcherService } from "./WatcherService.ts"
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts("clusteredNode", "currentSettings", "engine", "extensions", "losses", "monitor", "services")

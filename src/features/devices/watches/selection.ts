@@ -1,8 +1,8 @@
 // Decides which devices and topics a watch covers. Pure.
-import type { WatchSettings } from "../settings/watches.ts"
+import { fitsGlob } from "../../../base/std/text.ts"
 import { shownId, shownTenant } from "../../../config/sessionIds.ts"
 import { splitLevels } from "../../../mqtt/Topic.ts"
-import { fitsGlob } from "../../../base/std/text.ts"
+import type { WatchSettings } from "../settings/watches.ts"
 
 export const isPattern = (text: string): boolean => text.includes("*")
 

@@ -2,8 +2,8 @@
 // the sink and the source decide about retries. It connects on demand, and has no timer while it is idle.
 import { Effect, type Scope } from "effect"
 import { setMaxListeners } from "node:events"
-import { BoundedMap } from "../../../base/std/BoundedMap.ts"
 import { hostPort } from "../../../base/platform/hostPort.ts"
+import { BoundedMap } from "../../../base/std/BoundedMap.ts"
 import { connectToNode, type KafkaNode } from "./connectToNode.ts"
 import type { KafkaConnection } from "./KafkaConnection.ts"
 import { failureOf, KafkaCode, KafkaFailed, kafkaFailed, VersionMissing } from "./KafkaFailed.ts"

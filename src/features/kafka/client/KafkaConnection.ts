@@ -1,8 +1,8 @@
 // One connection to a Kafka node: frames, the order of responses, versions, deadlines and throttling.
 // Invariant: each request is settled once. The first error closes the connection, and fails all its requests.
 import type { Socket } from "node:net"
-import { errorMessage } from "../../../base/std/errors.ts"
 import { connectionReason } from "../../../base/platform/outbound/dialFailure.ts"
+import { errorMessage } from "../../../base/std/errors.ts"
 import { failureOf, type KafkaFailed, kafkaFailed, VersionMissing } from "./KafkaFailed.ts"
 import { apiVersions, type KafkaRequest } from "./wire.ts"
 

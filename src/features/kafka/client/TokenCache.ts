@@ -2,7 +2,6 @@
 // client share one token, and one request for the next.
 import { Predicate, Result } from "effect"
 import { readFile } from "node:fs/promises"
-import { errorCode } from "../../../base/std/errors.ts"
 import { decodePem } from "../../../base/platform/decodeText.ts"
 import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { dialRefusedCode } from "../../../base/platform/outbound/addressGuard.ts"
@@ -10,6 +9,7 @@ import { boundedBody } from "../../../base/platform/outbound/boundedBody.ts"
 import { fetchTrusting } from "../../../base/platform/outbound/fetchTrusting.ts"
 import { requestError } from "../../../base/platform/outbound/httpExchange.ts"
 import { systemCas } from "../../../base/platform/outbound/systemCas.ts"
+import { errorCode } from "../../../base/std/errors.ts"
 import { KafkaFailed, kafkaFailed } from "./KafkaFailed.ts"
 import type { KafkaTarget, OauthLogin } from "./KafkaTarget.ts"
 

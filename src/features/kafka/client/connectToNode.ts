@@ -1,12 +1,12 @@
 // Opens a connection to a Kafka node: the address guard, TCP, TLS, versions and SASL. Errors name the usual causes.
 import { Effect } from "effect"
 import type { Socket } from "node:net"
-import { errorCode, errorMessage } from "../../../base/std/errors.ts"
 import { hostPort } from "../../../base/platform/hostPort.ts"
 import { dialRefusedCode } from "../../../base/platform/outbound/addressGuard.ts"
 import { whenOpen } from "../../../base/platform/outbound/connect.ts"
 import { databaseDialer, keptAlive } from "../../../base/platform/outbound/Database.ts"
 import { dialFailure } from "../../../base/platform/outbound/dialFailure.ts"
+import { errorCode, errorMessage } from "../../../base/std/errors.ts"
 import { KafkaConnection } from "./KafkaConnection.ts"
 import { KafkaFailed, kafkaFailed } from "./KafkaFailed.ts"
 import type { KafkaAddress, KafkaTarget } from "./KafkaTarget.ts"

@@ -1,10 +1,10 @@
 // Tries the draft of a Kafka source.
 import { Effect } from "effect"
 import { type Handlers, logChange } from "../../../manage/server/Handlers.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { ChannelDraft } from "../../../manage/trials/api.ts"
 import { bounded, limited, named, settingsOf } from "../../../manage/trials/dryRun.ts"
 import type { KafkaTrialApi } from "./api.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
 

@@ -1,10 +1,10 @@
 // The settings that say how to reach Kafka. The sink and the source have them in their tables.
 import { Redacted } from "effect"
-import { serverFields } from "../../messageRules/settings/index.ts"
-import type { KafkaAddress } from "../client/KafkaTarget.ts"
 import { addressText, choice, isAddressOf, secret, text, wordList } from "../../../config/settingCodecs.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
 import { setting, type ValuesOf } from "../../../config/table.ts"
+import { serverFields } from "../../messageRules/settings/index.ts"
+import type { KafkaAddress } from "../client/KafkaTarget.ts"
 
 /** Reads "host:9092" or "[::1]:9092". */
 export const kafkaAddress = (address: string): KafkaAddress | undefined => {

@@ -1,10 +1,10 @@
 // `[kafka_sources.<name>]`: a topic of Kafka whose records the broker publishes as MQTT messages.
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
+import { isPlainFilter } from "../../../config/sections/streams.ts"
 import { duration, integer, mqttText, size, text, trueOrFalse } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
 import { qosOrPlaceholder, retainOrPlaceholder } from "../../messageRules/settings/index.ts"
 import { kafkaFields } from "./kafkaFields.ts"
-import { isPlainFilter } from "../../../config/sections/streams.ts"
 
 const topicName = text("the name of a Kafka topic", (value) => /^[\w.-]{0,249}$/.test(value))
 const groupName = text("a name of at most 255 characters", (value) => /^\P{Cc}{0,255}$/u.test(value))

@@ -1,9 +1,9 @@
 // Makes the description for `openKafka` from the table of a Kafka sink or source.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, Result } from "effect"
-import type { KafkaTarget, ReadSecret } from "../client/KafkaTarget.ts"
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 import { readSecret, type Secret } from "../../../config/Secret.ts"
+import type { KafkaTarget, ReadSecret } from "../client/KafkaTarget.ts"
 import { kafkaAddress, kafkaErrors, type KafkaSettings } from "./kafkaFields.ts"
 
 const passwordMechanisms = {

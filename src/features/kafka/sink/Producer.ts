@@ -3,14 +3,14 @@
 // Invariant: a partition gets its next batch only after Kafka has accepted the one before, or under a new epoch. Until
 // then each retry has the same bytes, also in a later call of `write`.
 import { Effect, Result } from "effect"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { TtlCache } from "../../../base/std/TtlCache.ts"
 import { type SinkFailed, sinkFailed, type Verdict } from "../../messageRules/index.ts"
 import type { SinkSettings } from "../../messageRules/settings/index.ts"
 import type { KafkaClient, Metadata } from "../client/KafkaClient.ts"
 import { failureOf, KafkaCode, KafkaFailed } from "../client/KafkaFailed.ts"
 import { batchHeadBytes, encodeBatch, recordBytes } from "../client/recordBatch.ts"
 import { initProducerId, produce, type ProduceResponse } from "../client/wire.ts"
-import { getOrInsert } from "../../../base/std/collections.ts"
-import { TtlCache } from "../../../base/std/TtlCache.ts"
 import { partitionOf } from "./partitioner.ts"
 import type { Outgoing } from "./recordsOf.ts"
 import { Sequences } from "./Sequences.ts"

@@ -1,10 +1,10 @@
 // The sink's half of the protection against loops with a Kafka source (mqtt/kafkaPath.ts).
 import { Effect } from "effect"
+import { catching } from "../../../base/std/errors.ts"
 import { crossingOf, isLoop, pathText } from "../../../mqtt/kafkaPath.ts"
 import { type Envelope, type SinkHost, Unfit } from "../../messageRules/index.ts"
 import type { KafkaClient } from "../client/KafkaClient.ts"
 import type { KafkaFailed } from "../client/KafkaFailed.ts"
-import { catching } from "../../../base/std/errors.ts"
 
 export class RecordPaths {
   private readonly client: KafkaClient

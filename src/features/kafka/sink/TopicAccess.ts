@@ -1,10 +1,10 @@
 // Finds out from the metadata whether the sink may write to its topics. It writes nothing.
 import { Effect } from "effect"
+import { counted, fitsGlob } from "../../../base/std/text.ts"
 import type { Template } from "../../messageRules/index.ts"
 import type { KafkaClient } from "../client/KafkaClient.ts"
 import { failureOf, KafkaCode, type KafkaFailed } from "../client/KafkaFailed.ts"
 import { metadata } from "../client/wire.ts"
-import { counted, fitsGlob } from "../../../base/std/text.ts"
 
 /** The bit of Write among the authorized operations. Servers that do not report them send a negative number. */
 const write = 1 << 4

@@ -1,8 +1,8 @@
 // The sink for Apache Kafka.
-import { sinkType } from "../../messageRules/settings/index.ts"
-import { kafkaFields } from "../settings/kafkaFields.ts"
 import { choice, text, textList } from "../../../config/settingCodecs.ts"
 import { setting } from "../../../config/table.ts"
+import { sinkType } from "../../messageRules/settings/index.ts"
+import { kafkaFields } from "../settings/kafkaFields.ts"
 
 const headerList = textList(`"name: value"`, (line) => /^\s*[^\s:$][^:$]*:/.test(line))
 

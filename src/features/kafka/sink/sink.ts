@@ -1,5 +1,6 @@
 // Writes each result as a record to Apache Kafka.
 import { Effect, Result } from "effect"
+import { catching } from "../../../base/std/errors.ts"
 import {
   type Envelope,
   type OpenSink,
@@ -9,10 +10,9 @@ import {
   Unfit,
   wrongSetting
 } from "../../messageRules/index.ts"
-import { kafkaTarget } from "../settings/kafkaTarget.ts"
 import { openKafka } from "../client/KafkaClient.ts"
 import { isAvailable } from "../client/recordBatch.ts"
-import { catching } from "../../../base/std/errors.ts"
+import { kafkaTarget } from "../settings/kafkaTarget.ts"
 import { asSinkFailed, Producer, type WriteOutcome } from "./Producer.ts"
 import { RecordPaths } from "./RecordPaths.ts"
 import { type Outgoing, parseTemplates, recordsOf } from "./recordsOf.ts"

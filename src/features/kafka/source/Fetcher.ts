@@ -1,10 +1,10 @@
 // Reads the partitions of one leader: it fetches, publishes all that has come, and fetches again. So the source holds at
 // most one response for each leader, however large the backlog is.
 import { Effect } from "effect"
-import { failureOf, KafkaCode, type KafkaFailed } from "../client/KafkaFailed.ts"
-import type { FetchedPartition } from "../client/wire.ts"
 import { backoffMillis } from "../../../base/std/backoff.ts"
 import { InputError } from "../../../base/std/InputError.ts"
+import { failureOf, KafkaCode, type KafkaFailed } from "../client/KafkaFailed.ts"
+import type { FetchedPartition } from "../client/wire.ts"
 import { committedBatches, sizeOf } from "./batches.ts"
 import { type RecordPublisher, sliceLength, type SourceRecord } from "./RecordPublisher.ts"
 import { earliest, latest, type Layout, type TopicRequests } from "./TopicRequests.ts"

@@ -1,10 +1,10 @@
 // One Kafka source of the settings on this node. It reads while it is started, and always has its status and its dead
 // letters. A change of its settings makes a new object, which takes the counters over.
 import { Cause, Effect, Fiber, type Scope } from "effect"
-import type { DeadLetters } from "../../messageRules/index.ts"
-import { groupOf, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { RateMeter } from "../../../base/std/RateMeter.ts"
+import type { DeadLetters } from "../../messageRules/index.ts"
+import { groupOf, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { kafkaSourceDown } from "./alerts.ts"
 import type { CheckedSource } from "./checkSource.ts"
 import { type PublisherParts, RecordPublisher, sliceLength, type SourceRecord } from "./RecordPublisher.ts"

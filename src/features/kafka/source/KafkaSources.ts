@@ -3,11 +3,11 @@
 // subscribers are gone.
 import { Effect, Result, Semaphore } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import { entriesOf, pathsOf, revealed } from "../../../config/guard/tablesOf.ts"
-import { kafkaSources, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import type { Settings } from "../../../config/Settings.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
+import { entriesOf, pathsOf, revealed } from "../../../config/guard/tablesOf.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import { failIfAny } from "../../../manage/feature/Extension.ts"
+import { kafkaSources, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { checkSource } from "./checkSource.ts"
 import { KafkaSource, type SourceParts } from "./KafkaSource.ts"
 

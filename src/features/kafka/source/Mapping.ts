@@ -2,6 +2,14 @@
 // Invariant: the topic matches the source's filter and does not begin with `$`, whatever the record contains.
 import { Result } from "effect"
 import { Buffer } from "node:buffer"
+import { InputError } from "../../../base/std/InputError.ts"
+import { tenantsRoot } from "../../../config/tenantNames.ts"
+import { markName } from "../../../mqtt/bridgeMark.ts"
+import { hasControl } from "../../../mqtt/controlCharacters.ts"
+import { pathHeader } from "../../../mqtt/kafkaPath.ts"
+import type { QoS } from "../../../mqtt/Packet.ts"
+import { hasWildcard, validateTopicName } from "../../../mqtt/Topic.ts"
+import { matchesName, overlaps } from "../../../mqtt/topicRelations.ts"
 import {
   filled,
   filledBytes,
@@ -17,14 +25,6 @@ import {
   type ValueMap
 } from "../../messageRules/index.ts"
 import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import { tenantsRoot } from "../../../config/tenantNames.ts"
-import { markName } from "../../../mqtt/bridgeMark.ts"
-import { hasControl } from "../../../mqtt/controlCharacters.ts"
-import { pathHeader } from "../../../mqtt/kafkaPath.ts"
-import type { QoS } from "../../../mqtt/Packet.ts"
-import { hasWildcard, validateTopicName } from "../../../mqtt/Topic.ts"
-import { matchesName, overlaps } from "../../../mqtt/topicRelations.ts"
-import { InputError } from "../../../base/std/InputError.ts"
 import type { Header, KafkaRecord } from "./batches.ts"
 
 export interface Mapped {

@@ -2,9 +2,14 @@
 // Invariant: `onDone` is called in the order of the entries, and only when the message of an entry is safe or its dead
 // letter is in the journal. No entry overtakes one that the broker had no room for.
 import { Effect, Semaphore } from "effect"
-import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import type { Settings } from "../../../config/Settings.ts"
+import { until } from "../../../base/otp/until.ts"
+import { InputError } from "../../../base/std/InputError.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
+import { excessOf, type MessageLimits, messageLimitsOf } from "../../../broker/publish/messageLimits.ts"
+import { later, type PublishResult, refusedWith, unstorable } from "../../../broker/publish/publish.ts"
+import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../../broker/publish/PublishQueue.ts"
+import { AckMode, brokerSource, type Source } from "../../../broker/publish/Source.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import {
   crossingOf,
   earlierTopicHeader,
@@ -15,13 +20,8 @@ import {
 } from "../../../mqtt/kafkaPath.ts"
 import { type Identity, Message } from "../../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
-import { until } from "../../../base/otp/until.ts"
-import { excessOf, type MessageLimits, messageLimitsOf } from "../../../broker/publish/messageLimits.ts"
-import { later, type PublishResult, refusedWith, unstorable } from "../../../broker/publish/publish.ts"
-import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../../broker/publish/PublishQueue.ts"
-import { AckMode, brokerSource, type Source } from "../../../broker/publish/Source.ts"
-import { InputError } from "../../../base/std/InputError.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
+import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { kafkaDeadLetters, kafkaRecordsMissed } from "./alerts.ts"
 import type { Header, KafkaRecord } from "./batches.ts"
 import type { Mapping, Place } from "./Mapping.ts"

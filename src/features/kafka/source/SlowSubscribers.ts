@@ -1,15 +1,15 @@
 // Finds the connected subscribers whose queues a source is about to overflow. Kafka can keep the records, so the source
 // waits for them. It does not wait for one that hardly reads, because that would hold up all other subscribers.
 import { Effect } from "effect"
-import { storedCapacity } from "../../../config/sections/queue.ts"
-import { queuedBytesOf } from "../../../broker/consumer/WaitingMessages.ts"
-import type { TopicName } from "../../../mqtt/TopicTable.ts"
 import { until } from "../../../base/otp/until.ts"
+import { queuedBytesOf } from "../../../broker/consumer/WaitingMessages.ts"
 import { GroupQueue } from "../../../broker/session/groups/GroupQueue.ts"
 import { costOf } from "../../../broker/session/outgoing/MemoryHolder.ts"
 import { burstBytes } from "../../../broker/session/outgoing/queueCapacity.ts"
 import { Session } from "../../../broker/session/Session.ts"
 import type { SessionServices } from "../../../broker/session/SessionServices.ts"
+import { storedCapacity } from "../../../config/sections/queue.ts"
+import type { TopicName } from "../../../mqtt/TopicTable.ts"
 
 export type Receiver = Session | GroupQueue
 

@@ -1,6 +1,5 @@
 // The requests that a source sends to Kafka, for its topic and its group. An error code in a response becomes a failure.
 import { Effect, type Scope } from "effect"
-import { groupOf, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { type KafkaClient, openKafka } from "../client/KafkaClient.ts"
 import { failureOf, KafkaCode, KafkaFailed } from "../client/KafkaFailed.ts"
 import type { KafkaTarget } from "../client/KafkaTarget.ts"
@@ -13,6 +12,7 @@ import {
   offsetFetch,
   topicIds
 } from "../client/wire.ts"
+import { groupOf, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import type { Committed } from "./planOffsets.ts"
 
 export interface Layout {

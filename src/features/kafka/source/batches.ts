@@ -1,9 +1,9 @@
 // Reads the batches of a fetch as a consumer with `read_committed` sees them. Pure.
 // Each fetch lists all aborted transactions that reach into it, so no state lasts from one fetch to the next.
+import { sumOf } from "../../../base/std/collections.ts"
 import type { KafkaFailed } from "../client/KafkaFailed.ts"
 import { batchesIn, type FetchedBatch, type FetchedRecord, isAbortMarker, recordsOf } from "../client/recordBatch.ts"
 import type { FetchedPartition } from "../client/wire.ts"
-import { sumOf } from "../../../base/std/collections.ts"
 
 export type KafkaRecord = Omit<FetchedRecord, "offset">
 

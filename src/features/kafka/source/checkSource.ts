@@ -1,10 +1,10 @@
 // Checks the settings of a Kafka source. It opens no connection.
 import { Result } from "effect"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
-import { kafkaTarget } from "../settings/kafkaTarget.ts"
+import type { KafkaTarget } from "../client/KafkaTarget.ts"
 import { kafkaErrors } from "../settings/kafkaFields.ts"
 import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import type { KafkaTarget } from "../client/KafkaTarget.ts"
+import { kafkaTarget } from "../settings/kafkaTarget.ts"
 import { Mapping } from "./Mapping.ts"
 
 export interface CheckedSource {

@@ -1,14 +1,14 @@
 // Runs the Kafka sources of a node, while it serves clients. Their dead letters are among those of the message rules.
-import { checks } from "../checks.ts"
 import { Effect, Layer } from "effect"
-import { lockReason } from "../../../store/Losses.ts"
-import { checkpointKind } from "./Checkpoint.ts"
 import { addHooks } from "../../../manage/feature/Extension.ts"
-import { kafkaSourceFamilies } from "../metrics.ts"
 import { parts } from "../../../manage/feature/parts.ts"
-import { KafkaSourcesService } from "./KafkaSourcesService.ts"
-import { KafkaSources } from "./KafkaSources.ts"
+import { lockReason } from "../../../store/Losses.ts"
 import { MessageRulesService } from "../../messageRules/index.ts"
+import { checks } from "../checks.ts"
+import { kafkaSourceFamilies } from "../metrics.ts"
+import { checkpointKind } from "./Checkpoint.ts"
+import { KafkaSources } from "./KafkaSources.ts"
+import { KafkaSourcesService } from "./KafkaSourcesService.ts"
 
 export const layer = Layer.effect(KafkaSourcesService)(Effect.gen(function* () {
   const node = yield* parts(

@@ -1,10 +1,10 @@
 // Tries a Kafka source step by step. It commits nothing and publishes nothing.
 import { Effect, Result } from "effect"
-import { groupOf, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import { failureOf, KafkaCode, type KafkaFailed } from "../client/KafkaFailed.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { counted } from "../../../base/std/text.ts"
+import { failureOf, KafkaCode, type KafkaFailed } from "../client/KafkaFailed.ts"
+import { groupOf, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { committedBatches } from "./batches.ts"
 import { type CheckedSource, checkSource } from "./checkSource.ts"
 import { earliest, latest, TopicRequests } from "./TopicRequests.ts"

@@ -1,6 +1,9 @@
 // Runs the SQL of a message rule on one message, without a broker.
 import { Console, Effect } from "effect"
+import { atOnce } from "../../../base/otp/inSlices.ts"
+import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { readTextFile } from "../../../config/readTextFile.ts"
+import { matches } from "../../../mqtt/Topic.ts"
 import { lintTemplate } from "../ruleWarnings.ts"
 import { newMessageId } from "../RunningRule.ts"
 import { bridgeOf, eventError, eventOf, isEventSource } from "../sources.ts"
@@ -9,9 +12,6 @@ import { columnsOf } from "../sql/Scope.ts"
 import { isMap, jsonOf, parseJson, type ValueMap } from "../sql/Value.ts"
 import { parseTemplate, type Template } from "../template.ts"
 import { tryRule } from "../tryRule.ts"
-import { matches } from "../../../mqtt/Topic.ts"
-import { atOnce } from "../../../base/otp/inSlices.ts"
-import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 
 export interface RuleTest {
   /** The message rule, or `@` and the path of a file. */

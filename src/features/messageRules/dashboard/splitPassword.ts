@@ -1,7 +1,7 @@
 // Takes the password out of the URL of a database, as hosting services show it. Pure.
 import { tryOr } from "../../../base/std/errors.ts"
-import type { Login } from "../../../manage/web/dashboard/login.ts"
 import { hidden } from "../../../dashboard/forms/draft.ts"
+import type { Login } from "../../../manage/web/dashboard/login.ts"
 
 /** The password ends at the last @ before the query, because people paste it without escapes. */
 const withPassword = /^\s*((\w+):\/\/[^:/?]*):([^/?]*|[^?]*|[^@]*)@([^@/?]*(?:[/?].*?)?)\s*$/

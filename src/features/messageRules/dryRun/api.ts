@@ -1,10 +1,10 @@
 // The endpoints that try a message rule before it is stored, and propose its table. Only `createTable` changes something.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { typesWithTables } from "../settings/sinks.ts"
 import { type All, alone, merged } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { aboutTrials, draft, error } from "../../../manage/trials/api.ts"
+import { typesWithTables } from "../settings/sinks.ts"
 
 const Example = Schema.Struct({ topic: Schema.String, payload: Schema.String })
 

@@ -1,15 +1,15 @@
 // Tries the draft of a message rule, and creates the table for its results.
 import { Effect } from "effect"
-import { openSink } from "../openSink.ts"
-import { fullReason } from "../Sink.ts"
-import { columnsError, createTableSql } from "../sinks/sql/proposeTable.ts"
 import { readOnlyBecause } from "../../../manage/config/draftChange.ts"
 import { Invalid, Refused } from "../../../manage/errors.ts"
 import { type Handlers, logChange } from "../../../manage/server/Handlers.ts"
-import type { NewTable, RuleTrialApi } from "./api.ts"
-import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } from "../tryDraftRule.ts"
-import { bounded, limited, named, settingsOf } from "../../../manage/trials/dryRun.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { bounded, limited, named, settingsOf } from "../../../manage/trials/dryRun.ts"
+import { openSink } from "../openSink.ts"
+import { fullReason } from "../Sink.ts"
+import { columnsError, createTableSql } from "../sinks/sql/proposeTable.ts"
+import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } from "../tryDraftRule.ts"
+import type { NewTable, RuleTrialApi } from "./api.ts"
 
 type Needs = Parts<
   "api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services" | "trafficWatch"

@@ -1,4 +1,5 @@
 // `[message_rules.<name>]`: SQL that picks messages and events, and what happens with its results.
+import { whenFull } from "../../../config/sections/queue.ts"
 import {
   choice,
   duration,
@@ -11,7 +12,6 @@ import {
   type ValueCodec
 } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
-import { whenFull } from "../../../config/sections/queue.ts"
 
 const anyText = text("a text")
 

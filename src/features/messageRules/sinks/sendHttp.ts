@@ -3,10 +3,10 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect } from "effect"
 import { readPem } from "../../../access/readText.ts"
-import { shownAddress } from "../../../config/shownAddress.ts"
-import { headersOf, withoutSecrets } from "../../../config/webSecrets.ts"
 import { canSkipVerification, fetchTrusting } from "../../../base/platform/outbound/fetchTrusting.ts"
 import { beginningOf, isValidHeader, requestError, retryAfter } from "../../../base/platform/outbound/httpExchange.ts"
+import { shownAddress } from "../../../config/shownAddress.ts"
+import { headersOf, withoutSecrets } from "../../../config/webSecrets.ts"
 import type { SinkSettings } from "../settings/sinks.ts"
 import { type FailureKind, SinkFailed, sinkFailed, type Verdict } from "../Sink.ts"
 

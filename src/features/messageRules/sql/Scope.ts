@@ -1,9 +1,9 @@
 // The state of one message rule while it runs on one message or event: the fields, the names that AS has given, and the
 // work that is left.
-import { isValidUtf8 } from "../../../mqtt/scanUtf8.ts"
-import type { MetricNames } from "../../../mqtt/sparkplug/MetricNames.ts"
 import { JsonError } from "../../../base/platform/json/readJson.ts"
 import { sumOf } from "../../../base/std/collections.ts"
+import { isValidUtf8 } from "../../../mqtt/scanUtf8.ts"
+import type { MetricNames } from "../../../mqtt/sparkplug/MetricNames.ts"
 import { Budget, jsonSteps } from "./Budget.ts"
 import { isSequence, readValue, sizeOf, type Value, type ValueMap } from "./Value.ts"
 

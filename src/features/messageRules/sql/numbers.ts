@@ -1,8 +1,8 @@
 // The numbers of message rules. Integers are exact. Other numbers pass through unchanged, and calculations use the
 // nearest double. Pure.
 import { Decimal, type JsonNumber, maxDigits, scientificOf } from "../../../base/platform/json/Json.ts"
-import { RuleLimit } from "./Budget.ts"
 import { numberInText } from "../../../base/platform/json/numberInText.ts"
+import { RuleLimit } from "./Budget.ts"
 
 export { Decimal }
 export type Numeric = JsonNumber

@@ -1,8 +1,8 @@
 // The SQL of a message rule as a function: it gets the fields of a message and returns the results. `emqttd rule test`
 // and the rules of the broker use it.
-import { messageRuleDefaults } from "../settings/messageRules.ts"
 import { atOnce, type Work } from "../../../base/otp/inSlices.ts"
 import { catching } from "../../../base/std/errors.ts"
+import { messageRuleDefaults } from "../settings/messageRules.ts"
 import { RuleLimit } from "./Budget.ts"
 import { Compiler, type Select } from "./compile.ts"
 import { findWarnings, type Warning } from "./findWarnings.ts"

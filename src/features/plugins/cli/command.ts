@@ -3,9 +3,9 @@
 // file cannot be written, 78 if the plugin has errors.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import type { ExitWith } from "../../../base/terminal/Exit.ts"
 import { qosFlag, requiredFlag, switchFlag, textFlag } from "../../../base/terminal/flags.ts"
+import type { LoadedSettings } from "../../../config/loadSettings.ts"
 
 /** `settings` have the time limit and the values for the plugin. */
 export const pluginCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {

@@ -4,9 +4,9 @@ import { Console, Effect } from "effect"
 import { mkdir, writeFile } from "node:fs/promises"
 import { join } from "node:path"
 import { pluginTypes } from "../../../../packaging/generated/pluginTypes.ts"
-import { isPluginName } from "../pluginFiles.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../../base/terminal/fileErrorReason.ts"
+import { isPluginName } from "../pluginFiles.ts"
 
 const typesFile = "emqttd-plugin.d.ts"
 

@@ -3,11 +3,11 @@
 import { Console, Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { basename, extname, resolve } from "node:path"
+import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import { matches, validateTopicName } from "../../../mqtt/Topic.ts"
 import { type MessageInput, type Outcome, type SideEffect, startOf } from "../calls.ts"
 import { ThreadHost } from "../ThreadHost.ts"
-import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 
 export interface PluginTest {
   readonly file: string

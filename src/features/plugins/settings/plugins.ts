@@ -1,9 +1,9 @@
 // `[plugins]`: the directory of plugins and what happens when one of them fails. `[plugin_settings.<name>]`: how one
 // plugin runs, and the plugin's own values.
 import { choice, codec, duration, filePath, integer, size, trueOrFalse } from "../../../config/settingCodecs.ts"
-import { namedSection, section, setting } from "../../../config/table.ts"
 import { isTree, type Tree } from "../../../config/SettingsSource.ts"
 import { hidden, shownAddress } from "../../../config/shownAddress.ts"
+import { namedSection, section, setting } from "../../../config/table.ts"
 
 const policies = ["pass", "drop", "refuse"] as const
 /** Decides about a message, a client or a subscription if a plugin gives no response. */

@@ -2,15 +2,15 @@
 // It is loaded only for these. No message contains a token.
 import { Clock, Effect } from "effect"
 import * as oidc from "openid-client"
-import { readDiscovery } from "../SsoClient.ts"
-import { SsoFailed } from "../SsoFailed.ts"
-import { hidden } from "../../../config/shownAddress.ts"
 import { fetchTrusting } from "../../../base/platform/outbound/fetchTrusting.ts"
 import { requestError } from "../../../base/platform/outbound/httpExchange.ts"
 import { errorCode } from "../../../base/std/errors.ts"
 import { ExitCode } from "../../../base/terminal/Exit.ts"
 import { plain } from "../../../base/terminal/render.ts"
+import { hidden } from "../../../config/shownAddress.ts"
 import { RemoteFailed } from "../../../manage/ctl/RemoteFailed.ts"
+import { readDiscovery } from "../SsoClient.ts"
+import { SsoFailed } from "../SsoFailed.ts"
 import type { StoredLogin } from "./StoredLogin.ts"
 
 /** The node and the provider of a login. */

@@ -1,17 +1,17 @@
 // Carries out `emqttd ctl login` and `emqttd ctl logout`. A login is stored only if the node accepts its token.
 import { Effect, Schema } from "effect"
 import { HttpClientError } from "effect/http"
-import { isUnencrypted } from "../../../config/settingCodecs.ts"
 import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../../base/terminal/Exit.ts"
 import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { plain } from "../../../base/terminal/render.ts"
+import { isUnencrypted } from "../../../config/settingCodecs.ts"
 import { inTime } from "../../../manage/ctl/askWorkers.ts"
-import { logInAtProvider, revokeAtProvider } from "./deviceFlow.ts"
 import { exitFor, RemoteFailed } from "../../../manage/ctl/RemoteFailed.ts"
 import { overHttp, type RemoteNode, textOf } from "../../../manage/ctl/remoteNode.ts"
-import { hasLogin, readLogin, removeLogin, type StoredLogin, withLock, writeLogin } from "./StoredLogin.ts"
 import { nodeClient, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import { logInAtProvider, revokeAtProvider } from "./deviceFlow.ts"
+import { hasLogin, readLogin, removeLogin, type StoredLogin, withLock, writeLogin } from "./StoredLogin.ts"
 
 const Provider = Schema.Struct({
   issuer: Schema.String.check(Schema.isPattern(/^https?:\/\//)),

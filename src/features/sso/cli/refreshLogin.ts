@@ -2,8 +2,8 @@
 import { Clock, Effect } from "effect"
 import { ExitCode } from "../../../base/terminal/Exit.ts"
 import { RemoteFailed } from "../../../manage/ctl/RemoteFailed.ts"
-import { hasLogin, readLogin, type StoredLogin, withLock, writeLogin } from "./StoredLogin.ts"
 import type { FindLogin } from "../../../manage/ctl/remoteNode.ts"
+import { hasLogin, readLogin, type StoredLogin, withLock, writeLogin } from "./StoredLogin.ts"
 
 /** Returns undefined if there is no login for this URL. */
 const currentLogin = Effect.fnUntraced(function* (url: string) {

@@ -1,6 +1,5 @@
 // The form for single sign-on, and its test login. The test runs in another tab, so the entries stay.
 import { useLayoutEffect } from "preact/hooks"
-import type { SsoDryRun } from "../api.ts"
 import { type OpenDraft, useBasis, useDraft, WithBasis } from "../../../dashboard/forms/basis.tsx"
 import { changeOf } from "../../../dashboard/forms/draft.ts"
 import { Editor } from "../../../dashboard/forms/Editor.tsx"
@@ -10,6 +9,7 @@ import { messageOf, send } from "../../../dashboard/state/api.ts"
 import { Card } from "../../../dashboard/widgets/Card.tsx"
 import { Command } from "../../../dashboard/widgets/Copy.tsx"
 import { Code } from "../../../dashboard/widgets/Text.tsx"
+import type { SsoDryRun } from "../api.ts"
 import { redirectUri } from "./ssoLogin.ts"
 import { ssoTexts as t } from "./texts.ts"
 

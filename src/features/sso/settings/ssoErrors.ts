@@ -1,7 +1,7 @@
 // Checks that the settings of `[sso]` fit each other. Pure.
+import { isUnencrypted } from "../../../config/settingCodecs.ts"
 import type { CrossError } from "../../../config/SettingsDeclaration.ts"
 import type { SsoSettings } from "./sso.ts"
-import { isUnencrypted } from "../../../config/settingCodecs.ts"
 
 export const ssoWarnings = (settings: SsoSettings): ReadonlyArray<string> => {
   const { administrators, issuer, tenantAdministrators, tenantViewers, viewers } = settings

@@ -1,8 +1,5 @@
 // The quotas of a tenant, how much of them it uses, and the form that sets them.
 import type { TenantQuota } from "../../../access/tenants/Tenant.ts"
-import type { Owners } from "../../../manage/owners/api.ts"
-import type { ShownTenant } from "../api.ts"
-import { quotaUnits } from "../quotaUnits.ts"
 import { bytesText, numberText } from "../../../dashboard/format/numbers.ts"
 import { inPath, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
@@ -13,6 +10,9 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
 import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
+import type { Owners } from "../../../manage/owners/api.ts"
+import type { ShownTenant } from "../api.ts"
+import { quotaUnits } from "../quotaUnits.ts"
 import { quotaTexts as t } from "./texts.ts"
 
 const quotas = Object.keys(quotaUnits) as ReadonlyArray<TenantQuota>

@@ -1,6 +1,5 @@
 // The daily usage of a tenant in one month, and its export.
 import { useState } from "preact/hooks"
-import type { UsagePage } from "../usage/api.ts"
 import { bytesText } from "../../../dashboard/format/numbers.ts"
 import { withQuery } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
@@ -9,6 +8,7 @@ import { Card } from "../../../dashboard/widgets/Card.tsx"
 import { ctl } from "../../../dashboard/widgets/Copy.tsx"
 import { ExportCsv } from "../../../dashboard/widgets/ExportCsv.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
+import type { UsagePage } from "../usage/api.ts"
 import { usageTexts as t } from "./texts.ts"
 
 /** The broker keeps 400 days by default. */

@@ -1,11 +1,11 @@
 // The metrics with the label `tenant`. The oldest tenants get their own label, so all workers and nodes choose the same.
 // Invariant: there are at most `usage.metric_tenants` labels, and one for all other tenants.
 import { keyOfTenant } from "../../../access/tenants/Tenant.ts"
-import { type TenantKey, tenantNameOf } from "../../../config/tenantNames.ts"
-import { noTraffic, type Traffic } from "../../../metrics/ledger/TenantTraffic.ts"
-import { counter, type Family, gauge } from "../../../metrics/Family.ts"
 import { ascending, increment } from "../../../base/std/collections.ts"
+import { type TenantKey, tenantNameOf } from "../../../config/tenantNames.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { counter, type Family, gauge } from "../../../metrics/Family.ts"
+import { noTraffic, type Traffic } from "../../../metrics/ledger/TenantTraffic.ts"
 import { addTraffic } from "./UsageRecord.ts"
 
 type Needs = Parts<"builtIn" | "currentSettings">

@@ -3,11 +3,11 @@
 // Invariant: a changed record stays in memory until the store has committed it.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { Signal } from "../../../base/std/hooks.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { usageKind, usageStoreKind } from "../../../store/StoredState.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { type Day, dayOfKey, decodeUsage, encodeUsage, type UsageRecord } from "./UsageRecord.ts"
 
 type Needs = Parts<"currentSettings" | "engine" | "services">

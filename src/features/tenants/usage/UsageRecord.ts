@@ -1,8 +1,8 @@
 // The usage of one tenant on one day, as one process has counted it, and the sum of such records. Pure.
 // Invariant: only one process ever changes a record, and its values are absolute. So a copy never counts twice.
+import { sumOf } from "../../../base/std/collections.ts"
 import type { TenantKey } from "../../../config/tenantNames.ts"
 import { noTraffic, type Traffic } from "../../../metrics/ledger/TenantTraffic.ts"
-import { sumOf } from "../../../base/std/collections.ts"
 
 /** A date in UTC, as in "2026-03-31". */
 export type Day = string

@@ -1,13 +1,13 @@
 // Books the traffic of tenants and what they hold to the present day, and adds the traffic up for the metrics.
 // It has no timer. It writes at most once a minute, and only the records that have changed.
 import { Effect, FiberSet } from "effect"
+import { getOrInsert, increment } from "../../../base/std/collections.ts"
 import type { TenantKey } from "../../../config/tenantNames.ts"
-import { type Owner, tenantOfOwner, tenantOwner } from "../../../metrics/ledger/Owner.ts"
-import type { TrafficRecorder } from "../../../metrics/ledger/TenantTraffic.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { Family } from "../../../metrics/Family.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
-import { getOrInsert, increment } from "../../../base/std/collections.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { type Owner, tenantOfOwner, tenantOwner } from "../../../metrics/ledger/Owner.ts"
+import type { TrafficRecorder } from "../../../metrics/ledger/TenantTraffic.ts"
 import { type Holdings, TenantMetrics } from "./TenantMetrics.ts"
 import { UsageCalendar } from "./UsageCalendar.ts"
 import { randomId, type UsageLog } from "./UsageLog.ts"

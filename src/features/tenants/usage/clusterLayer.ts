@@ -1,16 +1,16 @@
 // Gives other members the usage records that they ask for, and moves those of a node that leaves to another member.
 // They never keep a node from leaving. A record keeps its key, so a repeated or interrupted move counts nothing twice.
 import { Effect, Layer } from "effect"
-import { asRefused } from "../../../manage/errors.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
-import { dayOf, type UsageRecord } from "./UsageRecord.ts"
-import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
-import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
-import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { giveToFirst } from "../../../manage/cluster/giveToFirst.ts"
+import { asRefused } from "../../../manage/errors.ts"
 import { addHooks, ownCluster } from "../../../manage/feature/Extension.ts"
 import { parts } from "../../../manage/feature/parts.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
+import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { UsageLogService } from "./UsageLogService.ts"
+import { dayOf, type UsageRecord } from "./UsageRecord.ts"
+import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 
 type Failing<A> = Effect.Effect<A, { readonly message: string }>
 

@@ -1,9 +1,9 @@
 // Collects the usage records of all members day by day, and adds them up.
 import { Effect, Option, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { ascending } from "../../../base/std/collections.ts"
 import type { RequestKind } from "../../../cluster/requests/RequestKind.ts"
 import { type TenantKey, tenantNameOf } from "../../../config/tenantNames.ts"
-import { ascending } from "../../../base/std/collections.ts"
 import type { Missing } from "../../../manage/combining.ts"
 import { Invalid } from "../../../manage/errors.ts"
 import { CurrentPrincipal } from "../../../manage/Principal.ts"

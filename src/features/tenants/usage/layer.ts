@@ -1,7 +1,7 @@
 // Records the usage of the tenants.
-import { parts } from "../../../manage/feature/parts.ts"
-import { addHooks } from "../../../manage/feature/Extension.ts"
 import { Effect, Layer } from "effect"
+import { addHooks } from "../../../manage/feature/Extension.ts"
+import { parts } from "../../../manage/feature/parts.ts"
 import { UsageLogService } from "./UsageLogService.ts"
 import { recordUsage } from "./UsageRecorder.ts"
 

@@ -3,6 +3,7 @@
 // Invariant: a revision is in force completely or not at all. It is checked before any part gets it, and if a part
 // refuses it nevertheless, all parts get the former settings back.
 import { Cause, Effect, Queue, Result, type Scope, Semaphore } from "effect"
+import { addedTlsErrors } from "../../../broker/listener/certificates/tlsFindings.ts"
 import { changedForRestart } from "../../../config/changedSettings.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { type LoadedSettings, SettingsInvalid } from "../../../config/loadSettings.ts"
@@ -14,7 +15,6 @@ import {
   valuesInEffect,
   withStored
 } from "../../../config/stored/withStored.ts"
-import { addedTlsErrors } from "../../../broker/listener/certificates/tlsFindings.ts"
 import type { Foreseen, Reloaded, ReloadPreview } from "../../node/api.ts"
 import { reloadFailed, settingsNotApplied } from "../alerts.ts"
 import type { NodeOutcome, NodeRevision } from "../api.ts"

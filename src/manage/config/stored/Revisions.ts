@@ -4,6 +4,7 @@
 // is not deleted before it is merged.
 import { Effect } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import { Signal } from "../../../base/std/hooks.ts"
 import type { Catalog } from "../../../config/Catalog.ts"
 import { tomlValue } from "../../../config/renderSettings.ts"
 import { isMerge, type IsValid, mergeRevisions } from "../../../config/stored/mergeRevisions.ts"
@@ -19,7 +20,6 @@ import {
   withLineage
 } from "../../../config/stored/Revision.ts"
 import { shownValue, withoutSecrets } from "../../../config/stored/shownValues.ts"
-import { Signal } from "../../../base/std/hooks.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../../store/Engine.ts"
 import { type Merge, mergeByKey, type RecordKind } from "../../../store/RecordKind.ts"

@@ -1,13 +1,13 @@
 // The parts of the broker that the files of this folder use.
 import type { Context, Effect } from "effect"
 import type { Uploads } from "../../../access/uploads/Uploads.ts"
-import type { Settings } from "../../../config/Settings.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
 import type { Listeners } from "../../../broker/listener/Listeners.ts"
 import type { Sessions } from "../../../broker/session/Sessions.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import type { Engine } from "../../../store/Engine.ts"
-import type { Reloaded } from "../../node/api.ts"
 import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
+import type { Reloaded } from "../../node/api.ts"
 
 export interface SettingsHost {
   readonly services: ConnectionServices

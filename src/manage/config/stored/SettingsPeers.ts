@@ -3,9 +3,9 @@
 // Invariant: of the nodes that reach each other, only one at a time may make the next revision. The member with the first
 // name among them decides which one.
 import { Effect, Schema } from "effect"
-import { type Revision, type StoredValues, ValuePairs } from "../../../config/stored/Revision.ts"
 import { monotonicMillis } from "../../../base/otp/monotonicMillis.ts"
 import { until } from "../../../base/otp/until.ts"
+import { type Revision, type StoredValues, ValuePairs } from "../../../config/stored/Revision.ts"
 import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
 import type { ApiHandler } from "../../Principal.ts"
 import { jsonOf, requestOf, whyRefused } from "../../server/OtherNodes.ts"

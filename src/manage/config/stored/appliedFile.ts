@@ -4,10 +4,10 @@
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { enabledHttpListeners } from "../../../config/httpListeners.ts"
-import type { NamedHttpListener, Settings } from "../../../config/Settings.ts"
 import { readDataFile, replaceDataFile } from "../../../base/platform/dataFiles.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
+import { enabledHttpListeners } from "../../../config/httpListeners.ts"
+import type { NamedHttpListener, Settings } from "../../../config/Settings.ts"
 
 const fileIn = (dataDir: string): string => path.join(dataDir, "settings-revision")
 const httpFileIn = (dataDir: string): string => path.join(dataDir, "settings-http")

@@ -1,5 +1,8 @@
 // Finds out whether this node can apply settings, without changing anything: it reads their files and tries their ports.
 import { Effect, type Scope } from "effect"
+import { unixPath } from "../../../base/platform/hostPort.ts"
+import { tcp } from "../../../base/platform/runtimeTcp.ts"
+import { hostPort, type TcpHandlers } from "../../../base/platform/Tcp.ts"
 import { type Catalog, catalogOf } from "../../../config/Catalog.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { enabledHttpListeners, httpTable } from "../../../config/httpListeners.ts"
@@ -8,9 +11,6 @@ import { isClustered } from "../../../config/sections/cluster.ts"
 import { httpDefaults } from "../../../config/sections/http.ts"
 import { defaultWebSocketListener, type ListenerSettings, type Settings } from "../../../config/Settings.ts"
 import { settingAt } from "../../../config/stored/keys.ts"
-import { unixPath } from "../../../base/platform/hostPort.ts"
-import { tcp } from "../../../base/platform/runtimeTcp.ts"
-import { hostPort, type TcpHandlers } from "../../../base/platform/Tcp.ts"
 import { accessErrors, certificateErrors, featureErrors } from "./fileErrors.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 

@@ -1,8 +1,8 @@
 // Checks the name and password of a login. An unknown name has the same response as a wrong password.
 import { Effect } from "effect"
 import type { Account } from "../../../access/accounts/Account.ts"
-import { verifyAccount } from "../../server/verifyAccount.ts"
 import { strangersCauseIt } from "../../../metrics/generalAlerts.ts"
+import { verifyAccount } from "../../server/verifyAccount.ts"
 import { refuseBannedAccount, refuseTenant, tooManyFailures } from "../identifyPrincipal.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"

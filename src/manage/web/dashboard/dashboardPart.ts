@@ -8,6 +8,7 @@ import { nodeStatus } from "../../node/nodeStatus.ts"
 import { type Principal, type PrincipalRole, refusalOf, rolesOfMethod } from "../../Principal.ts"
 import { type Html, html } from "../htmlPage.ts"
 import { acceptsGzip, errorResponse, frameAncestorsOf, isCached } from "../responses.ts"
+import { type Handler, routes } from "../routes.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { dashboardFiles, type PackedFiles } from "./dashboardFiles.ts"
 import { liveResponses } from "./liveResponses.ts"
@@ -22,7 +23,6 @@ import {
 } from "./login.ts"
 import { testClient } from "./testClient.ts"
 import { refuseFrame, withoutScript } from "./whyBlank.ts"
-import { type Handler, routes } from "../routes.ts"
 
 const readers = rolesOfMethod("GET")
 

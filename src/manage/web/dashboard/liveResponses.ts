@@ -4,13 +4,13 @@
 // so are those whose responses no longer change.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
+import { untilNextRound } from "../../../base/otp/beats.ts"
 import { admitsPrincipal, shareOf } from "../../../broker/http/principalLimits.ts"
+import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
 import { Tally } from "../../../metrics/ledger/Tally.ts"
 import { streamResponse } from "../../messages/eventStream.ts"
 import type { Principal } from "../../Principal.ts"
 import { readJsonBody } from "../../server/readJsonBody.ts"
-import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
-import { untilNextRound } from "../../../base/otp/beats.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 

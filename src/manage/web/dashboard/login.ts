@@ -12,18 +12,18 @@ import {
 } from "../../../access/accounts/Logins.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { tenantNameOf } from "../../../config/tenantNames.ts"
+import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
+import { whyNoLocalLogins } from "../../feature/LoginMethod.ts"
+import type { DashboardForms } from "../../feature/Management.ts"
 import type { Principal, PrincipalRole } from "../../Principal.ts"
 import { showsPayloads } from "../../server/NodeParts.ts"
 import { isObject, jsonOfBody } from "../../server/readJsonBody.ts"
-import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
 import { html, htmlPage } from "../htmlPage.ts"
 import { cookieHeader, loginsOf, tokenHeader } from "../loginCookie.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { checkPassword } from "./checkPassword.ts"
-import type { DashboardForms } from "../../feature/Management.ts"
 import { settle } from "./settle.ts"
-import { whyNoLocalLogins } from "../../feature/LoginMethod.ts"
 
 /** The information that the page needs before it asks the API. */
 export interface Login extends DashboardForms {

@@ -1,9 +1,9 @@
 // Makes a login or a logout count on all nodes.
 import { Effect } from "effect"
-import { awaitReplicas } from "../../cluster/awaitReplicas.ts"
-import type { Parts } from "../../server/NodeParts.ts"
 import { storeFailing } from "../../../store/alerts.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
+import { awaitReplicas } from "../../cluster/awaitReplicas.ts"
+import type { Parts } from "../../server/NodeParts.ts"
 
 /**
  * Waits until a login or a logout is on disk and on the other nodes, because the next request may reach any of them.

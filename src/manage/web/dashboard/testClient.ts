@@ -2,14 +2,14 @@
 // works behind the same proxy. The listener sees the address of the browser, and the connection ends with the login.
 // A tenant reaches only the listener `http.users_of`, and only with a login of its own.
 import { Buffer } from "node:buffer"
-import type { TenantKey } from "../../../config/tenantNames.ts"
+import type { TcpHandlers, TcpSocket } from "../../../base/platform/Tcp.ts"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
 import type { HttpRemote } from "../../../broker/http/HttpServer.ts"
 import { upgradeResponse } from "../../../broker/http/Upgrade.ts"
 import type { Listener } from "../../../broker/listener/Listener.ts"
 import { webSocketHandlers } from "../../../broker/listener/websocket/WebSocketSocket.ts"
+import type { TenantKey } from "../../../config/tenantNames.ts"
 import type { Parts } from "../../server/NodeParts.ts"
-import type { TcpHandlers, TcpSocket } from "../../../base/platform/Tcp.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { checkMillis } from "../whileAllowed.ts"

@@ -1,19 +1,19 @@
 // Responds to Prometheus at `/metrics`.
 // Only the HTTP clients that `http.open_metrics` names may read metrics without credentials.
-import type { HttpSettings } from "../../../config/Settings.ts"
+import { isLoopback } from "../../../base/platform/addresses.ts"
 import { comesFromElsewhere } from "../../../broker/http/forwardedClient.ts"
+import type { HttpSettings } from "../../../config/Settings.ts"
+import { combineFamilies, type Family, gauge, type WorkerFamilies } from "../../../metrics/Family.ts"
+import { prometheusContentType, prometheusText } from "../../../metrics/prometheusText.ts"
+import { WorkerTotals } from "../../../metrics/WorkerTotals.ts"
 import type { ProcessMetrics } from "../../metrics/api.ts"
 import { closedToTenants } from "../../Principal.ts"
 import type { Parts } from "../../server/NodeParts.ts"
 import { askWorkers } from "../../server/OtherNodes.ts"
-import { combineFamilies, type Family, gauge, type WorkerFamilies } from "../../../metrics/Family.ts"
-import { prometheusContentType, prometheusText } from "../../../metrics/prometheusText.ts"
-import { WorkerTotals } from "../../../metrics/WorkerTotals.ts"
-import { isLoopback } from "../../../base/platform/addresses.ts"
+import type { SiteHost } from "../LazySitePart.ts"
 import { isKnownHost } from "../pageGuard.ts"
 import { errorResponse } from "../responses.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
-import type { SiteHost } from "../LazySitePart.ts"
 
 export const metricsPart = ({ readMetrics, settings }: SiteHost): SitePart => (asked) =>
   asked.url.pathname === "/metrics"

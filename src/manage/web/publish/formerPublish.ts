@@ -3,6 +3,9 @@
 // The rights and limits are those of `POST /api/v1/publish`. A client id in a request gives no rights.
 import { Buffer, isUtf8 } from "node:buffer"
 import { randomUUID } from "node:crypto"
+import { writeJson } from "../../../base/platform/json/writeJson.ts"
+import { catching } from "../../../base/std/errors.ts"
+import { reasonName } from "../../../mqtt/ReasonCode.ts"
 import { publishers } from "../../messages/api.ts"
 import { statusOf } from "../../messages/handlers.ts"
 import {
@@ -22,9 +25,6 @@ import {
 import type { Principal } from "../../Principal.ts"
 import type { Parts } from "../../server/NodeParts.ts"
 import { BodyError, deepestMessages, type Fields, isObject, jsonOfBody } from "../../server/readJsonBody.ts"
-import { reasonName } from "../../../mqtt/ReasonCode.ts"
-import { writeJson } from "../../../base/platform/json/writeJson.ts"
-import { catching } from "../../../base/std/errors.ts"
 import { textResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 

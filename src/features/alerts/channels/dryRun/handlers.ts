@@ -1,15 +1,15 @@
 // Sends a test to a channel or to its draft.
 import { Effect } from "effect"
 import { dialLimitsOf } from "../../../../config/guard/dialLimitsOf.ts"
-import { unknownKinds } from "../unknownKinds.ts"
 import { invalid } from "../../../../manage/config/draftChange.ts"
 import { type Handlers, logChange, orNotFound } from "../../../../manage/server/Handlers.ts"
-import type { ChannelDraft } from "../../../../manage/trials/api.ts"
-import { tryChannel } from "../tryChannel.ts"
-import { bounded, hasChange, settingsOf } from "../../../../manage/trials/dryRun.ts"
-import type { ChannelTrialApi } from "./api.ts"
-import { NotifierService } from "../NotifierService.ts"
 import type { Parts } from "../../../../manage/server/NodeParts.ts"
+import type { ChannelDraft } from "../../../../manage/trials/api.ts"
+import { bounded, hasChange, settingsOf } from "../../../../manage/trials/dryRun.ts"
+import { NotifierService } from "../NotifierService.ts"
+import { tryChannel } from "../tryChannel.ts"
+import { unknownKinds } from "../unknownKinds.ts"
+import type { ChannelTrialApi } from "./api.ts"
 
 type Needs = Parts<
   "api" | "auditLog" | "currentSettings" | "extensions" | "nodeSettings" | "requestLimits" | "services"

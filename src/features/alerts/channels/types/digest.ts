@@ -1,11 +1,11 @@
 // Words a notification for a person on a phone: a title, and a section for each kind of alert and each message rule.
 // Invariant: only `quotes` have texts of clients, and no text has a control character. Each channel escapes the rest.
 import packageJson from "../../../../../package.json" with { type: "json" }
+import { sumOf } from "../../../../base/std/collections.ts"
+import { unicodeEscape } from "../../../../base/std/text.ts"
 import { grouped } from "../../../../config/settingCodecs.ts"
 import { severities, type Severity } from "../../../../metrics/AlertKind.ts"
 import { type AlertRow, othersInRow } from "../../../../metrics/AlertRow.ts"
-import { sumOf } from "../../../../base/std/collections.ts"
-import { unicodeEscape } from "../../../../base/std/text.ts"
 import type { ChannelHost, Notification, RuleNotice } from "../Channel.ts"
 
 /** Decides on the colour and the priority. */

@@ -1,13 +1,13 @@
 // The heartbeat, a dead man's switch: a GET at an interval while the health of this node is not failing. A service
 // outside tells the operator when the requests stop. It needs neither the store nor a channel.
 import { Effect, Redacted } from "effect"
+import { nextRound, quietMillis } from "../../../../base/otp/beats.ts"
+import type { ConnectionServices } from "../../../../broker/connection/ConnectionServices.ts"
 import { isAddressOf } from "../../../../config/settingCodecs.ts"
 import type { Settings } from "../../../../config/Settings.ts"
 import { nodeOfWorker } from "../../../../config/workerSettings.ts"
-import type { ConnectionServices } from "../../../../broker/connection/ConnectionServices.ts"
-import { raisedBeside } from "../../../../metrics/generalAlerts.ts"
 import { thisNode } from "../../../../metrics/Alerts.ts"
-import { nextRound, quietMillis } from "../../../../base/otp/beats.ts"
+import { raisedBeside } from "../../../../metrics/generalAlerts.ts"
 import type { AlertsSettings } from "../../settings/channels.ts"
 import { heartbeatFailing } from "../alerts.ts"
 import { openWeb } from "./openWeb.ts"

@@ -1,11 +1,11 @@
 // The channel "mqtt": publishes the JSON of a notification on a topic of this broker, with QoS 1. It waits for no
 // commit, so connected subscribers also hear of a store that is full or fails.
 import { Effect } from "effect"
-import { notificationPublisher } from "../../../../config/sessionIds.ts"
-import { Message } from "../../../../mqtt/Message.ts"
+import { wellFormedJson } from "../../../../base/std/text.ts"
 import { PublishQueue } from "../../../../broker/publish/PublishQueue.ts"
 import { brokerSource } from "../../../../broker/publish/Source.ts"
-import { wellFormedJson } from "../../../../base/std/text.ts"
+import { notificationPublisher } from "../../../../config/sessionIds.ts"
+import { Message } from "../../../../mqtt/Message.ts"
 import { ChannelFailed, type Notification } from "../Channel.ts"
 import { notificationJson } from "./notificationJson.ts"
 import { timedOut, timeLimitMillis } from "./openWeb.ts"

@@ -1,12 +1,12 @@
 // Sends the requests of a channel or of the heartbeat to a web service, and turns a refusal into `ChannelFailed`.
 // It follows no redirect, which would take the secrets to another address. No failure has a secret or a path.
 import { Effect } from "effect"
-import { withoutSecrets } from "../../../../config/webSecrets.ts"
 import { type DialLimits, dialRefusedCode } from "../../../../base/platform/outbound/addressGuard.ts"
 import { fetchTrusting } from "../../../../base/platform/outbound/fetchTrusting.ts"
 import { beginningOf, type Header, requestError, retryAfter } from "../../../../base/platform/outbound/httpExchange.ts"
 import { errorCode } from "../../../../base/std/errors.ts"
 import { wellFormedJson } from "../../../../base/std/text.ts"
+import { withoutSecrets } from "../../../../config/webSecrets.ts"
 import { ChannelFailed } from "../Channel.ts"
 import type { ReadChannel } from "./readChannel.ts"
 

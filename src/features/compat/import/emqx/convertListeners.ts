@@ -1,8 +1,8 @@
 // Converts the listeners of the original emqttd, EMQ and EMQX. Plain code without I/O. A listener with an unknown key
 // or value is closed.
+import { isLoopback } from "../../../../base/platform/addresses.ts"
 import { isTlsType, type ListenerType, usualPorts } from "../../../../config/listenerTypes.ts"
 import { TopicTemplate } from "../../../../config/TopicTemplate.ts"
-import { isLoopback } from "../../../../base/platform/addresses.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type FlatSetting, flatSetting } from "../flatSettings.ts"
 import { off, on, protecting } from "../KeyTable.ts"

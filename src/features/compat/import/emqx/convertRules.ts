@@ -1,8 +1,8 @@
 // Converts the rules of EMQX to message rules, one for each action, and with them the connectors that they use. Plain
 // code without I/O. A rule, action, source or connector that is not converted is named with the reason.
-import { eventOf, isAlarmSource, isEventSource, parseRule, type Statement } from "../../../messageRules/sql/index.ts"
-import { overlaps } from "../../../../mqtt/topicRelations.ts"
 import { InputError } from "../../../../base/std/InputError.ts"
+import { overlaps } from "../../../../mqtt/topicRelations.ts"
+import { eventOf, isAlarmSource, isEventSource, parseRule, type Statement } from "../../../messageRules/sql/index.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type Action, actionsOf, filterOfTemplate, isEnabled, payloadChange, referenceOf } from "./Action.ts"
 import { convertSink } from "./convertSink.ts"

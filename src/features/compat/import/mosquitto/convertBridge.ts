@@ -1,9 +1,9 @@
 // Converts a `connection` section of Mosquitto's settings. Plain code without I/O. The remote broker sees the same
 // client as before, or a note says what differs. A bridge that names any form of TLS never becomes a bridge without
 // TLS.
+import { isLoopback } from "../../../../base/platform/addresses.ts"
 import { validateTopicFilter } from "../../../../mqtt/Topic.ts"
 import { overlaps } from "../../../../mqtt/topicRelations.ts"
-import { isLoopback } from "../../../../base/platform/addresses.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { masked } from "./keys.ts"
 import { type MosquittoLine, type Options, wordOf, wordsOf } from "./Options.ts"

@@ -1,14 +1,14 @@
 // Tries the draft of a sink.
 import { Effect } from "effect"
+import { type Handlers, logChange } from "../../../../manage/server/Handlers.ts"
+import type { Parts } from "../../../../manage/server/NodeParts.ts"
+import type { DryRunStep, SinkDryRun } from "../../../../manage/trials/api.ts"
+import { bounded, limited, named, settingsOf } from "../../../../manage/trials/dryRun.ts"
 import { openSink } from "../../openSink.ts"
 import type { SinkSettings } from "../../settings/sinks.ts"
 import { fullReason, type SinkFailed, type SinkHost } from "../../Sink.ts"
 import type { TemplateInvalid } from "../../template.ts"
-import { type Handlers, logChange } from "../../../../manage/server/Handlers.ts"
-import type { DryRunStep, SinkDryRun } from "../../../../manage/trials/api.ts"
 import type { SinkDraft, SinkTrialApi } from "./api.ts"
-import { bounded, limited, named, settingsOf } from "../../../../manage/trials/dryRun.ts"
-import type { Parts } from "../../../../manage/server/NodeParts.ts"
 
 type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
 

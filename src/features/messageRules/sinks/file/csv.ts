@@ -1,8 +1,8 @@
 // Writes lines of CSV (RFC 4180). Pure. A value adds no column and no row, and no spreadsheet runs it as a formula.
+import { quoted, quotedIfNeeded, withoutFormula } from "../../../../base/platform/csvCell.ts"
 import type { ValueMap } from "../../sql/Value.ts"
 import { filled, type Template } from "../../template.ts"
 import { exactText, isOnlyValue } from "../filledRaw.ts"
-import { quoted, quotedIfNeeded, withoutFormula } from "../../../../base/platform/csvCell.ts"
 
 /** Reads one line that `csvCell` has written. */
 export const cellsOf = (line: string): ReadonlyArray<string> =>

@@ -1,7 +1,7 @@
 // The sink for files.
-import { outputPath, sinkType } from "../../settings/sinkType.ts"
 import { choice, integer, size } from "../../../../config/settingCodecs.ts"
 import { setting } from "../../../../config/table.ts"
+import { outputPath, sinkType } from "../../settings/sinkType.ts"
 
 export const declaration = sinkType({
   fields: {

@@ -3,6 +3,7 @@
 import { Effect, Result } from "effect"
 import { access, constants, type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"
+import { csvCell } from "../../../../base/platform/csvCell.ts"
 import { isWindows } from "../../../../base/platform/windows/isWindows.ts"
 import { sumOf } from "../../../../base/std/collections.ts"
 import { errorCode } from "../../../../base/std/errors.ts"
@@ -14,7 +15,6 @@ import { isJsonTemplate, parseTemplate, type Template } from "../../template.ts"
 import { exactText, oneLine, plainOrJson } from "../filledRaw.ts"
 import { writeFitting } from "../writeFitting.ts"
 import { cellsOf, csvLine, looksLikeCsv, parseCsv } from "./csv.ts"
-import { csvCell } from "../../../../base/platform/csvCell.ts"
 
 const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10)
 

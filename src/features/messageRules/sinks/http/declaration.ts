@@ -1,8 +1,8 @@
 // The sink for web services.
 import { Redacted } from "effect"
-import { sinkType, webFields } from "../../settings/sinkType.ts"
 import { choice } from "../../../../config/settingCodecs.ts"
 import { setting } from "../../../../config/table.ts"
+import { sinkType, webFields } from "../../settings/sinkType.ts"
 
 export const declaration = sinkType({
   fields: {

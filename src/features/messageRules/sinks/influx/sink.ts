@@ -1,9 +1,9 @@
 // Writes results as lines of InfluxDB's protocol, which other databases for time series read too. Each line has a time.
 // So a line that is written twice, as after a partial write, replaces itself.
 import { Effect, Result } from "effect"
-import { headersOf } from "../../../../config/webSecrets.ts"
-import { databaseOf } from "../../../../config/database/databaseOf.ts"
 import { sumOf } from "../../../../base/std/collections.ts"
+import { databaseOf } from "../../../../config/database/databaseOf.ts"
+import { headersOf } from "../../../../config/webSecrets.ts"
 import { type Envelope, templateFields } from "../../Envelope.ts"
 import { failingWriter, type OpenSink, wrongSetting } from "../../Sink.ts"
 import { needsUrl, reach } from "../reach.ts"

@@ -1,8 +1,8 @@
 // Proposes a table for the results of a message rule, and the INSERT that fills it. Pure. A type also takes the values
 // that will probably follow, such as 21.5 after 21. Keys come from payloads, so a name in a statement has only letters,
 // digits and _, and stands in quotes.
-import type { ColumnKind, TableDialect } from "../../settings/sinkType.ts"
 import { plainLetters } from "../../../../base/platform/plainLetters.ts"
+import type { ColumnKind, TableDialect } from "../../settings/sinkType.ts"
 import { fieldsOf, type Kind } from "../../sql/fields.ts"
 import { isNumeric } from "../../sql/numbers.ts"
 import type { Statement } from "../../sql/Syntax.ts"

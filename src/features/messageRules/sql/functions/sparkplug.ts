@@ -1,9 +1,9 @@
 // The functions of message rules that read Sparkplug B. The names of aliases come from the births that the broker knows.
+import { unpackSparkplug } from "../../../../broker/publish/unpackSparkplug.ts"
 import { decodeSparkplug, firstError, maxValues } from "../../../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type MetricNames, noNames, type ResolvedMetric } from "../../../../mqtt/sparkplug/MetricNames.ts"
 import { orError, ProtobufError, ValueCount } from "../../../../mqtt/sparkplug/readProtobuf.ts"
 import { readWireEnvelope, readWirePayload, type WireMetric } from "../../../../mqtt/sparkplug/wirePayload.ts"
-import { unpackSparkplug } from "../../../../broker/publish/unpackSparkplug.ts"
 import { partSteps, RuleLimit } from "../Budget.ts"
 import type { Scope } from "../Scope.ts"
 import { bytesOf, textOrBytes, type Value, type ValueMap } from "../Value.ts"
