@@ -28,7 +28,7 @@ TEST_NODE ?= node
 CHECKS := check-types check-core check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all release-check test-release test-platforms test-libraries test-upgrade test-installation test-kafka test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help help-all release-check test-release test-platforms test-libraries test-upgrade test-installation test-kafka test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build bytecode-order test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 # A description follows `##` if `make help` shows the target, and `#-` if only `make help-all` does.
 describe = awk -F ':.*$(1) ' '/^[a-z0-9-]+:.*$(1) / { printf "  %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -124,6 +124,9 @@ site: $(READY) ## build the manual as a site into dist/site, if docs/ has change
 build: $(READY) ## build the executable dist/emqttd, its manual pages and its licence files
 	@$(BUN) scripts/release/compile.ts
 	@$(BUN) scripts/release/papers.ts
+
+bytecode-order: dist/emqttd #- record the profile that orders the bytecode of the executable
+	@$(BUN) scripts/release/bytecodeOrder.ts
 
 # The folders count too, because they change when a file is removed. `make run` and `make test` use only the shell's
 # built-in commands, so this is no `find`.

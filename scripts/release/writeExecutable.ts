@@ -9,6 +9,7 @@ import { buildDate } from "./buildDate.ts"
 import type { CompileOptions } from "./compile.ts"
 import { kafkaWireOnly } from "./kafkaWireOnly.ts"
 import { threads } from "./threads.ts"
+import { withBytecodeOrder } from "./bytecodeOrder.ts"
 
 /** Doc comments that fill their lines. */
 const docComments = /^[ \t]*\/\*\*(?:[^*]|\*(?!\/))*\*\/$/gm
@@ -39,21 +40,24 @@ const dropUnused: Bun.BunPlugin = {
 
 const { executable, outfile, target } = JSON.parse(process.argv[2] ?? "") as CompileOptions
 
-await Bun.build({
-  entrypoints: ["src/main.ts", ...threads, path.relative(".", packFile)],
-  splitting: true, // a command loads only the code that it needs
-  naming: { entry: "[name].js", asset: "[name].[ext]" }, // the modules of threads and the manual stand beside all others
-  minify: { syntax: true, whitespace: true }, // names stay, because the log names slow and hanging actors by their class
-  sourcemap: "inline",
-  bytecode: true, // starts in less than half the time
-  format: "esm", // without it, an executable with bytecode fails at start
-  define: { EMQTTD_DASHBOARD: JSON.stringify(await dashboardFiles()), EMQTTD_BUILD_DATE: String(buildDate()) },
-  plugins: [kafkaWireOnly, dropUnused],
-  compile: {
-    outfile,
-    autoloadDotenv: false,
-    autoloadBunfig: false,
-    ...target === undefined ? {} : { target: target as Bun.Build.CompileTarget },
-    ...executable === undefined ? {} : { executablePath: executable }
-  }
-})
+await withBytecodeOrder(async (bytecodeOrder) =>
+  Bun.build({
+    entrypoints: ["src/main.ts", ...threads, path.relative(".", packFile)],
+    splitting: true, // a command loads only the code that it needs
+    naming: { entry: "[name].js", asset: "[name].[ext]" }, // the modules of threads and the manual stand beside all others
+    minify: { syntax: true, whitespace: true }, // names stay, because the log names slow and hanging actors by their class
+    sourcemap: "inline",
+    bytecode: true, // starts in less than half the time
+    format: "esm", // without it, an executable with bytecode fails at start
+    define: { EMQTTD_DASHBOARD: JSON.stringify(await dashboardFiles()), EMQTTD_BUILD_DATE: String(buildDate()) },
+    plugins: [kafkaWireOnly, dropUnused],
+    compile: {
+      outfile,
+      bytecodeOrder,
+      autoloadDotenv: false,
+      autoloadBunfig: false,
+      ...target === undefined ? {} : { target: target as Bun.Build.CompileTarget },
+      ...executable === undefined ? {} : { executablePath: executable }
+    }
+  })
+)
