@@ -27,8 +27,6 @@ import { MessageStream } from "./MessageStream.ts"
 import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 import { type MessageError, mountOf, settingsFor } from "./publishMessages.ts"
 
-type NodeNeeds = Parts<"builtIn" | "listeners" | "requestLimits" | "services" | "streams">
-
 type Needs = Parts<"builtIn" | "listeners" | "services" | "streams">
 
 export type StreamEntry =
@@ -57,7 +55,7 @@ const refused = (reasonCode: number, message: string): { readonly error: Message
 
 /** With `retained`, the retained messages come first. */
 export const openStream = async (
-  node: NodeNeeds,
+  node: Needs & Parts<"requestLimits">,
   request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
   principal: Principal
 ): Promise<StreamReader | { readonly error: MessageError }> => {

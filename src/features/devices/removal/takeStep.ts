@@ -14,15 +14,13 @@ import type { Device } from "../Device.ts"
 import { devicesOn } from "../DevicesService.ts"
 import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 
-type NodeNeeds = Parts<"extensions" | "listeners" | "services" | "sessions">
-
 type Needs = Parts<"extensions" | "listeners" | "services" | "sessions">
 
 /** A node names this many other devices for each name. */
 const maxOthers = 5
 
 export const takeStep = Effect.fnUntraced(
-  function* (node: NodeNeeds, scope: Scope, shown: string, wanted: RemovalStep) {
+  function* (node: Needs, scope: Scope, shown: string, wanted: RemovalStep) {
     const clientId = scope.idOf(shown)
     const { names, step } = wanted
     const traces = yield* runInSlices(node, () => findTraces(node, scope, clientId, step === "look" ? names : []))

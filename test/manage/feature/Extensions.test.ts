@@ -1,0 +1,131 @@
+// The rules by which a node loads, configures and ends the extensions of its features.
+import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope } from "effect"
+import { expect, it, onTestFinished } from "vitest"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import { LiveSettings } from "../../../src/manage/config/LiveSettings.ts"
+import { addHooks, failIfAny } from "../../../src/manage/feature/Extension.ts"
+import { Extensions } from "../../../src/manage/feature/Extensions.ts"
+import { parts } from "../../../src/manage/feature/parts.ts"
+import { EventLog } from "../../../src/metrics/EventLog.ts"
+import { storeFailure } from "../../../src/store/Engine.ts"
+import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
+
+const Toy = Context.Service("test/Toy")
+const run = Effect.runPromise
+const isOn = ({ log }) => log.level === "debug"
+const switchedOn = { ...defaultSettings, log: { ...defaultSettings.log, level: "debug" } }
+
+const toy = (make, more = {}) => {
+  const layer = Layer.effect(Toy)(make)
+  return { noun: "toy", phase: "joined", provides: Toy, load: async () => ({ layer }), ...more }
+}
+
+/** Notes each event of its life. */
+const noting = (events, name, more = {}) => {
+  const note = (event) => Effect.sync(() => void events.push(`${event} ${name}`))
+  const hooks = { apply: () => note("apply"), onReady: () => note("ready") }
+  return toy(Effect.all([note("load"), addHooks(hooks), Effect.addFinalizer(() => note("end"))]), more)
+}
+
+const start = async (declared, isRecovery = false) => {
+  const scope = Scope.makeUnsafe()
+  const close = () => run(Scope.close(scope, Exit.void))
+  onTestFinished(close)
+  const log = new EventLog(() => {}, () => 0, 0)
+  const live = new LiveSettings(defaultSettings, log)
+  const node = {
+    live,
+    services: { log, scheduler: { clock: { now: () => 0 } } },
+    get currentSettings() {
+      return live.current
+    }
+  }
+  const extensions = new Extensions(declared, isRecovery, scope)
+  for (const phase of ["core", "restored", "joined", "listening", "ready"]) {
+    await run(Scope.provide(extensions.enter(phase, node), scope))
+  }
+  return { close, extensions, reload: (settings = switchedOn) => run(live.change(settings, true)) }
+}
+
+it("extensions load in their phases, take settings in the order of the list, and end in reverse", async () => {
+  const events = []
+  const { close } = await start([
+    noting(events, "c", { phase: "listening" }),
+    noting(events, "a"),
+    noting(events, "b", { phase: "core" })
+  ])
+  await close()
+  expect(events.join(", ")).toBe(
+    "load b, load a, apply a, apply b, load c, apply c, ready c, ready a, ready b, end c, end b, end a"
+  )
+})
+
+it("a reload loads an extension once, and it ends at its place in the list", async () => {
+  const events = []
+  const whileOff = { ends: ["kind"], metrics: () => ["idle"] }
+  const { close, extensions, reload } = await start([
+    noting(events, "a", { isNeeded: isOn, whileOff }),
+    noting(events, "b")
+  ])
+  expect(events.splice(0)).toEqual(["load b", "apply b", "ready b"])
+  expect([extensions.uncheckedKinds, extensions.metrics()]).toEqual([["kind"], ["idle"]])
+  await reload()
+  await reload(defaultSettings)
+  expect([extensions.uncheckedKinds, extensions.metrics()]).toEqual([[], []])
+  await close()
+  expect(events.join(", ")).toBe("load a, ready a, apply a, apply b, apply a, apply b, end b, end a")
+})
+
+it("a recovery broker runs only the extensions that ask for it, and is never ready", async () => {
+  const events = []
+  await start([noting(events, "a"), noting(events, "b", { inRecovery: true })], true)
+  expect(events).toEqual(["load b", "apply b"])
+})
+
+it("an extension that loads during the stop does not begin its work", async () => {
+  const events = []
+  const { extensions } = await start([noting(events, "a", { isNeeded: isOn })])
+  await run(Effect.andThen(extensions.stopPublishing, extensions.load(Toy)))
+  expect(events).toEqual(["load a"])
+})
+
+it("an error ends the start with 78, and is a fault of a reload", async () => {
+  const failing = addHooks({ apply: () => failIfAny(["wrong"]) })
+  await expect(start([toy(failing)])).rejects.toMatchObject({ exitCode: 78, message: "wrong" })
+  expect((await (await start([toy(failing, { isNeeded: isOn })])).reload()).faults).toEqual(["wrong"])
+})
+
+it("the next reload repeats a load that the store has failed", async () => {
+  let attempts = 0
+  const make = Effect.suspend(() =>
+    ++attempts === 1 ? Effect.fail(storeFailure("other", "down")) : Effect.succeed("up")
+  )
+  const { extensions, reload } = await start([toy(make, { isNeeded: isOn })])
+  expect([(await reload()).faults, extensions.get(Toy)]).toEqual([["down"], undefined])
+  expect([(await reload()).faults, extensions.get(Toy)]).toEqual([[], "up"])
+})
+
+it("a layer is built once, even if the first caller is interrupted", async () => {
+  const [begun, goOn] = [Deferred.makeUnsafe(), Deferred.makeUnsafe()]
+  let builds = 0
+  const make = Effect.suspend(() => Effect.andThen(Deferred.succeed(begun, ++builds), Deferred.await(goOn)))
+  const { extensions } = await start([toy(make, { isNeeded: isOn })])
+  const first = Effect.runFork(extensions.load(Toy))
+  await run(Effect.all([Deferred.await(begun), Fiber.interrupt(first), Deferred.succeed(goOn, "up")]))
+  expect([await run(extensions.load(Toy)), builds]).toEqual(["up", 1])
+})
+
+it("each node builds its own service, from the parts that the layer names", async () => {
+  const declared = [toy(parts("currentSettings"))]
+  const [one, other] = [await start(declared), await start(declared)]
+  await one.reload()
+  expect([one, other].map(({ extensions }) => isOn(extensions.get(Toy).currentSettings))).toEqual([true, false])
+  expect(Object.keys(one.extensions.get(Toy))).toEqual(["currentSettings"])
+})
+
+it("a broker with default settings loads only the history of alerts and the list of devices", async () => {
+  const inner = await startInnerBrokerWithoutStore()
+  onTestFinished(() => inner.stop())
+  const loaded = inner.broker.extensions.all.filter(({ hooks }) => hooks !== undefined)
+  expect(loaded.map(({ declaration }) => declaration.noun)).toEqual(["stream", "history of alerts", "device"])
+})
