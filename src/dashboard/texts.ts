@@ -1,4 +1,5 @@
-// The texts of the page. Features and the larger parts have theirs in their folders. Reasons, events and log lines come from the broker.
+// The texts of the page. Features and the larger parts have theirs in their folders. Reasons, events and log lines come
+// from the broker.
 import { accessTexts } from "./access/texts.ts"
 import { counted, numberText } from "./format/numbers.ts"
 import { formTexts } from "./forms/texts.ts"

@@ -30,14 +30,18 @@ export const alertRecordKind = "alert"
 /** The records of features/devices/StoredDevices.ts. */
 export const deviceRecordKind = "device"
 
-/** The records of features/alerts/channels/StoredLogs.ts. Other nodes have their own copies, so no hand-over moves them. */
+/**
+ * The records of features/alerts/channels/StoredLogs.ts. Other nodes have their own copies, so no hand-over moves them.
+ */
 export const notificationLogKind = "notification_log"
 
 /** The records of features/devices/watches/StoredWatches.ts. */
 export const watchStateKind = "watch_state"
 export const watchedTopicsKind = "watched_topics"
 
-/** The records of features/tenants/usage/UsageLog.ts. The usage moves with a hand-over, and the id of the store stays. */
+/**
+ * The records of features/tenants/usage/UsageLog.ts. The usage moves with a hand-over, and the id of the store stays.
+ */
 export const usageKind = "usage"
 export const usageStoreKind = "usage_store"
 

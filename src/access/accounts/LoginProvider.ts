@@ -26,7 +26,9 @@ export interface LoginProvider {
   end(secret: string): void
   /** Confirms or ends the logins of a request, before its credentials are checked. */
   recheck(request: Request): Promise<void>
-  /** Call it before `end`, and its result afterwards. That gives the URL at which the browser logs out of the provider. */
+  /**
+   * Call it before `end`, and its result afterwards. That gives the URL at which the browser logs out of the provider.
+   */
   prepareLogout(secret: string): (() => Promise<string | undefined>) | undefined
   /** Returns the check in force, or undefined if the API accepts no tokens of the provider. */
   accessTokens(): CheckAccessToken | undefined

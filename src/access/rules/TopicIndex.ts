@@ -1,7 +1,7 @@
 // Finds access rules by topic among thousands: a trie of the levels of their filters, shared by all clients. A level
 // with %u or %c is compared with the names of the client in question. With the same entries, it finds the same rule as
-// TopicList (test/product/property/accessRules.test.ts). It skips branches that cannot have an earlier rule than the best match
-// so far.
+// TopicList (test/product/property/accessRules.test.ts). It skips branches that cannot have an earlier rule than the
+// best match so far.
 import { getOrInsert } from "../../base/std/collections.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
 import { isConditional, type RuleEntry, type TopicSpec } from "./Rule.ts"

@@ -1,4 +1,4 @@
-// The features that an older node would ignore (cluster/membership/Restrictions.ts). A new one needs only its line here.
+// Lists what an older node would ignore (cluster/membership/Restrictions.ts). A feature declares its own restrictions.
 import { Context } from "effect"
 import { rotatedCas } from "../../access/certificates/rotatedCas.ts"
 import { removalOfUsers } from "../../access/removal/UserRemoval.ts"

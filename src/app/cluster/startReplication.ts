@@ -1,5 +1,5 @@
 // Starts the replication of data that is the same on every node of the cluster: retained messages, and the records of
-// manage/recordKinds.ts. Their timestamps are read from the store before the first link is up. An entry without a
+// app/recordKinds.ts. Their timestamps are read from the store before the first link is up. An entry without a
 // timestamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
 import { tenantKind } from "../../access/tenants/Tenant.ts"

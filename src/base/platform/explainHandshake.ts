@@ -1,5 +1,6 @@
 // Says why a client's TLS handshake has probably failed, and what to do. Pure. The codes are those that Bun and Deno
-// report for real clients (test/broker/listener/tlsErrors.long.test.ts). If a code has several causes, the text names them all.
+// report for real clients (test/broker/listener/tlsErrors.long.test.ts). If a code has several causes, the text names
+// them all.
 // The texts serve MQTT and HTTPS. Only a remedy names settings, because the cluster's port has other ones.
 import type { X509Certificate } from "node:crypto"
 import { checkServerIdentity } from "node:tls"

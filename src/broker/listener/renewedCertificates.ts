@@ -1,5 +1,6 @@
-// Selects among the certificates that the broker has ordered or renewed itself (features/certificates/renewal/). They are uploads, and
-// their names say what they are for. Listeners read them from the folder, because HTTPS opens before the store.
+// Selects among the certificates that the broker has ordered or renewed itself (features/certificates/renewal/). They
+// are uploads, and their names say what they are for. Listeners read them from the folder, because HTTPS opens before
+// the store.
 // Invariant: nodes with the same uploads and settings select the same certificate, if one fits the settings.
 import { createHash, X509Certificate } from "node:crypto"
 import { readdirSync, readFileSync } from "node:fs"

@@ -18,7 +18,7 @@ import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies
 import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"
 
 /**
- * Tells other nodes about changes of retained messages. Declared here and implemented by the cluster (floor 3). A node
+ * Tells other nodes about changes of retained messages. Declared here and implemented by the cluster. A node
  * without a cluster has none.
  * The retainer reports each accepted change in the publisher's turn, before the journal records it.
  */

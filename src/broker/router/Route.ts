@@ -5,7 +5,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import type { Subscription } from "./Subscription.ts"
 
-/** A session as the router sees it. The session (floor 3) implements this interface. */
+/** A session as the router sees it. The session implements this interface. */
 export interface Subscriber {
   readonly clientId: string
   /** True while the client is connected. It must be a plain field, because each pick of a shared group reads it. */

@@ -2,7 +2,8 @@
 // side. So this node refuses its clients. It learns of such a node in three ways:
 // - A handshake shows the release. That counts until the node is upgraded or stopped.
 // - The store names a member. That counts until the member is upgraded, removed or forgotten.
-// - A peer of 0.4.0 reports a member. Meanwhile that peer uses no session index, so it misses the sessions of this node.
+// - A peer of 0.4.0 reports a member. Meanwhile that peer uses no session index, so it misses the sessions of this
+//   node.
 // Invariant: only a node that has proved the secret is noted here, so a stranger cannot lock clients out.
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { Signal } from "../../base/std/hooks.ts"

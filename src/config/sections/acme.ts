@@ -1,4 +1,5 @@
-// `[acme]`: certificates from Let's Encrypt or another ACME server. features/certificates/renewal/ orders and renews them.
+// `[acme]`: certificates from Let's Encrypt or another ACME server. features/certificates/renewal/ orders and renews
+// them.
 import {
   addressText,
   choice,

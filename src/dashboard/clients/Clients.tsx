@@ -1,4 +1,5 @@
-// The connected clients, the sessions of those that are away, the refused ones, or a list of a feature, below one search.
+// The connected clients, the sessions of those that are away, the refused ones, or a list of a feature, below one
+// search.
 import { useState } from "preact/hooks"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import type { Attention } from "../../manage/overview/api.ts"

@@ -1,4 +1,5 @@
-// `emqttd ctl cluster backup`. features/backups/cli/fetchBackup.ts does the work, and is loaded only when the subcommand runs.
+// `emqttd ctl cluster backup`. features/backups/cli/fetchBackup.ts does the work, and is loaded only when the
+// subcommand runs.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { namedArgument } from "../../base/terminal/flags.ts"

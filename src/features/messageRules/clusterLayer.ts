@@ -1,4 +1,5 @@
-// Moves the dead letters of a node that leaves to another member. They keep their keys, so a repetition changes nothing.
+// Moves the dead letters of a node that leaves to another member. They keep their keys, so a repetition changes
+// nothing.
 import { Effect, Layer } from "effect"
 import { BodyReader, BodyWriter } from "../../cluster/frameBody.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"

@@ -1,6 +1,6 @@
 // Lets one node at a time use a refresh token. A provider that rotates them ends the login if one comes twice.
-// All nodes ask the same node for a lease (features/sso/recheckLogins.ts). After a failed recheck, the rest of the lease is the
-// back-off.
+// All nodes ask the same node for a lease (features/sso/recheckLogins.ts). After a failed recheck, the rest of the
+// lease is the back-off.
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 
 export interface LeaseRequest {

@@ -7,7 +7,9 @@ import { TokenVerifier } from "../../access/tokens/TokenVerifier.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 
-/** Makes a verifier for one kind of token of the provider of `[sso]`. Sends no request. Fails with a line for the log. */
+/**
+ * Makes a verifier for one kind of token of the provider of `[sso]`. Sends no request. Fails with a line for the log.
+ */
 export const makeSsoVerifier = Effect.fnUntraced(function* (settings: Settings, kind: TokenKind, host: KeysHost) {
   const { audience, ca, clientId, issuer } = settings.sso
   const address = { issuer, dialLimits: dialLimitsOf(settings) }

@@ -1,5 +1,5 @@
 // The steps of a subcommand of `emqttd ctl`: ask the node, and print the response as text or JSON. The subcommands
-// stand beside their endpoints, in manage/<resource>/ctl.ts.
+// stand beside their endpoints, in the files ctl.ts of manage/ and features/.
 // Each run of `ctl` loads all subcommands. So they import only types from api.ts, and get the HTTP client
 // through this file when they run.
 import { Console, Context, Effect } from "effect"

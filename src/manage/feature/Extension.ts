@@ -91,7 +91,9 @@ export interface Hooks {
   readonly state?: Partial<NodeState>
   /** For a leave. One with a kind of the core runs after the core's own. */
   readonly handOvers?: Partial<HandOvers>
-  /** Moves records that the hand-overs can add to, and that never keep a node from leaving. The last feature goes first. */
+  /**
+   * Moves records that the hand-overs can add to, and that never keep a node from leaving. The last feature goes first.
+   */
   afterHandOvers?(receivers: Receivers): Effect.Effect<void>
   /** Its records that no hand-over moves, so that a leave can name them. */
   leftBehind?(): { readonly record: string; readonly kind: string; readonly reason: string } | undefined

@@ -1,6 +1,6 @@
 // A check finds lasting conditions of its subject, such as some parts of a node. Checks stand in files `checks.ts`.
-// alertChecks.ts lists those of the core, and a feature adds its own to the monitor. They run without a request, so they
-// import neither `api.ts` nor `handlers.ts` nor code of the cluster, except for types.
+// alertChecks.ts lists those of the core, and a feature adds its own to the monitor. They run without a request, so
+// they import neither `api.ts` nor `handlers.ts` nor code of the cluster, except for types.
 import type { Effect } from "effect"
 import type { Work } from "../../base/otp/inSlices.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
@@ -11,7 +11,9 @@ interface OfKinds {
   readonly kinds: ReadonlyArray<AlertKind>
 }
 
-/** Reads plain values, and takes a time that does not grow with the clients. A critical kind runs on each quiet beat. */
+/**
+ * Reads plain values, and takes a time that does not grow with the clients. A critical kind runs on each quiet beat.
+ */
 export interface PlainCheck<Subject> extends OfKinds {
   readonly find: (subject: Subject) => Iterable<Finding>
 }

@@ -9,7 +9,9 @@ export interface Sweeping {
   /** False if it only counts. */
   readonly deletes: boolean
   count(item: Item, count?: number): void
-  /** Calls `take` for each match. `take` has to check that it is still current. Undefined is a step without an entry. */
+  /**
+   * Calls `take` for each match. `take` has to check that it is still current. Undefined is a step without an entry.
+   */
   each<A>(
     all: Iterable<A | undefined>,
     matches: (one: A) => boolean,

@@ -1,4 +1,5 @@
-// The replicated records that go with their tenant. test/features/tenants/removalPolicies.ts accounts for all other kinds.
+// The replicated records that go with their tenant. test/features/tenants/removalPolicies.ts accounts for all other
+// kinds.
 import { accountKind } from "../../access/accounts/Account.ts"
 import { loginKind } from "../../access/accounts/Logins.ts"
 import type { Ban } from "../../access/bans/Ban.ts"

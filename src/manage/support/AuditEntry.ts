@@ -8,7 +8,9 @@ export const AuditEntry = Schema.Struct({
   /** The node that has made the change. */
   node: Schema.String,
   at: Schema.Finite,
-  /** Orders the entries of several nodes: the time of the cluster in ms, which a wrong system clock does not set back. */
+  /**
+   * Orders the entries of several nodes: the time of the cluster in ms, which a wrong system clock does not set back.
+   */
   order: Schema.optional(Schema.Finite),
   /** The principal, such as "ctl" or "key backend". */
   by: Schema.String,

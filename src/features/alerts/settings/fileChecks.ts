@@ -6,7 +6,9 @@ import { checkChannels } from "../channels/checkChannels.ts"
 export const errors: Required<FileChecks>["errors"] = (settings, purpose) =>
   checkChannels(purpose === "apply" ? withStoredChannels(settings) : settings)
 
-/** A broken channel of the file is an alert, and must not keep stored settings from applying. Stored ones have limits. */
+/**
+ * A broken channel of the file is an alert, and must not keep stored settings from applying. Stored ones have limits.
+ */
 const withStoredChannels = (settings: Settings): Settings => ({
   ...settings,
   alerts: { ...settings.alerts, heartbeatUrl: "" },

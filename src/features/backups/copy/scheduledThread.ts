@@ -1,5 +1,5 @@
-// The thread that writes and verifies one scheduled backup. features/backups/schedule/ starts it, and this file is an entry point of
-// the build. It reports once, after it has closed the stores. Any message cancels the backup.
+// The thread that writes and verifies one scheduled backup. features/backups/schedule/ starts it, and this file is an
+// entry point of the build. It reports once, after it has closed the stores. Any message cancels the backup.
 import { Cause, Effect, Exit, Option } from "effect"
 import { parentPort, workerData } from "node:worker_threads"
 import { errorMessage } from "../../../base/std/errors.ts"

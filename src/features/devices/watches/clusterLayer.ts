@@ -1,4 +1,5 @@
-// Responds to the watches of other nodes, and hands the watched topics over. A request about a device loads the watcher.
+// Responds to the watches of other nodes, and hands the watched topics over. A request about a device loads the
+// watcher.
 import { Effect, Layer } from "effect"
 import type { Lifecycle } from "../../../manage/cluster/ClusteredNode.ts"
 import { addHooks, ownCluster } from "../../../manage/feature/Extension.ts"

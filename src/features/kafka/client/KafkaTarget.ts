@@ -1,4 +1,5 @@
-// Describes how to reach a Kafka cluster. features/kafka/settings/kafkaTarget.ts makes the description from a table of the settings.
+// Describes how to reach a Kafka cluster. features/kafka/settings/kafkaTarget.ts makes the description from a table of
+// the settings.
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
 import type { TlsFiles } from "../../../base/platform/outbound/Database.ts"
 

@@ -1,4 +1,5 @@
-// The endpoints that try a message rule before it is stored, and propose its table. Only `createTable` changes something.
+// The endpoints that try a message rule before it is stored, and propose its table. Only `createTable` changes
+// something.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged } from "../../../manage/combining.ts"
