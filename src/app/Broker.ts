@@ -3,13 +3,17 @@
 import { Data, Effect } from "effect"
 import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
+import { Extensions } from "../manage/feature/Extensions.ts"
 import { type HostProgram, noProgram } from "../manage/feature/HostProgram.ts"
+import { streamsExtension } from "../manage/streams/streamsExtension.ts"
 import type { OpenEngine } from "../store/Engine.ts"
+import { features } from "./features.ts"
+import { joinCluster, prepareToJoin } from "./start/joinCluster.ts"
 import { makeCore } from "./start/makeCore.ts"
 import { makeRunningNode, type RunningNode } from "./start/makeRunningNode.ts"
 import { openListeners, openManagement, startMonitor } from "./start/openListeners.ts"
-import { openNode } from "./start/openNode.ts"
-import { joinCluster, restoreNode } from "./start/restoreNode.ts"
+import { addStoredSettings, openNode } from "./start/openNode.ts"
+import { restoreFromStore } from "./store/restoreFromStore.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
@@ -23,6 +27,8 @@ export class BrokerStartFailed extends Data.TaggedError("BrokerStartFailed")<{
 /** Failures without an exit code are failures of files in the data directory. */
 const startFailed = ({ exitCode = 74, message }: { readonly message: string; readonly exitCode?: number }) =>
   new BrokerStartFailed({ message, exitCode })
+
+const allExtensions = [streamsExtension, ...features.flatMap(({ extensions = [] }) => extensions)]
 
 export interface StartOptions {
   /** A caller that interrupts the start has to run the effect that this has got, before it closes the scope. */
@@ -40,15 +46,19 @@ export const Broker = {
   start: Effect.fn("Broker.start")(
     function* (given: LoadedSettings | Settings, openEngine?: OpenEngine, options: StartOptions = {}) {
       const opened = yield* openNode("settings" in given ? given : withoutSources(given), openEngine)
+      const extensions = new Extensions(allExtensions, opened.isRecovery)
+      yield* extensions.enter("store", opened.node)
 
-      const made = yield* makeCore(opened, options.program ?? noProgram)
-      const { extensions } = made.node
+      const made = yield* makeCore(yield* addStoredSettings(opened), extensions, options.program ?? noProgram)
       yield* extensions.enter("core", made.node)
 
-      const restored = yield* restoreNode(made)
-      yield* extensions.enter("restored", restored.node)
+      const recovery = yield* restoreFromStore(made.core, made.store)
+      yield* extensions.enter("restored", made.node)
 
-      const joined = yield* joinCluster(restored, options.offerShutdown)
+      const prepared = yield* prepareToJoin(made, recovery)
+      yield* extensions.enter("cluster", prepared.node)
+
+      const joined = yield* joinCluster(prepared, options.offerShutdown)
       yield* extensions.enter("joined", joined.node)
 
       const broker = yield* makeRunningNode(joined)

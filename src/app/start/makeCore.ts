@@ -2,19 +2,15 @@
 import { Effect } from "effect"
 import { Supervisor } from "../../base/otp/Supervisor.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
-import { RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { LiveSettings } from "../../manage/config/LiveSettings.ts"
-import { Extensions } from "../../manage/feature/Extensions.ts"
+import type { Extensions } from "../../manage/feature/Extensions.ts"
 import type { HostProgram } from "../../manage/feature/HostProgram.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { AlertMonitor } from "../../manage/health/AlertMonitor.ts"
 import type { CoreParts } from "../../manage/server/NodeParts.ts"
-import { streamsExtension } from "../../manage/streams/streamsExtension.ts"
 import { EventFollowers } from "../../metrics/EventFollower.ts"
 import { startAccess } from "../access/startAccess.ts"
-import { alertKinds } from "../alertKinds.ts"
 import { features } from "../features.ts"
-import { recordKinds } from "../recordKinds.ts"
 import { Shutdown } from "../Shutdown.ts"
 import type { Opened } from "./openNode.ts"
 import { type Core, startCore } from "./startCore.ts"
@@ -27,7 +23,7 @@ const crashes = { times: 100_000, withinMillis: 10_000 }
 
 export type Made = Effect.Success<ReturnType<typeof makeCore>>
 
-export const makeCore = Effect.fnUntraced(function* (opened: Opened, program: HostProgram) {
+export const makeCore = Effect.fnUntraced(function* (opened: Opened, extensions: Extensions, program: HostProgram) {
   const { foundation, foundation: { onCrash, settings }, http, keysInFile, rules, store, stored } = opened
   const live = new LiveSettings(settings, foundation.log)
   const access = yield* startAccess(foundation, live, rules, store)
@@ -41,24 +37,18 @@ export const makeCore = Effect.fnUntraced(function* (opened: Opened, program: Ho
   const core = yield* startCore({ foundation, live, store, access, clusteredNode: prepared })
   const { overload, root, ruleSessions, services, sessions } = core
 
-  const isRecovery = (yield* RecoveryDetails) !== undefined
-  const declared = [streamsExtension, ...features.flatMap(({ extensions = [] }) => extensions)]
-  const extensions = new Extensions(declared, isRecovery, yield* Effect.scope)
   const shutdown = new Shutdown(core, extensions)
   const unmonitored: Omit<CoreParts, "monitor"> = {
+    ...opened.node,
     services,
     sessions,
     ruleSessions,
     overload,
     live,
     features,
-    alertKinds,
-    recordKinds,
     extensions,
     program,
     builtIn: access.builtIn,
-    engine: store.engine,
-    losses: store.losses,
     stoppedAt: store.clock.stoppedAt,
     followers: new EventFollowers(services.counters),
     streams: shutdown.streams,
@@ -76,5 +66,5 @@ export const makeCore = Effect.fnUntraced(function* (opened: Opened, program: Ho
     }
   }
   const node: CoreParts = withParts(unmonitored, { monitor: new AlertMonitor(unmonitored) })
-  return { ...opened, access, core, isRecovery, node, prepared, replicated, shutdown }
+  return { ...opened, access, core, node, prepared, replicated, shutdown }
 })

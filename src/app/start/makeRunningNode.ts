@@ -21,9 +21,9 @@ import { AuditLog } from "../../manage/support/AuditLog.ts"
 import { TrafficWatch } from "../../manage/topicTree/TrafficWatch.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import { clientRecheck, countRevoked, recheckClients } from "../access/recheckClients.ts"
+import type { Joined } from "./joinCluster.ts"
 import { makeListeners } from "./makeListeners.ts"
 import { withNodeName } from "./openNode.ts"
-import type { Joined } from "./restoreNode.ts"
 
 export interface RunningNode extends NodeParts, Pick<SettingsHost, "change" | "countRevoked" | "reload"> {
   readonly counters: Counters

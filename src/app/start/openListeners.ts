@@ -11,8 +11,8 @@ import { meetPeers } from "../cluster/meetPeers.ts"
 import { meetWorkers } from "../cluster/meetWorkers.ts"
 import { lazySite } from "../http/HttpListeners.ts"
 import type { Shutdown } from "../Shutdown.ts"
+import type { Joined } from "./joinCluster.ts"
 import type { RunningNode } from "./makeRunningNode.ts"
-import type { Joined } from "./restoreNode.ts"
 import type { Core } from "./startCore.ts"
 
 /** A member first gets the routes of its peers, and their later settings and users. */
@@ -51,6 +51,7 @@ const startDelayedPublisher = (
 
 export const startMonitor = (broker: RunningNode): Effect.Effect<void, never, Scope.Scope> => {
   broker.monitor.afterRound.listen(announceAlerts(broker))
+  broker.monitor.afterRound.listen(() => broker.extensions.hooks.forEach((hooks) => hooks.afterChecks?.()))
   broker.monitor.add(broker, alertChecks())
   return broker.monitor.start()
 }

@@ -3,14 +3,18 @@ import { Effect } from "effect"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { hasHadStored, readDeferredHttp } from "../../manage/config/stored/appliedFile.ts"
+import type { StoreParts } from "../../manage/server/NodeParts.ts"
 import { adminSocketPath, claimAdminSocket } from "../../manage/server/socket.ts"
 import type { OpenEngine } from "../../store/Engine.ts"
 import { readAccessRules } from "../access/startAccess.ts"
+import { alertKinds } from "../alertKinds.ts"
 import { features } from "../features.ts"
 import { HttpListeners } from "../http/HttpListeners.ts"
 import { loadKeysFile } from "../http/loadKeysFile.ts"
 import { NodeHealth } from "../http/NodeHealth.ts"
+import { recordKinds } from "../recordKinds.ts"
 import { loadStoredSettings } from "../settings/loadStoredSettings.ts"
 import { openStore } from "../store/openStore.ts"
 import { makeFoundation, withSettings } from "./makeFoundation.ts"
@@ -21,7 +25,7 @@ export const withNodeName = (settings: Settings): Settings => ({
   node: { ...settings.node, name: nodeNameOf(settings) }
 })
 
-export type Opened = Effect.Success<ReturnType<typeof openNode>>
+export type Opened = Effect.Success<ReturnType<typeof addStoredSettings>>
 
 export const openNode = Effect.fnUntraced(function* (base: LoadedSettings, openEngine: OpenEngine | undefined) {
   const ofFile = withNodeName(base.settings)
@@ -42,6 +46,17 @@ export const openNode = Effect.fnUntraced(function* (base: LoadedSettings, openE
   const http = hasHttp ? yield* HttpListeners.open(early, health, deferred) : undefined
 
   const store = yield* openStore(early, openEngine)
+  const { clock, log } = early
+  const { engine, journal, losses } = store
+  const node: StoreParts = { alertKinds, clock, currentSettings: ofFile, engine, journal, log, losses, recordKinds }
+  const isRecovery = (yield* RecoveryDetails) !== undefined
+  return { isRecovery, adminSocket, base, deferred, early, earlyRules, health, http, keysInFile, node, store }
+})
+
+export const addStoredSettings = Effect.fnUntraced(function* (
+  { base, deferred, early, earlyRules, ...opened }: Effect.Success<ReturnType<typeof openNode>>
+) {
+  const { health, http, store } = opened
   const stored = yield* loadStoredSettings(early, store, base, http)
   const hasStored = stored.usable.loaded !== base
   const foundation = hasStored ? withSettings(early, withNodeName(stored.usable.loaded.settings)) : early
@@ -50,5 +65,5 @@ export const openNode = Effect.fnUntraced(function* (base: LoadedSettings, openE
   if (hasStored && rules === earlyRules) rules.inForce.authorization = yield* rules.read(settings)
   if ((hasStored || deferred.length > 0) && http !== undefined) yield* http.apply(settings)
   health.finished("store")
-  return { adminSocket, foundation, health, http, keysInFile, rules, store, stored }
+  return { ...opened, foundation, rules, stored }
 })

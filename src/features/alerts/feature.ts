@@ -12,10 +12,10 @@ export const alerts: Feature = {
   management,
   alerts: ofChannels,
   extensions: [
-    { noun: "history of alerts", phase: "core", inRecovery: true, load: () => import("./layer.ts") },
+    { noun: "history of alerts", phase: "store", inRecovery: true, load: () => import("./layer.ts") },
     {
       noun: "history of alerts",
-      phase: "restored",
+      phase: "cluster",
       inRecovery: true,
       isNeeded: isInCluster,
       load: () => import("./clusterLayer.ts")

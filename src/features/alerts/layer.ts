@@ -1,17 +1,11 @@
 // Restores the alerts of a node, and stores their changes.
 import { Effect, Layer } from "effect"
+import { addHooks } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { StoredAlerts } from "./StoredAlerts.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
-  const { alertKinds, engine, losses, monitor, services } = yield* parts(
-    "alertKinds",
-    "engine",
-    "losses",
-    "monitor",
-    "services"
-  )
-  const { journal, log, scheduler } = services
-  const stored = yield* StoredAlerts.restore(log.alerts, { engine, losses, journal }, scheduler.clock, alertKinds)
-  monitor.afterRound.listen(stored.saveDue)
+  const node = yield* parts("alertKinds", "clock", "engine", "journal", "log", "losses")
+  const stored = yield* StoredAlerts.restore(node.log.alerts, node, node.clock, node.alertKinds)
+  yield* addHooks({ afterChecks: stored.saveDue })
 }))

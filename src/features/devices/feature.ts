@@ -19,7 +19,7 @@ export const devices: Feature = {
     { noun: "device", phase: "restored", inRecovery: true, load: () => import("./layer.ts") },
     {
       noun: "device",
-      phase: "restored",
+      phase: "cluster",
       inRecovery: true,
       isNeeded: isInCluster,
       load: () => import("./clusterLayer.ts")

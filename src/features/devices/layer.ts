@@ -12,12 +12,11 @@ import { StoredDevices } from "./StoredDevices.ts"
 const sweepCode = Effect.promise(() => import("./removal/sweepDevices.ts"))
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
-  const node = yield* parts("builtIn", "engine", "live", "losses", "monitor", "services", "sessions", "stoppedAt")
+  const node = yield* parts("builtIn", "engine", "live", "losses", "services", "sessions", "stoppedAt")
   const devices = new Devices(node, node.builtIn.records.of(deviceLabelKind))
   node.services.clientHooks.observer = devices
   const stored = new StoredDevices(devices, node.services, node, node.stoppedAt)
   yield* stored.state.restore
-  node.monitor.afterRound.listen(yield* stored.start)
   yield* addHooks({
     state: {
       devices: stored.state,
@@ -26,6 +25,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     },
     beforeSweep: (sweep) => Effect.flatMap(sweepCode, ({ noteClientIds }) => noteClientIds(devices, sweep)),
     sweep: (sweep) => Effect.flatMap(sweepCode, ({ sweepDevices }) => sweepDevices(devices, sweep)),
+    afterChecks: yield* stored.start,
     onStop: stored.onStop
   })
   return Context.make(DevicesService, devices).pipe(Context.add(KnownDevices, devices))

@@ -23,7 +23,7 @@ export const messageRules: Feature = {
     load: () => import("./layer.ts")
   }, {
     noun: "dead letter",
-    phase: "restored",
+    phase: "cluster",
     inRecovery: true,
     isNeeded: isInCluster,
     load: () => import("./clusterLayer.ts")

@@ -22,7 +22,7 @@ export const plugins: Feature = {
     load: () => import("./layer.ts")
   }, {
     noun: "plugin",
-    phase: "restored",
+    phase: "cluster",
     inRecovery: true,
     isNeeded: isInCluster,
     load: () => import("./clusterLayer.ts")

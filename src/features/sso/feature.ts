@@ -32,7 +32,7 @@ export const sso: Feature = {
       : Effect.flatMap(Effect.promise(() => import("./readSsoFiles.ts")), ({ checkSsoFiles }) => checkSsoFiles(sso)),
   extensions: [{
     noun: "single sign-on",
-    phase: "restored",
+    phase: "cluster",
     isNeeded: ({ sso }) => sso.issuer !== "",
     provides: SsoService,
     load: () => import("./layer.ts")

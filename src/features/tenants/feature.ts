@@ -11,14 +11,14 @@ export const tenants: Feature = {
   management,
   extensions: [{
     noun: "usage",
-    phase: "restored",
+    phase: "cluster",
     inRecovery: true,
     isNeeded: () => false,
     provides: UsageLogService,
     load: () => import("./usage/logLayer.ts")
   }, {
     noun: "usage",
-    phase: "restored",
+    phase: "cluster",
     inRecovery: true,
     isNeeded: isInCluster,
     load: () => import("./usage/clusterLayer.ts")

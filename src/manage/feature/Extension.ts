@@ -11,17 +11,21 @@ import type { HandOvers, NodeState, Receivers } from "../../store/StoredState.ts
 import type { SettingsChange } from "../config/LiveSettings.ts"
 import type { Sample } from "../overview/Curves.ts"
 import type { Sweeping } from "../removal/Sweeping.ts"
-import type { CoreParts, NodeParts, PartName, RestoredParts } from "../server/NodeParts.ts"
+import type { ClusterParts, CoreParts, NodeParts, PartName, StoreParts } from "../server/NodeParts.ts"
 import { type Part, parts } from "./parts.ts"
 
 /** The phases of a start in their order, each with the parts that exist by then. */
 export interface PartsOfPhase {
-  /** The store is open, and the sessions are not restored yet. */
+  /** The store is open, and has no new commit yet. `currentSettings` are those of the file here, and never change. */
+  readonly store: StoreParts
+  /** The core runs, and the sessions are not restored yet. */
   readonly core: CoreParts
-  /** The sessions are restored, and no other node is linked yet. */
-  readonly restored: RestoredParts
+  /** The sessions are restored. */
+  readonly restored: CoreParts
+  /** The parts of the cluster exist, and no other node is linked yet. */
+  readonly cluster: ClusterParts
   /** Messages can flow, and no client can connect yet. Extensions of earlier phases get their settings now too. */
-  readonly joined: RestoredParts
+  readonly joined: ClusterParts
   /** Clients can connect, and the checks for alerts have not run yet. */
   readonly listening: NodeParts
   /** The alerts are up to date, and the API is about to open. */
@@ -52,7 +56,7 @@ export interface ExtensionIn<P extends Phase> {
 export type Extension = { readonly [P in Phase]: ExtensionIn<P> }[Phase]
 
 /** The `isNeeded` of an extension that serves other nodes, and takes their state even if its feature is off here. */
-export const isInCluster = (_: Settings, { clusteredNode }: RestoredParts): boolean => clusteredNode !== undefined
+export const isInCluster = (_: Settings, { clusteredNode }: ClusterParts): boolean => clusteredNode !== undefined
 
 /** The cluster, for the layer of such an extension. */
 export const ownCluster = Effect.map(parts("clusteredNode"), ({ clusteredNode }) => {
@@ -79,6 +83,8 @@ export interface Hooks {
   /** Why the node is not ready although its listeners are open. */
   missingCertificate?(): string | undefined
 
+  /** The alerts are up to date. This comes within about a second of a change, and at least once a minute. */
+  afterChecks?(): void
   /** True if this subject of an alert is a part of the extension that reads the announcements of alerts. */
   readsAlerts?(subject: string): boolean
   metrics?(): ReadonlyArray<Family>

@@ -11,24 +11,25 @@ import type { Extension, Hooks, PartsOfPhase, Phase } from "./Extension.ts"
 import { LazyExtension, type Surroundings } from "./LazyExtension.ts"
 import { contextOfParts } from "./parts.ts"
 
-/** These take their first settings together. They end after the listeners and the links, whose messages pass them. */
-const earlyPhases: ReadonlyArray<Phase> = ["core", "restored", "joined"]
+/** The extensions of these phases end after the listeners and the links, whose messages pass them. */
+const earlyPhases: ReadonlyArray<Phase> = ["core", "restored", "cluster", "joined"]
+/** The first of these also gives the extensions of all earlier phases their settings. */
+const phasesWithSettings: ReadonlyArray<Phase> = ["joined", "listening", "ready"]
 
 export class Extensions {
   /** Those of the loaded extensions. */
   hooks: ReadonlyArray<Hooks> = []
   private readonly declared: ReadonlyArray<Extension>
-  private readonly isRecovery: boolean
-  private readonly earlyScopes: ReadonlyMap<Extension, Scope.Scope>
+  private readonly scopes = new Map<Extension, Scope.Scope>()
   private readonly entered = new Map<Extension, LazyExtension>()
   private services = Context.empty()
+  /** False for a recovery broker, and from the beginning of a stop. */
+  private mayGetReady: boolean
   private readyAt: number | undefined
 
-  constructor(declared: ReadonlyArray<Extension>, isRecovery: boolean, scope: Scope.Scope) {
+  constructor(declared: ReadonlyArray<Extension>, isRecovery: boolean) {
     this.declared = declared.filter(({ inRecovery }) => !isRecovery || inRecovery === true)
-    this.isRecovery = isRecovery
-    const early = this.declared.filter(({ phase }) => earlyPhases.includes(phase))
-    this.earlyScopes = new Map(early.map((one) => [one, Scope.forkUnsafe(scope)]))
+    this.mayGetReady = !isRecovery
   }
 
   /** Returns undefined while no loaded extension provides the service. */
@@ -67,27 +68,31 @@ export class Extensions {
   enter<P extends Phase>(phase: P, node: PartsOfPhase[P]) {
     return Effect.gen({ self: this }, function* () {
       const context = Context.merge(yield* Effect.context<never>(), contextOfParts(node))
-      for (const one of this.declared.filter((one) => one.phase === phase)) {
-        const scope = this.earlyScopes.get(one) ?? (yield* Scope.fork(yield* Effect.scope))
-        this.entered.set(one, new LazyExtension(one, { node, context, scope, onLoaded: this.onLoaded }))
+      for (const one of this.declared) {
+        if (one.phase !== phase && !(phase === "core" && earlyPhases.includes(one.phase))) continue
+        const scope = this.scopes.get(one) ?? (yield* Scope.fork(yield* Effect.scope))
+        this.scopes.set(one, scope)
+        if (one.phase === phase) {
+          this.entered.set(one, new LazyExtension(one, { node, context, scope, onLoaded: this.onLoaded }))
+        }
       }
-      if (phase === "ready" && !this.isRecovery) {
-        this.readyAt = node.services.scheduler.clock.now()
-        yield* tellReady(this.hooks, this.readyAt)
+      if (phase === "ready") {
+        this.readyAt = node.clock.now()
+        yield* this.tellReady(this.hooks)
       }
-      for (const extension of this.all) {
-        if (phase !== "joined" && extension.declaration.phase !== phase) continue
-        yield* phase === "core" || phase === "restored"
-          ? extension.prepare(node.currentSettings)
-          : configure(extension, node)
+      for (const extension of this.all.filter(({ declaration }) => phase === "joined" || declaration.phase === phase)) {
+        yield* "live" in node && phasesWithSettings.includes(phase)
+          ? configure(extension, node)
+          : extension.prepare(node.currentSettings)
       }
     })
   }
 
-  /** An extension that is loaded after this does not begin its work. */
-  readonly stopPublishing: Effect.Effect<void> = Effect.suspend(() => {
-    this.readyAt = undefined
-    return this.run(({ stopPublishing }) => stopPublishing)
+  /** The first step of a stop. It ends the loads that are under way, and no extension gets ready any more. */
+  readonly stopPublishing: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    this.mayGetReady = false
+    for (const extension of this.all) yield* extension.cancelLoad
+    yield* this.run(({ stopPublishing }) => stopPublishing)
   })
 
   private get all(): ReadonlyArray<LazyExtension> {
@@ -97,15 +102,18 @@ export class Extensions {
   private readonly onLoaded: Surroundings["onLoaded"] = (services, hooks) => {
     this.services = Context.merge(this.services, services)
     this.hooks = this.all.flatMap((one) => one.hooks ?? [])
-    return this.readyAt === undefined ? Effect.void : tellReady(hooks, this.readyAt)
+    return this.tellReady(hooks)
+  }
+
+  private tellReady(all: ReadonlyArray<Hooks>): Effect.Effect<void> {
+    const { mayGetReady, readyAt } = this
+    if (!mayGetReady || readyAt === undefined) return Effect.void
+    return Effect.forEach(all, (hooks) => hooks.onReady?.(readyAt) ?? Effect.void, { discard: true })
   }
 }
 
-const tellReady = (all: ReadonlyArray<Hooks>, since: number): Effect.Effect<void> =>
-  Effect.forEach(all, (hooks) => hooks.onReady?.(since) ?? Effect.void, { discard: true })
-
 /** The first error ends the start. After a later one, the extension keeps its former settings. */
-const configure = (extension: LazyExtension, { live, services: { log } }: CoreParts) => {
+const configure = (extension: LazyExtension, { live, log }: CoreParts) => {
   live.afterChange((change) =>
     Effect.catch(extension.apply(live.current, change), (failure) =>
       Effect.sync(() => {

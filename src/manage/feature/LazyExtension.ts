@@ -53,12 +53,19 @@ export class LazyExtension {
   /** Loads the extension even if it is not needed, as for state that another node hands over. */
   get load(): Effect.Effect<void, StoreFailure> {
     return Effect.suspend(() => {
+      if (this.building !== undefined) return Fiber.join(this.building)
       const { context, scope } = this.around
+      // This scope is forked first, so the end of the node interrupts the build before it frees what that has made.
+      const build = this.build(Scope.forkUnsafe(scope))
       // The next caller after a failure makes a new attempt.
-      const attempt = Effect.onError(this.build(), () => Effect.sync(() => this.building = undefined))
-      return Fiber.join(this.building ??= Fiber.runIn(Effect.runForkWith(context)(attempt), scope))
+      const attempt = Effect.onError(build, () => Effect.sync(() => this.building = undefined))
+      return Fiber.join(this.building = Fiber.runIn(Effect.runForkWith(context)(attempt), scope))
     })
   }
+
+  readonly cancelLoad: Effect.Effect<void> = Effect.suspend(() =>
+    this.building === undefined || this.hooks !== undefined ? Effect.void : Fiber.interrupt(this.building)
+  )
 
   apply(settings: Settings, change?: Change): Effect.Effect<void, ExtensionFailed | StoreFailure> {
     return this.turn.withPermit(Effect.suspend(() => this.take(this.settings = settings, change)))
@@ -77,12 +84,12 @@ export class LazyExtension {
     })
   }
 
-  private build() {
+  private build(scope: Scope.Scope) {
     return Effect.gen({ self: this }, function* () {
       const { layer } = yield* Effect.promise(this.declaration.load as ExtensionIn<"ready">["load"])
       const hooks: Array<Hooks> = []
       // The brokers of one process share the layer, and must not share what it builds.
-      const built = Layer.buildWithMemoMap(layer, Layer.makeMemoMapUnsafe(), this.around.scope)
+      const built = Layer.buildWithMemoMap(layer, Layer.makeMemoMapUnsafe(), scope)
       const services = yield* Effect.provideService(built, OwnHooks, hooks)
       yield* this.around.onLoaded(services, this.hooks = hooks)
     })

@@ -18,6 +18,7 @@ import type { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import type { Uploads } from "../../access/uploads/Uploads.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
 import { inSlices, type Work } from "../../base/otp/inSlices.ts"
+import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import type { Supervisor, TreeNode } from "../../base/otp/Supervisor.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { Listeners } from "../../broker/listener/Listeners.ts"
@@ -28,7 +29,9 @@ import type { Sys } from "../../broker/sys/Sys.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { EventFollowers } from "../../metrics/EventFollower.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Engine } from "../../store/Engine.ts"
+import type { Journal } from "../../store/Journal.ts"
 import type { Losses } from "../../store/Losses.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
 import type { NamedRecords, NodeRecords } from "../../store/ReplicatedRecords.ts"
@@ -71,23 +74,30 @@ export interface BuiltInAccess {
   readonly change: (settings: Settings) => void
 }
 
-/** These exist before the sessions are restored. */
-export interface CoreParts {
-  readonly services: ConnectionServices
-  readonly sessions: Sessions
-  readonly ruleSessions: RuleSessions
-  readonly overload: Overload
-  readonly builtIn: BuiltInAccess
+/** These exist as soon as the store is open. */
+export interface StoreParts {
+  readonly log: EventLog
+  readonly clock: SteadyClock
+  readonly journal: Journal
   /** Undefined if nothing survives a restart. */
   readonly engine: Engine | undefined
   /** By their names. */
   readonly alertKinds: ReadonlyMap<string, AlertKind>
   readonly recordKinds: ReadonlyArray<RecordKind>
   readonly losses: Losses
-  /** When the last run ended, by the broker's clock. */
-  readonly stoppedAt: number
   /** The settings in force, including the changes of reloads. */
   readonly currentSettings: Settings
+}
+
+/** These exist before the sessions are restored. */
+export interface CoreParts extends StoreParts {
+  readonly services: ConnectionServices
+  readonly sessions: Sessions
+  readonly ruleSessions: RuleSessions
+  readonly overload: Overload
+  readonly builtIn: BuiltInAccess
+  /** When the last run ended, by the broker's clock. */
+  readonly stoppedAt: number
   readonly live: LiveSettings
   /** The parts that follow the events of clients and messages. */
   readonly followers: EventFollowers
@@ -103,7 +113,7 @@ export interface CoreParts {
 }
 
 /** These exist before the first link to another node. */
-export interface RestoredParts extends CoreParts {
+export interface ClusterParts extends CoreParts {
   /** Undefined if the node is in no cluster. */
   readonly clusteredNode: ClusteredNode | undefined
   /** Undefined if the node is in no cluster. The names of all users must differ. */
@@ -116,7 +126,7 @@ export interface RestoredParts extends CoreParts {
 }
 
 /** Only the start and the hosts of features take all parts. */
-export interface NodeParts extends RestoredParts {
+export interface NodeParts extends ClusterParts {
   readonly listeners: Listeners
   readonly httpAddresses: ReadonlyArray<HttpAddress>
   /** Makes the listeners of MQTT and HTTP look at their certificates. */

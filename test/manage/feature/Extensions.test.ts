@@ -35,13 +35,14 @@ const start = async (declared, isRecovery = false) => {
   const live = new LiveSettings(defaultSettings, log)
   const node = {
     live,
-    services: { log, scheduler: { clock: { now: () => 0 } } },
+    log,
+    clock: { now: () => 0 },
     get currentSettings() {
       return live.current
     }
   }
-  const extensions = new Extensions(declared, isRecovery, scope)
-  for (const phase of ["core", "restored", "joined", "listening", "ready"]) {
+  const extensions = new Extensions(declared, isRecovery)
+  for (const phase of ["store", "core", "restored", "cluster", "joined", "listening", "ready"]) {
     await run(Scope.provide(extensions.enter(phase, node), scope))
   }
   return { close, extensions, reload: (settings = switchedOn) => run(live.change(settings, true)) }
@@ -87,6 +88,21 @@ it("an extension that loads during the stop does not begin its work", async () =
   const { extensions } = await start([noting(events, "a", { isNeeded: isOn })])
   await run(Effect.andThen(extensions.stopPublishing, extensions.load(Toy)))
   expect(events).toEqual(["load a"])
+})
+
+it.each(["stop", "end"])("the %s of a node interrupts a load, and then frees what it has made", async (event) => {
+  const [events, begun] = [[], Deferred.makeUnsafe()]
+  const note = (text) => () => Effect.sync(() => events.push(text))
+  const make = Effect.all([
+    Effect.addFinalizer(note("freed")),
+    Deferred.succeed(begun, true),
+    Effect.onInterrupt(Effect.never, note("interrupted"))
+  ])
+  const { close, extensions } = await start([toy(make, { isNeeded: isOn })])
+  Effect.runFork(extensions.load(Toy))
+  await run(Deferred.await(begun))
+  await (event === "stop" ? run(extensions.stopPublishing) : close())
+  expect(events).toEqual(["interrupted", "freed"])
 })
 
 it("an error ends the start with 78, and is a fault of a reload", async () => {

@@ -1,4 +1,4 @@
-// The third and the fourth phase of a start: reads the state back from the store, and then joins the other nodes.
+// The phases of a start after the recovery: makes the parts of the cluster, and then joins the other nodes.
 import { Effect } from "effect"
 import { SetOnce } from "../../base/std/hooks.ts"
 import { withParts } from "../../manage/feature/parts.ts"
@@ -7,7 +7,7 @@ import { type NodeState, recordState, stateKinds } from "../../store/StoredState
 import { AwaitWorkers } from "../cluster/meetWorkers.ts"
 import { CatchUp } from "../settings/CatchUp.ts"
 import { reportDisplacedFiles } from "../store/reportDisplacedFiles.ts"
-import { restoreFromStore } from "../store/restoreFromStore.ts"
+import type { restoreFromStore } from "../store/restoreFromStore.ts"
 import type { Made } from "./makeCore.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
 
@@ -16,32 +16,33 @@ const loadCluster = Effect.promise(async () => ({
   ...await import("../cluster/makeClusteredNode.ts")
 }))
 
-type Restored = Effect.Success<ReturnType<typeof restoreNode>>
+type Restored = Effect.Success<ReturnType<typeof prepareToJoin>>
 export type Joined = Effect.Success<ReturnType<typeof joinCluster>>
 
-export const restoreNode = Effect.fnUntraced(function* (made: Made) {
-  const { core, isRecovery, node: { extensions }, prepared, replicated, store } = made
-  const recovery = yield* restoreFromStore(core, store)
-  const sys = startSystemTopics(core, prepared)
-  const started = new SetOnce<NodeParts>()
-  const needs = { store, replicated, extensions, started: () => started.value }
-  const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
-  const node = withParts(made.node, {
-    clusteredNode,
-    placement: prepared && (yield* loadCluster).placementInCluster(prepared, !isRecovery),
-    identity: core.identity,
-    sys,
-    catchUp: new CatchUp(clusteredNode, store)
-  })
-  return { ...made, node, recovery, started }
-})
+export const prepareToJoin = Effect.fnUntraced(
+  function* (made: Made, recovery: Effect.Success<ReturnType<typeof restoreFromStore>>) {
+    const { core, isRecovery, node: { extensions }, prepared, replicated, store } = made
+    made.health.finished("recovery")
+    const sys = startSystemTopics(core, prepared)
+    const started = new SetOnce<NodeParts>()
+    const needs = { store, replicated, extensions, started: () => started.value }
+    const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
+    const node = withParts(made.node, {
+      clusteredNode,
+      placement: prepared && (yield* loadCluster).placementInCluster(prepared, !isRecovery),
+      identity: core.identity,
+      sys,
+      catchUp: new CatchUp(clusteredNode, store)
+    })
+    return { ...made, node, recovery, started }
+  }
+)
 
 export const joinCluster = Effect.fnUntraced(function* (
   restored: Restored,
   offerShutdown: ((shutdown: Effect.Effect<void>) => void) | undefined
 ) {
   const { foundation: { settings }, health, node: { builtIn, clusteredNode, services }, recovery, store } = restored
-  health.finished("recovery")
   if (settings.node.worker > 0) yield* (yield* AwaitWorkers)(settings)
   if (clusteredNode !== undefined) yield* clusteredNode.connect
   const state = stateOf(restored)
