@@ -375,12 +375,13 @@ const presenter = (emqttd: Command.Command.Any): CliOutput.Presenter => ({
 /** Flags that every command accepts. */
 export const cliConfig = CliConfig.make({ builtIns: [GlobalFlag.Help, GlobalFlag.Version, completions] })
 
-/** True if the words are only flags and their values. Each flag of the broker takes a value. */
+/** Each of these takes a value. */
+const flagsOfStart = ["-c", "-p", "--config", "--cluster", "--set", ...shortcuts.map(([, flag]) => flag)]
+
+/** True if the words are only flags of the broker and their values. */
 const isStart = (words: ReadonlyArray<string>): boolean =>
   words.every((word, at) =>
-    word.startsWith("-")
-      ? !/^(?:-h|--help|--completions)/.test(word)
-      : word !== "ctl" && /^-[^=]*$/.test(words[at - 1] ?? "")
+    word.startsWith("-") ? flagsOfStart.includes(word.replace(/=.*/s, "")) : flagsOfStart.includes(words[at - 1] ?? "")
   )
 
 const run = (emqttd: ReturnType<typeof emqttdWith>) =>

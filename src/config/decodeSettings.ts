@@ -118,7 +118,8 @@ const urlErrors = (settings: Settings, tree: Tree, storedKeys: ReadonlyArray<str
     const path = key.split(".")
     const isIncomplete = missingKeys(catalogOf(settings), tree)
       .some(({ paths: [, table] }) => key === `${table?.join(".")}.url`)
-    return isIncomplete || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
+    // A table with a dot in its name gets a warning instead, because released versions start with it.
+    return isIncomplete || path.length > 3 || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
   })
 
 const quotaErrors = ({ quotas: { users } }: Settings): ReadonlyArray<CrossError> => {
