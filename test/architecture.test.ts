@@ -299,15 +299,12 @@ describe("features", () => {
 
   it("the start loads only declarations of features", () => {
     const declaration = /\/(?:feature|management|alerts|metrics|settings|declaration|\w+Service)\.ts$|\/settings\//
+    // Every node replicates all kinds of records.
+    const declaresRecords = (file: string) => /(?:satisfies|Kind:) RecordKind</.test(textOf(file))
     const ofStart = new Set(
       ["cli/Emqttd.ts", "cli/start.ts", "app/startNode.ts"].flatMap((file) => loaded(file, /^features\//))
     )
-    assert.sameMembers([...ofStart].filter((file) => !declaration.test(file)), [
-      // Kinds of records, which every node replicates.
-      "features/certificates/AcmeOrder.ts",
-      "features/devices/DeviceLabel.ts",
-      "features/kafka/source/Checkpoint.ts",
-      "features/sso/PersonRecords.ts",
+    assert.sameMembers([...ofStart].filter((file) => !declaration.test(file) && !declaresRecords(file)), [
       // Conditions of extensions.
       "features/homeAssistant/announced.ts",
       "features/plugins/ProgramPlugin.ts"

@@ -75,6 +75,7 @@ describe("emqttd --help", () => {
 
   it.each([
     [["users", "list"], "did you mean emqttd ctl users?"],
+    [["--json", "backup"], "did you mean emqttd ctl cluster backup or emqttd store backup?"],
     [["ctl", "backup"], "did you mean emqttd ctl cluster backup or emqttd store backup?"]
   ])("emqttd %j names the command that does the job", async (args, hint) => {
     const { code, stderr } = await runInProcess(args)

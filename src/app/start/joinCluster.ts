@@ -1,4 +1,4 @@
-// The phases of a start after the recovery: makes the parts of the cluster, and then joins the other nodes.
+// The steps of a start after the recovery: makes the parts of the cluster, and then joins the other nodes.
 import { Effect } from "effect"
 import { SetOnce } from "../../base/std/hooks.ts"
 import { withParts } from "../../manage/feature/parts.ts"

@@ -1,4 +1,4 @@
-// The second phase of a start: makes access control, the core, and the parts that the first extensions get.
+// The second step of a start: makes access control, the core, and the parts that the first extensions get.
 import { Effect } from "effect"
 import { Supervisor } from "../../base/otp/Supervisor.ts"
 import { isClustered } from "../../config/sections/cluster.ts"

@@ -1,4 +1,4 @@
-// Makes the listeners for the last phase of a start. Clients can connect once the broker has opened them.
+// Makes the listeners for a late step of a start. Clients can connect once the broker has opened them.
 import { Effect, type Scope } from "effect"
 import type { Ban } from "../../access/bans/Ban.ts"
 import { BanList } from "../../access/bans/BanList.ts"

@@ -1,4 +1,4 @@
-// The last phases of a start: lets clients in, begins to look for alerts, and opens the management.
+// The last steps of a start: lets clients in, begins to look for alerts, and opens the management.
 import { Effect, Scope } from "effect"
 import { DelayedPublisher } from "../../broker/publish/delayed/DelayedPublisher.ts"
 import { type ClusteredNode, isOutOfCluster, leavingReason } from "../../manage/cluster/ClusteredNode.ts"

@@ -1,4 +1,4 @@
-// The first phase of a start: claims the data directory, serves health checks, opens the store, and adds its settings.
+// The first step of a start: claims the data directory, serves health checks, opens the store, and adds its settings.
 import { Effect } from "effect"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"

@@ -37,7 +37,7 @@ export const causes: ReadonlyArray<Cause> = [{
     const { broker } = await start()
     let isBroken = true
     const run = Effect.suspend(() => isBroken ? Effect.die("a bug") : Effect.never)
-    broker["root"].startChild({ id: "a part", kind: "worker", restart: "permanent", start: run })
+    broker.listeners["options"].root.startChild({ id: "a part", kind: "worker", restart: "permanent", start: run })
     return { message: /a part is restarting/, end: () => isBroken = false }
   }
 }, {
