@@ -56,7 +56,8 @@ const link = async (from: ClusteredBroker, { broker }: ClusteredBroker): Promise
     .body.message ?? ""
 
 const recordsOf = ({ broker: { builtIn, nodeSettings, sessions } }: ClusteredBroker, kind: RecordKind) =>
-  [...builtIn.records.all, nodeSettings.revisions, sessions.bridges].find((one) => one.kind === kind) ?? assert.fail()
+  [...builtIn.records.all, nodeSettings.revisions, sessions.bridges].find((one) => one.kind.name === kind.name) ??
+    assert.fail()
 
 const add = (node: ClusteredBroker, ...kinds: ReadonlyArray<RecordKind>) => {
   for (const kind of kinds) {
