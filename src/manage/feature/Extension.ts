@@ -87,6 +87,7 @@ export interface Hooks {
   afterChecks?(): void
   /** True if this subject of an alert is a part of the extension that reads the announcements of alerts. */
   readsAlerts?(subject: string): boolean
+  /** Runs for each scrape, so its cost must not grow with the clients. */
   metrics?(): ReadonlyArray<Family>
   /** The figures for the curves of the overview. */
   samples?(): ReadonlyArray<Sample>

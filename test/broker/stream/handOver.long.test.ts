@@ -19,7 +19,7 @@ afterEach(() => cluster.stop())
 const start = (names: string, change = withStream()) => (cluster = new BrokerCluster(change)).start(...names.split(" "))
 
 const streams = ({ broker }: ClusteredBroker) => broker.services.streams
-const handOver = ({ broker }: ClusteredBroker) => broker.clusteredNode.leaving.handOvers.streams
+const handOver = ({ broker }: ClusteredBroker) => broker.clusteredNode.leaving.handOvers.get("streams")
 const held = (node: ClusteredBroker) => handOver(node).held()
 /** Returns the reason of a failure. */
 const move = (from: ClusteredBroker, ...to: Array<string>) =>
