@@ -8,6 +8,7 @@ import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 import { keepMembership, membershipFile } from "../config/KeptMembership.ts"
 import { isJoining, type LoadedSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import { workerSettings } from "../config/workerSettings.ts"
+import { startWriterEarly } from "../store/sqlite/startWriter.ts"
 import { logLayer } from "./logLayer.ts"
 
 interface Command<R> {
@@ -59,11 +60,14 @@ const runUntilRestart = Effect.fnUntraced(
       const { runWorkers } = yield* Effect.promise(() => import("./workers/runWorkers.ts"))
       return yield* runWorkers(loaded, process.argv.slice(2), hangUp, onReady)
     }
+    const { durability, engine } = loaded.settings.store
+    if (engine === "sqlite" && durability !== "memory") yield* startWriterEarly
     const { start } = yield* Effect.promise(() => import("./start.ts"))
     const { startNode } = yield* Effect.promise(() => import("../app/startNode.ts"))
     const { paceCompiler } = yield* Effect.promise(() => import("../app/paceCompiler.ts"))
     const startPaced: typeof startNode = (...given) => paceCompiler(startNode(...given))
     const again = Effect.map(load(loaded), ofWorker)
     return yield* start(startPaced, { loaded: ofWorker(loaded), again, hangUp, onReady, version })
-  }
+  },
+  Effect.scoped
 )

@@ -1,5 +1,5 @@
 // Starts the threads of the program. The executable and the npm package have all modules as JavaScript in one folder,
-// so each thread must be listed in scripts/release/threads.ts.
+// so each thread must be found by scripts/release/threads.ts.
 import { EventEmitter } from "node:events"
 import { Worker } from "node:worker_threads"
 

@@ -5,7 +5,7 @@ import { Effect, Latch } from "effect"
 import { statfsSync } from "node:fs"
 import * as path from "node:path"
 import { missingSqlite } from "../../base/platform/sqlite.ts"
-import { type LeanThread, threads } from "../../base/platform/threads.ts"
+import type { LeanThread } from "../../base/platform/threads.ts"
 import { errorMessage, tryOr } from "../../base/std/errors.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
@@ -23,6 +23,7 @@ import { PageReader } from "../log/PageReader.ts"
 import { LossFeed } from "../Loss.ts"
 import type { Space } from "../Space.ts"
 import type { Ask, FromWriter, OpenOptions, StoreResult } from "./protocol.ts"
+import { startWriter } from "./startWriter.ts"
 
 export interface SqliteOptions {
   /** The path of the database, such as "./data/store.sqlite". */
@@ -108,7 +109,7 @@ class Writer {
   }
 
   private start(): LeanThread<FromWriter> {
-    const thread = threads.startLean<FromWriter>(import.meta.url, "./writer.ts")
+    const thread = startWriter()
     thread.on("message", (message: FromWriter) => this.hear(message))
     thread.on("error", (error) => this.died(thread, errorMessage(error)))
     thread.on("exit", (code) => this.died(thread, `exit code ${code}`))
