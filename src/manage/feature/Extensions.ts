@@ -1,11 +1,10 @@
 // The extensions of one node. The start enters one phase after the other, and all later events loop over `hooks`.
-// Within a phase and within an event, the extensions follow the order of their list.
+// Within a phase, and in `hooks`, the extensions follow the order of their list.
 import { Context, Effect, Scope } from "effect"
 import { invariant } from "../../base/std/invariant.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Family } from "../../metrics/Family.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
-import { reloadFailed } from "../config/alerts.ts"
 import type { CoreParts } from "../server/NodeParts.ts"
 import type { Extension, Hooks, PartsOfPhase, Phase } from "./Extension.ts"
 import { LazyExtension, type Surroundings } from "./LazyExtension.ts"
@@ -17,7 +16,7 @@ const earlyPhases: ReadonlyArray<Phase> = ["core", "restored", "cluster", "joine
 const phasesWithSettings: ReadonlyArray<Phase> = ["joined", "listening", "ready"]
 
 export class Extensions {
-  /** Those of the loaded extensions. */
+  /** The hooks of the loaded extensions. */
   hooks: ReadonlyArray<Hooks> = []
   private readonly declared: ReadonlyArray<Extension>
   private readonly scopes = new Map<Extension, Scope.Scope>()
@@ -113,15 +112,12 @@ export class Extensions {
 }
 
 /** The first error ends the start. After a later one, the extension keeps its former settings. */
-const configure = (extension: LazyExtension, { live, log }: CoreParts) => {
+const configure = (extension: LazyExtension, { live }: CoreParts) => {
   live.afterChange((change) =>
-    Effect.catch(extension.apply(live.current, change), (failure) =>
-      Effect.sync(() => {
-        for (const error of failure._tag === "ExtensionFailed" ? failure.errors : [failure.message]) {
-          log.error(`${extension.declaration.noun} not changed`, { fault: error }, reloadFailed)
-          change.errors.push(error)
-        }
-      }))
+    Effect.catch(
+      extension.apply(live.current, change),
+      (failure) => Effect.sync(() => void change.errors.push(...extension.logFailure(failure)))
+    )
   )
   return Effect.catchTag(
     extension.apply(live.current),

@@ -15,6 +15,7 @@ import {
   type Phase
 } from "./Extension.ts"
 import type { Part } from "./parts.ts"
+import { reloadFailed } from "../config/alerts.ts"
 
 export interface Surroundings {
   readonly node: PartsOfPhase[Phase]
@@ -38,7 +39,8 @@ export class LazyExtension {
     this.declaration = declaration
     this.around = around
     const { follow } = declaration as ExtensionIn<Phase>
-    follow?.(around.node, () => Effect.runForkWith(around.context)(this.renew))
+    const renewOrLog = Effect.catch(this.again, (failure) => Effect.sync(() => this.logFailure(failure)))
+    follow?.(around.node, () => Effect.runForkWith(around.context)(renewOrLog))
   }
 
   /** Loads the extension if it is needed. */
@@ -73,8 +75,22 @@ export class LazyExtension {
 
   /** Applies the last settings again, as after an operator has made a bridge. An error is a defect here. */
   get renew(): Effect.Effect<void> {
-    const again = Effect.suspend(() => this.settings === undefined ? Effect.void : this.take(this.settings))
-    return Effect.orDie(this.turn.withPermit(again))
+    return Effect.orDie(this.again)
+  }
+
+  /** Returns the errors. The extension keeps its former settings. */
+  logFailure(failure: ExtensionFailed | StoreFailure): ReadonlyArray<string> {
+    const errors = failure._tag === "ExtensionFailed" ? failure.errors : [failure.message]
+    for (const fault of errors) {
+      this.around.node.log.error(`${this.declaration.noun} not changed`, { fault }, reloadFailed)
+    }
+    return errors
+  }
+
+  private get again(): Effect.Effect<void, ExtensionFailed | StoreFailure> {
+    return this.turn.withPermit(
+      Effect.suspend(() => this.settings === undefined ? Effect.void : this.take(this.settings))
+    )
   }
 
   private take(settings: Settings, change?: Change): Effect.Effect<void, ExtensionFailed | StoreFailure> {

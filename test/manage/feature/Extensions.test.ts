@@ -1,6 +1,6 @@
 // The rules by which a node loads, configures and ends the extensions of its features.
 import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope } from "effect"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it, onTestFinished, vi } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { LiveSettings } from "../../../src/manage/config/LiveSettings.ts"
 import { addHooks, failIfAny } from "../../../src/manage/feature/Extension.ts"
@@ -45,7 +45,7 @@ const start = async (declared, isRecovery = false) => {
   for (const phase of ["store", "core", "restored", "cluster", "joined", "listening", "ready"]) {
     await run(Scope.provide(extensions.enter(phase, node), scope))
   }
-  return { close, extensions, reload: (settings = switchedOn) => run(live.change(settings, true)) }
+  return { close, log, extensions, reload: (settings = switchedOn) => run(live.change(settings, true)) }
 }
 
 it("extensions load in their phases, take settings in the order of the list, and end in reverse", async () => {
@@ -144,4 +144,16 @@ it("a broker with default settings loads only the history of alerts and the list
   onTestFinished(() => inner.stop())
   const loaded = inner.broker.extensions.all.filter(({ hooks }) => hooks !== undefined)
   expect(loaded.map(({ declaration }) => declaration.noun)).toEqual(["stream", "history of alerts", "device"])
+})
+
+it("a renewal that nobody waits for logs its error", async () => {
+  const errors = []
+  let renew
+  const { log } = await start([
+    toy(addHooks({ apply: () => failIfAny(errors) }), { follow: (_, given) => renew = given })
+  ])
+  const logged = new Promise((resolve) => vi.spyOn(log, "error").mockImplementation((...line) => resolve(line)))
+  errors.push("no such file")
+  renew()
+  expect((await logged).slice(0, 2)).toEqual(["toy not changed", { fault: "no such file" }])
 })
