@@ -13,11 +13,14 @@ export interface LogRecord {
 const textOf = (value: unknown): string =>
   typeof value === "string" ? value : typeof value === "object" ? JSON.stringify(value) : String(value)
 
-/** Escapes control characters: text from a client must not start a new log line or control the terminal. */
+/** Text from a client must not start a new log line, reorder the line, or control the terminal. */
 const escaped = (text: string): string =>
-  text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
+  text.replace(
+    /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
+  )
 const inQuotes = (text: string): string => escaped(JSON.stringify(text))
-const quoted = (text: string): string => /^[^\s"=\p{Cc}]+$/u.test(text) ? text : inQuotes(text)
+const quoted = (text: string): string => /^[^\s"=\p{Cc}\p{Bidi_Control}]+$/u.test(text) ? text : inQuotes(text)
 
 /** Each field begins with a blank. */
 export const fieldsText = (fields: ReadonlyArray<Field>): string =>
@@ -49,5 +52,5 @@ export const formatPretty = ({ at, fields, level, message }: LogRecord, inColour
     )
   ]
   const crash = fields.find(([name]) => name === "error")
-  return line.join(" ") + (crash === undefined ? "" : `\n${textOf(crash[1])}`)
+  return line.join(" ") + (crash === undefined ? "" : `\n${textOf(crash[1]).replace(/[^\t\n]+/g, escaped)}`)
 }

@@ -39,6 +39,13 @@ describe("a log line", () => {
     )
   })
 
+  it("escapes characters that reorder or break a line", () => {
+    const text = "a\u202eb\u2066c\u2028"
+    const line = { ...record, message: text, fields: [["client_id", "a\u202eb"], ["error", text]] as const }
+    for (const format of [formatLogfmt, formatJson, formatPretty]) assert.match(format(line, false), /^[ -~\n]+$/)
+    assert.strictEqual(JSON.parse(formatJson(line)).msg, text)
+  })
+
   it("what a client put into a field cannot make a second line", () => {
     const evil = {
       ...record,

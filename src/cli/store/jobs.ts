@@ -57,7 +57,9 @@ const errorsOf = Effect.fnUntraced(function* (store: WorkerStore) {
 
 const lossText = (loss: Loss): string => {
   if (loss.table === "log") return "commits, which may have changed anything"
-  return loss.key.length === 0 ? `unknown rows of ${loss.table}` : nameOf(loss).replaceAll(/\p{Cc}/gu, " ")
+  return loss.key.length === 0
+    ? `unknown rows of ${loss.table}`
+    : nameOf(loss).replaceAll(/[\p{Cc}\p{Bidi_Control}]/gu, " ")
 }
 
 /** A store that cannot be repaired does not keep the others from it. */
