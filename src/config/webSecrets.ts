@@ -2,7 +2,7 @@
 import { Redacted } from "effect"
 import type { Header } from "../base/platform/outbound/httpExchange.ts"
 import type { Secret } from "./Secret.ts"
-import { hidden } from "./shownAddress.ts"
+import { hideSecrets } from "./hideSecrets.ts"
 
 /** "name: value", as the settings have them. */
 export const headersOf = ({ headers }: { readonly headers: ReadonlyArray<Secret> }): ReadonlyArray<Header> =>
@@ -19,9 +19,6 @@ const partsOf = (address: string): ReadonlyArray<string> =>
 
 const decoded = (text: string): string => new URLSearchParams(`a=${text}`).get("a") ?? text
 
-/** A shorter secret is hidden only as a whole word, because it is a part of many words. */
-const shortestPart = 6
-
 /** Hides the secrets of a request in the response of a web service, which may repeat them. */
 export const withoutSecrets = (
   response: string,
@@ -34,13 +31,5 @@ export const withoutSecrets = (
   const ofHeaders = headers.filter(([name]) => !/^(?:accept|content-type)$/i.test(name))
     .flatMap(([, value]) => value.split(placeholder))
     .flatMap((text) => [text.trim(), ...text.split(/[\s,;]+|=(?=[^=])/)])
-  const secrets = [...ofUrl, ...ofUrl.map(decoded), ...ofHeaders]
-    .flatMap((one) => [one, encodeURIComponent(one.toWellFormed()), JSON.stringify(one).slice(1, -1)])
-    .filter((one) => /\w/.test(one))
-    .toSorted((a, b) => b.length - a.length)
-    .map((one) => {
-      const literal = one.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&")
-      return one.length < shortestPart ? `(?<!\\w)${literal}(?!\\w)` : literal
-    })
-  return secrets.length === 0 ? response : response.replace(new RegExp(secrets.join("|"), "g"), hidden)
+  return hideSecrets(response, [...ofUrl, ...ofUrl.map(decoded), ...ofHeaders].filter((one) => /\w/.test(one)))
 }

@@ -12,8 +12,8 @@ import { tlsError } from "../../base/platform/outbound/dialTls.ts"
 import { errorCode } from "../../base/std/errors.ts"
 import { GrowingBytes } from "../../base/std/GrowingBytes.ts"
 import { readSecret, shownCommand } from "../../config/Secret.ts"
-import { hidden } from "../../config/shownAddress.ts"
 import type { BridgeSettings } from "./settings/bridges.ts"
+import { hideSecrets } from "../../config/hideSecrets.ts"
 
 export interface RemoteAccess {
   readonly tls: DialTarget["tls"]
@@ -159,7 +159,7 @@ const endError = (
 ): string => {
   const how = code === null ? `was ended by ${signal ?? "a signal"}` : `ended with exit code ${code}`
   const last = messages?.trim().split("\n").at(-1)?.trim() ?? ""
-  const shown = secrets.reduce((text, secret) => secret === "" ? text : text.replaceAll(secret, hidden), last)
+  const shown = hideSecrets(last, secrets)
     .slice(0, shownCharacters)
   return shown === "" ? how : `${how}: ${shown}`
 }

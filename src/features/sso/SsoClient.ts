@@ -12,12 +12,12 @@ import { boundedBody } from "../../base/platform/outbound/boundedBody.ts"
 import { fetchTrusting } from "../../base/platform/outbound/fetchTrusting.ts"
 import { requestError } from "../../base/platform/outbound/httpExchange.ts"
 import { errorCode, tryOr } from "../../base/std/errors.ts"
-import { hidden } from "../../config/shownAddress.ts"
 import type { Confirmation, KeptTokens } from "./PersonLogins.ts"
 import { personOf } from "./personOf.ts"
 import { readSsoFiles } from "./readSsoFiles.ts"
 import type { SsoSettings } from "./settings/sso.ts"
 import { SsoFailed } from "./SsoFailed.ts"
+import { hideSecrets } from "../../config/hideSecrets.ts"
 
 /** The time limit for one request. A recheck needs two at most, within its lease. */
 const timeoutSeconds = 10
@@ -52,10 +52,13 @@ const forGoogle = { access_type: "offline", prompt: "consent" }
 export class SsoClient {
   private readonly settings: SsoSettings
   private readonly configuration: oidc.Configuration
+  /** The client secret in each form in which it was sent. */
+  private readonly secrets: ReadonlySet<string>
 
-  constructor(settings: SsoSettings, configuration: oidc.Configuration) {
+  constructor(settings: SsoSettings, configuration: oidc.Configuration, secrets: ReadonlySet<string>) {
     this.settings = settings
     this.configuration = configuration
+    this.secrets = secrets
   }
 
   /** `asksAgain` lets somebody who is logged in at the provider choose another account. */
@@ -92,7 +95,7 @@ export class SsoClient {
       const sub = response.claims()?.sub ?? ""
       return await this.read(response, { sub, redirectUri, refreshToken: undefined, idToken: undefined })
     } catch (error) {
-      return failureOf("the login", error, [code, verifier])
+      return failureOf("the login", error, [code, verifier, ...this.secrets])
     }
   }
 
@@ -102,7 +105,7 @@ export class SsoClient {
       const isSame = (response.claims()?.sub ?? kept.sub) === kept.sub
       return isSame ? await this.read(response, kept) : new SsoFailed("refused", "the provider names another person")
     } catch (error) {
-      return failureOf("the recheck", error, [refreshToken])
+      return failureOf("the recheck", error, [refreshToken, ...this.secrets])
     }
   }
 
@@ -110,7 +113,7 @@ export class SsoClient {
   async revoke({ refreshToken }: KeptTokens): Promise<SsoFailed | void> {
     if (refreshToken === undefined || this.configuration.serverMetadata().revocation_endpoint === undefined) return
     return oidc.tokenRevocation(this.configuration, refreshToken, { token_type_hint: "refresh_token" })
-      .catch((error) => failureOf("the revocation", error, [refreshToken]))
+      .catch((error) => failureOf("the revocation", error, [refreshToken, ...this.secrets]))
   }
 
   /** Returns undefined if the provider has no end-session endpoint. */
@@ -169,7 +172,7 @@ export class SsoClient {
       const response = error instanceof oidc.WWWAuthenticateChallengeError ? error.response : causeOf(error)
       const status = response instanceof Response ? response.status : undefined
       if (status === 400 || status === 401 || status === 403) return undefined
-      return status === undefined ? failureOf("UserInfo", error, [accessToken]) : new SsoFailed(
+      return status === undefined ? failureOf("UserInfo", error, [accessToken, ...this.secrets]) : new SsoFailed(
         "broken",
         `UserInfo has failed: the provider's response has the status ${status}, and no claims`
       )
@@ -182,18 +185,21 @@ export const discoverProvider = async (settings: SsoSettings, limits: DialLimits
   const files = await Effect.runPromise(Effect.result(readSsoFiles(settings)))
   if (Result.isFailure(files)) return new SsoFailed("broken", files.failure.message)
   const { ca, secret } = files.success
+  const secrets = new Set([secret])
   // The body comes first, because providers disagree about the encoding of Basic credentials.
-  const authenticate: oidc.ClientAuth = (server, ...rest) => {
+  const authenticate: oidc.ClientAuth = (server, client, body, headers) => {
     const inBody = server.token_endpoint_auth_methods_supported?.includes("client_secret_post") === true
     const method = secret === "" ? oidc.None() : (inBody ? oidc.ClientSecretPost : oidc.ClientSecretBasic)(secret)
-    method(server, ...rest)
+    method(server, client, body, headers)
+    const basic = headers.get("authorization")?.split(" ")[1]
+    if (basic !== undefined) secrets.add(basic).add(atob(basic).replace(/^[^:]*:/, ""))
   }
   try {
     const client = { client_id: settings.clientId }
     const configuration = await readDiscovery(settings.issuer, client, authenticate, fetchFor(settings, ca, limits))
     // This throws if the provider has no such endpoint.
     oidc.buildAuthorizationUrl(configuration, {})
-    return new SsoClient(settings, configuration)
+    return new SsoClient(settings, configuration, secrets)
   } catch (error) {
     return failureOf("discovery", error, [])
   }
@@ -256,8 +262,7 @@ const failureOf = (step: string, error: unknown, secrets: ReadonlyArray<string>)
   const cause = causeOf(error)
   if (cause instanceof SsoFailed) return cause
   if (error instanceof oidc.ResponseBodyError) {
-    const description = secrets.reduce((text, one) => text.replaceAll(one, hidden), error.error_description ?? "")
-    const said = wordsOf(error.error, description)
+    const said = wordsOf(...[error.error, error.error_description ?? ""].map((text) => hideSecrets(text, secrets)))
     const advice = error.status === 429 ? "" : adviceByError.get(error.error)
     const message = `the provider has refused ${step} with ${said}${advice ?? ""}`
     return new SsoFailed(advice === undefined ? "refused" : "broken", message)
@@ -274,5 +279,5 @@ const failureOf = (step: string, error: unknown, secrets: ReadonlyArray<string>)
   const advice = errorCode(error) === "OAUTH_JWT_TIMESTAMP_CHECK_FAILED"
     ? ". Check the clocks of broker and provider"
     : ""
-  return new SsoFailed("broken", `${step} has failed: ${requestError(error)}${advice}`)
+  return new SsoFailed("broken", `${step} has failed: ${hideSecrets(requestError(error), secrets)}${advice}`)
 }

@@ -15,7 +15,6 @@ import * as der from "../../../broker/listener/certificates/writeDer.ts"
 import { readSecret } from "../../../config/Secret.ts"
 import { type AcmeSettings, domainsOf } from "../../../config/sections/acme.ts"
 import type { Settings } from "../../../config/Settings.ts"
-import { hidden } from "../../../config/shownAddress.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import type { AcmeOrder } from "../AcmeOrder.ts"
@@ -23,6 +22,7 @@ import { AcmeClient, type Challenge } from "./AcmeClient.ts"
 import { type Directory, failedAs, openServer, step } from "./AcmeServer.ts"
 import { OrderFailed, sha256, thumbprintOf } from "./challenges.ts"
 import { renewalIdOf } from "./renewalInfo.ts"
+import { hideSecrets } from "../../../config/hideSecrets.ts"
 
 /** A stop of the broker waits for the cleanup, so its time is short. */
 const commandMillis = { present: 5 * 60_000, cleanup: 20_000 }
@@ -67,7 +67,7 @@ const runDnsCommand = (
     child.stderr.on("data", (chunk: Buffer) => output += output.length < 65_536 ? chunk.toString() : "")
     child.once("error", (error) => resume(failed(`cannot be started (${errorCode(error)})`)))
     child.once("close", (code, signal) => {
-      const shown = given.filter((one) => one !== "").reduce((text, one) => text.replaceAll(one, hidden), output).trim()
+      const shown = hideSecrets(output, given).trim()
       if (code !== 0 && shown !== "") {
         log.warning("acme.dns_command failed", { output: shown.slice(0, 500) }, renewalFailing)
       }

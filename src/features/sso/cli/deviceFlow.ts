@@ -7,11 +7,11 @@ import { requestError } from "../../../base/platform/outbound/httpExchange.ts"
 import { errorCode } from "../../../base/std/errors.ts"
 import { ExitCode } from "../../../base/terminal/Exit.ts"
 import { plain } from "../../../base/terminal/render.ts"
-import { hidden } from "../../../config/shownAddress.ts"
 import { RemoteFailed } from "../../../manage/ctl/RemoteFailed.ts"
 import { readDiscovery } from "../SsoClient.ts"
 import { SsoFailed } from "../SsoFailed.ts"
 import type { StoredLogin } from "./StoredLogin.ts"
+import { hideSecrets } from "../../../config/hideSecrets.ts"
 
 /** The node and the provider of a login. */
 export type LoginTarget = Pick<StoredLogin, "ca" | "client_id" | "issuer" | "url">
@@ -22,7 +22,7 @@ const failureOf = ({ issuer, refresh_token }: Partial<StoredLogin>, step: string
   if (error instanceof SsoFailed) return refused(plain(error.message))
   if (error instanceof oidc.ResponseBodyError && error.status < 500 && error.status !== 429) {
     const said = [error.error, error.error_description].filter(Boolean).join(": ")
-    const shown = refresh_token ? said.replaceAll(refresh_token, hidden) : said
+    const shown = hideSecrets(said, [refresh_token ?? ""])
     return refused(`the provider has refused ${step} (${plain(shown.slice(0, 300))})`)
   }
   if (error instanceof oidc.WWWAuthenticateChallengeError) {
