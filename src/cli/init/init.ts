@@ -16,7 +16,12 @@ import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
 import { hostWarnings, ownHosts } from "../../broker/listener/certificates/hostNames.ts"
-import { issueCertificate, newKeys } from "../../broker/listener/certificates/issueCertificate.ts"
+import {
+  expiredCaError,
+  findCa,
+  issueCertificate,
+  newKeys
+} from "../../broker/listener/certificates/issueCertificate.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { tomlValue } from "../../config/renderSettings.ts"
 import type { KeyType } from "../../config/sections/acme.ts"
@@ -44,7 +49,10 @@ const prepareTls = Effect.fnUntraced(
     keyType: KeyType
   ) {
     const keys = yield* newKeys(keyType)
-    const { ca, expiresAt, files, uploads } = issueCertificate(stored, hosts, yield* Clock.currentTimeMillis, keys)
+    const now = yield* Clock.currentTimeMillis
+    const expired = expiredCaError(findCa(stored, keyType), now)
+    if (expired !== undefined) return yield* badUsage(expired)
+    const { ca, expiresAt, files, uploads } = issueCertificate(stored, hosts, now, keys)
     const caFile = path.join(path.dirname(file), "emqttd-ca.crt")
     yield* createFile(caFile, ca)
     yield* shareFile(caFile, settings.node.dataDir)

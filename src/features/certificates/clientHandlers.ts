@@ -5,7 +5,7 @@ import { type ClientCertificate, maxClientCertificates } from "../../access/cert
 import { keyOfTenant } from "../../access/tenants/Tenant.ts"
 import { derOf } from "../../base/platform/pem.ts"
 import { certificateId } from "../../base/platform/revocation.ts"
-import { findCa, issueClientCertificate } from "../../broker/listener/certificates/issueCertificate.ts"
+import { expiredCaError, findCa, issueClientCertificate } from "../../broker/listener/certificates/issueCertificate.ts"
 import { listCas } from "../../broker/listener/certificates/listCas.ts"
 import { newKey } from "../../broker/listener/certificates/makeCertificate.ts"
 import { isSerial, newSerial } from "../../broker/listener/certificates/newSerial.ts"
@@ -96,6 +96,8 @@ export const clientHandlers = (node: Needs): ClientHandlers => {
       if (records.find(serial) !== undefined) return yield* refuse(`there is a certificate ${serial} already`)
       const tenant = payload.tenant === undefined ? undefined : node.builtIn.tenants.find(payload.tenant)
       if (payload.tenant !== undefined && tenant === undefined) return yield* refuse(noTenant(payload.tenant))
+      const expired = expiredCaError(findCa(uploads.all(), key_type, "client"), now)
+      if (expired !== undefined) return yield* refuse(expired)
       const issued = issueClientCertificate(uploads.all(), { name, key, caKeys, days, now, serial, tenant })
       if (issued === undefined) return yield* refuse("the CA for clients was deleted just now. Try again")
       const error = storeUploads(node, issued.uploads)

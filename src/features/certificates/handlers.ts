@@ -3,7 +3,12 @@ import { Clock, Effect } from "effect"
 import { rotationsIn, withRotations } from "../../access/certificates/rotations.ts"
 import { isCaName } from "../../access/uploads/Upload.ts"
 import { hostWarnings, ownHosts, readHosts } from "../../broker/listener/certificates/hostNames.ts"
-import { findCa, issueCertificate, newKeys } from "../../broker/listener/certificates/issueCertificate.ts"
+import {
+  expiredCaError,
+  findCa,
+  issueCertificate,
+  newKeys
+} from "../../broker/listener/certificates/issueCertificate.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
@@ -59,6 +64,8 @@ export const handlers: Handlers<typeof CertificatesApi, Needs> = (node) => {
       const stored = uploads.all().filter(({ name, text }) =>
         trusted === undefined || !isCaName(name) || text.includes(trusted)
       )
+      const expired = expiredCaError(findCa(stored, key_type), now)
+      if (expired !== undefined) return yield* refuse(expired)
       const issued = issueCertificate(stored, hosts, now, keys)
       const error = storeUploads(node, issued.uploads)
       if (error !== undefined) return yield* refuse(error)

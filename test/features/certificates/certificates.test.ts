@@ -5,6 +5,7 @@ import { maxUploads } from "../../../src/access/uploads/Uploads.ts"
 import { makeCa } from "../../../src/broker/listener/certificates/makeCertificate.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
+import { onTestFinished, vi } from "vitest"
 
 let inner: InnerBroker
 beforeAll(async () => void (inner = await startInnerBroker()))
@@ -54,3 +55,22 @@ describe("certificates", () => {
     assert.strictEqual(uploads.all().length, maxUploads - 1)
   })
 })
+
+for (const [side, path] of [["server", ""], ["client", "/clients"]]) {
+  it(`an expired CA for ${side}s issues nothing until it is rotated`, async () => {
+    const own = await startInnerBroker()
+    onTestFinished(() => own.stop())
+    const post = (to, body) => adminCall(own, "POST", `/api/v1/certificates${to}`, body)
+    const issue = () => post(path, side === "server" ? { hosts: ["localhost"] } : { name: "meter" })
+    assert.isBelow((await issue()).status, 300)
+    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 30 * 365 * 86_400_000 })
+    onTestFinished(() => void vi.useRealTimers())
+    const { body, status } = await issue()
+    assert.strictEqual(status, 409)
+    assert.include(body.message, `emqttd ctl certificates ca rotate ${side}`)
+    // Clients must learn a new CA for servers before it signs, so that rotation has more steps.
+    if (side === "server") return
+    assert.isBelow((await post("/cas/rotate", { purpose: side })).status, 300)
+    assert.isAbove((await issue()).body.expires_at, Date.now())
+  })
+}

@@ -35,6 +35,13 @@ export const findCa = (
   side: Side = "server"
 ): Signer | undefined => signerAmong(listCas(uploads), type, side)
 
+/** An expired CA must not sign: nobody would accept the certificate. */
+export const expiredCaError = (ca: ListedCa | undefined, now: number): string | undefined =>
+  ca === undefined || now < Date.parse(ca.x509.validTo)
+    ? undefined
+    : `the CA for ${ca.side}s has expired on ${new Date(ca.x509.validTo).toISOString().slice(0, 10)}. ` +
+      `If the system clock is right, replace it: emqttd ctl certificates ca rotate ${ca.side}`
+
 /** The own CA whose signature the first certificate of the text has. */
 export const caOf = (uploads: ReadonlyArray<Upload>, certificatePem: string): Signer | undefined =>
   listCas(uploads).filter(hasKey).find((ca) => ca.side === "server" && isSignedBy(ca, certificatePem))
