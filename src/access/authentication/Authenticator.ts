@@ -23,6 +23,7 @@ export interface Credentials {
   /** The common name in a certificate that the listener has verified. */
   readonly certificateName: string | undefined
   readonly certificateSubject: string | undefined
+  readonly certificateThumbprint?: string | undefined
   /** Whether `userName` is from a certificate that the listener has verified (`listeners.*.certificate_as`). */
   readonly isNameCertified?: boolean
   readonly protocolVersion: 3 | 4 | 5

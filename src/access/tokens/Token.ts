@@ -18,8 +18,8 @@ export interface TokenRefusal {
   /** For the operator. It may quote a claim, but never has the token. */
   readonly reason: string
   /**
-   * "forged": the token is malformed, or its signature is wrong. "unchecked": there is no key to check it with.
-   * "genuine": its signature is right. Only a forged token can be a guess.
+   * "forged": the token is malformed, or does not fit the secret. "unchecked": no known public key has signed it, as
+   * after a change of keys. "genuine": its signature is right. Only a forged token can be a guess.
    */
   readonly signature: "forged" | "unchecked" | "genuine"
 }
@@ -91,6 +91,27 @@ export const kindOf = ({ claims, header }: Token): TokenKind => {
   // Microsoft Entra ID names the client only in access tokens. Google's access tokens are no JWTs.
   const isEntraId = "tid" in claims && "uti" in claims && !("azp" in claims || "appid" in claims)
   return isEntraId || iss === "https://accounts.google.com" || iss === "accounts.google.com" ? "id" : "access"
+}
+
+/**
+ * A token with the claim `cnf` is valid only for the holder of a key (RFC 7800). The only proof that the broker can check
+ * is a client certificate (RFC 8705 section 3.1). `thumbprint` is undefined for a connection without one.
+ */
+export const bindingError = (claims: Claims, thumbprint: string | undefined): string | undefined => {
+  if (claims["cnf"] === undefined) return undefined
+  const bound = boundThumbprint(claims)
+  if (bound === undefined) {
+    return "it is bound to a key (claim cnf), and the broker cannot check that. Let the provider issue a bearer token"
+  }
+  return bound === thumbprint
+    ? undefined
+    : "it is bound to a client certificate (claim cnf) that this connection does not have"
+}
+
+/** Returns undefined unless the token is bound to a certificate and to nothing else. */
+export const boundThumbprint = ({ cnf }: Claims): string | undefined => {
+  const value = Predicate.hasProperty(cnf, "x5t#S256") && Object.keys(cnf).length === 1 ? cnf["x5t#S256"] : undefined
+  return typeof value === "string" ? value : undefined
 }
 
 const longestValue = 200

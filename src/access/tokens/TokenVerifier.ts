@@ -97,11 +97,15 @@ export class TokenVerifier {
     }
     // RFC 7515 section 4.1.11.
     if (crit !== undefined) return tokenRefusal("forged", "its header demands an extension (crit)")
-    if (secret?.algorithms.includes(alg) === true) return this.checkWith(secret, token, alg)
+    if (secret?.algorithms.includes(alg) === true) {
+      return secret.hasSigned(token, alg)
+        ? this.checkClaims(token, secret)
+        : tokenRefusal("forged", wrongSignature(token, secret, kinds))
+    }
     const set = keys instanceof RemoteKeys ? keys.current : keys
-    const fitting = set?.fitting(kid, alg)
-    const key = fitting?.[0]
-    if (key !== undefined && fitting?.length === 1) return this.checkWith(key, token, alg)
+    const [key, otherKey] = set?.fitting(kid, alg) ?? []
+    if (otherKey === undefined && key?.hasSigned(token, alg) === true) return this.checkClaims(token, key)
+    // A provider can replace a key and keep its `kid`, so a wrong signature counts like an unknown key.
     if (keys instanceof RemoteKeys) {
       const renewal = mayDownload ? keys.renewal() : undefined
       if (renewal !== undefined) {
@@ -112,17 +116,15 @@ export class TokenVerifier {
       }
       if (set === undefined) return Effect.fail(authenticatorFailure(`no keys from ${keys.failure || keys.name}`))
     }
-    if (key !== undefined) return tokenRefusal("unchecked", "several keys fit and the token names none (kid)")
+    if (otherKey !== undefined) return tokenRefusal("unchecked", "several keys fit and the token names none (kid)")
+    if (key !== undefined) return tokenRefusal("unchecked", wrongSignature(token, key, kinds))
     const known = quoted(set?.keys.map(({ id }) => id ?? "no kid"))
     return tokenRefusal("unchecked", `no key for kid ${quoted(kid)} and ${alg}. The known keys are ${known}`)
   }
 
-  private checkWith(key: SigningKey, token: Token, algorithm: string): Verification {
+  private checkClaims(token: Token, key: SigningKey): Verification {
     const { kinds, leewayMillis } = this.options
     const kind = kindOf(token)
-    if (!key.hasSigned(token, algorithm)) {
-      return tokenRefusal("forged", kind === "refresh" ? wrongKind(kind, kinds) : wrongSignature(token, key))
-    }
     const { claims } = token
     const reason = kinds.includes(kind) ? this.namesError(claims) ?? this.timesError(claims) : wrongKind(kind, kinds)
     if (reason !== undefined) return tokenRefusal("genuine", reason)
@@ -161,7 +163,9 @@ const wrongKind = (kind: TokenKind, [wanted = "access"]: ReadonlyArray<TokenKind
   `this is ${kindNames[kind]}, not ${kindNames[wanted]}`
 
 /** Microsoft Entra ID puts a nonce into the header of tokens that only its own services can verify. */
-const wrongSignature = ({ header }: Token, { hint }: SigningKey): string =>
-  "nonce" in header
+const wrongSignature = (token: Token, { hint }: SigningKey, kinds: ReadonlyArray<TokenKind>): string =>
+  kindOf(token) === "refresh"
+    ? wrongKind("refresh", kinds)
+    : "nonce" in token.header
     ? "this token is for Microsoft Graph. Ask for a scope of the broker's own application"
     : `the signature is not by a configured key${hint === undefined ? "" : `. ${hint}`}`

@@ -2,7 +2,7 @@
 // while the client is connected. The runtime verifies a certificate only in a full handshake, and gets no CRLs.
 // Invariant: this only adds checks. A certificate that the runtime has rejected never comes here.
 import { Effect } from "effect"
-import type { X509Certificate } from "node:crypto"
+import { hash, type X509Certificate } from "node:crypto"
 import { BoundedMap } from "../std/BoundedMap.ts"
 import {
   certificatesIn,
@@ -101,7 +101,13 @@ export class ClientTrust {
     const chain = this.chainFor(certificate, shown) ?? this.chainFor(certificate, earlier)
     const names = chain && peerNameOf(certificate)
     if (chain === undefined || names === undefined) return undefined
-    return { ...names, expiresAt: validityOf(certificate).to, clockOffset: systemNow() - performance.now(), chain }
+    return {
+      ...names,
+      thumbprint: hash("sha256", certificate.raw, "base64url"),
+      expiresAt: validityOf(certificate).to,
+      clockOffset: systemNow() - performance.now(),
+      chain
+    }
   }
 
   /**

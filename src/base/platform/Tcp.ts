@@ -36,6 +36,8 @@ export interface PeerChain {
 
 /** A client's certificate that was verified. Each connection keeps one, so it is small. */
 export interface PeerCertificate extends PeerNames {
+  /** SHA-256 in base64url, as in a token that is bound to the certificate. */
+  readonly thumbprint: string
   /** In ms since 1970. */
   readonly expiresAt: number
   /** `Date.now() - performance.now()` at the handshake. It shows later steps of the system's clock. */

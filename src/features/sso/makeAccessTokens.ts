@@ -4,7 +4,7 @@ import { Effect, Predicate } from "effect"
 import type { TokenCheck } from "../../access/accounts/LoginProvider.ts"
 import type { Claims } from "../../access/tokens/claims.ts"
 import { type KeysHost, roughly } from "../../access/tokens/RemoteKeys.ts"
-import { quoted } from "../../access/tokens/Token.ts"
+import { bindingError, quoted } from "../../access/tokens/Token.ts"
 import { mismatch, type TokenVerifier } from "../../access/tokens/TokenVerifier.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { makeSsoVerifier } from "./makeSsoVerifier.ts"
@@ -48,7 +48,7 @@ const claimsError = (claims: Claims, { apiClients, ctlClientId }: SsoSettings, n
   if (!isMarked && [claims["aud"]].flat().includes(client)) {
     return "it looks like an ID token, because it is meant for its own client and has no scope"
   }
-  return "cnf" in claims ? "it is bound to a key (claim cnf), and the API cannot check that" : undefined
+  return bindingError(claims, undefined)
 }
 
 const personIn = (claims: Claims, sso: SsoSettings): TokenCheck => {

@@ -10,7 +10,7 @@ import { describeRule } from "../../access/rules/describeRule.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { concerns, type Rule, type Subject } from "../../access/rules/Rule.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
-import { kindOf, readToken } from "../../access/tokens/Token.ts"
+import { boundThumbprint, kindOf, readToken } from "../../access/tokens/Token.ts"
 import { asksForTokens, notAsked } from "../../config/sections/authenticators/jwt.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { qualifiedUserName, tenantKey } from "../../config/tenantNames.ts"
@@ -33,6 +33,11 @@ export const tryToken = Effect.fnUntraced(
     const log = new EventLog(() => {}, () => 0, 0)
     // A draft may trust another CA, so its keys must not become those in force.
     const tokenKeys = settings === node.currentSettings ? node.builtIn.tokenKeys : undefined
+    const token = readToken(text)
+    const certificateThumbprint = token?._tag === "Token" ? boundThumbprint(token.claims) : undefined
+    if (certificateThumbprint !== undefined) {
+      warnings.push("the token works only with the client certificate in its claim cnf")
+    }
     const credentials: Credentials = {
       clientId: clientId ?? "client",
       assigned: clientId === undefined,
@@ -43,6 +48,7 @@ export const tryToken = Effect.fnUntraced(
       listener: draft.listener ?? "tcp",
       certificateName: undefined,
       certificateSubject: undefined,
+      certificateThumbprint,
       protocolVersion: 5
     }
     const result = yield* makeAuthenticator(settings, { log, counters: new Counters(), tokenKeys }).pipe(
@@ -52,7 +58,6 @@ export const tryToken = Effect.fnUntraced(
       }),
       Effect.catch((lines) => Effect.succeed(deny(ReasonCode.ServerUnavailable, lines.join(". "))))
     )
-    const token = readToken(text)
     // The claims were read from JSON.
     const content = token?._tag === "Token" ? { kind: kindOf(token), claims: token.claims as Schema.JsonObject } : {}
     const refused = (reason: string): TokenDryRun => ({ ok: false, reason, warnings, ...content })

@@ -159,6 +159,17 @@ describe("a token with an unknown key", () => {
     assert.strictEqual(await ask(provider.token({}, third)), "Allow ann")
   })
 
+  it("is also one that has replaced a key of the same kid", async () => {
+    const provider = await startProvider()
+    const { ask, keepFresh } = await start(provider)
+    await keepFresh()
+    const second = await keyPair("ES256", "first")
+    provider.published = [second]
+    assert.strictEqual(await ask(provider.token({}, second)), "Allow ann")
+    for (let i = 0; i < 5; i++) assert.match(await ask(provider.token()), /signature is not by a configured key/)
+    assert.strictEqual(provider.downloads(), 2)
+  })
+
   it("waits for a slow provider until the time limit, and delays no other token", async () => {
     const provider = await startProvider()
     const { ask, keepFresh, pass } = await start(provider)

@@ -170,13 +170,17 @@ describe("guesses", () => {
   it("are only forged tokens, and a repeated one is not checked again", async () => {
     const provider = await startProvider()
     const node = await start(
-      `authentication.failures_per_address = 3\nauthentication.refusal_ttl = "1m"\n${provider.toml()}`
+      `authentication.failures_per_address = 3\nauthentication.refusal_ttl = "1m"\n${
+        provider.toml(`secret = "${"s".repeat(32)}"\njwks_url = "${provider.discovery.jwks_uri}"`)
+      }`
     )
-    const [unknown, forger] = [await keyPair("ES256", "new"), await keyPair("ES256", "first")]
+    const [unknown, replaced] = [await keyPair("ES256", "new"), await keyPair("ES256", "first")]
+    const forger = { algorithm: "HS256", privateKey: Buffer.alloc(32), jwk: {} }
     for (let exp = 1; exp <= 3; exp++) {
       assert.match(await node.login(provider.token({ exp })), /expired/)
       assert.match(await node.login(provider.token({ aud: `other${exp}` })), /claim aud/)
       assert.match(await node.login(provider.token({}, unknown)), /no key for/)
+      assert.match(await node.login(provider.token({}, replaced)), /signature/)
     }
     assert.strictEqual(await node.login(provider.token()), "in")
     const forged = { clientId: "same", username: "x", password: Buffer.from(await provider.token({}, forger)) }
@@ -186,8 +190,8 @@ describe("guesses", () => {
       await client.receive("connack", { reasonCode: 0x86 })
     }
     assert.strictEqual(node.broker.counters.authentication_refusals_repeated_total, 2)
-    for (let turn = 0; turn < 2; turn++) assert.match(await node.login(provider.token({}, forger)), /signature/)
-    assert.match(await node.login(provider.token({}, forger)), /too many wrong passwords/)
+    for (let turn = 0; turn < 2; turn++) assert.match(await node.login(provider.token({ turn }, forger)), /signature/)
+    assert.match(await node.login(provider.token({ turn: 2 }, forger)), /too many wrong passwords/)
   })
 })
 

@@ -25,7 +25,7 @@ import { rulesFromJson } from "../../rules/rulesFromJson.ts"
 import { onlyTenant } from "../../tenants/namedTenant.ts"
 import { claimAt, type Claims } from "../../tokens/claims.ts"
 import type { KeysHost } from "../../tokens/RemoteKeys.ts"
-import { quoted, readToken, type TokenRefusal, tokenRefusal, whyNoToken } from "../../tokens/Token.ts"
+import { bindingError, quoted, readToken, type TokenRefusal, tokenRefusal, whyNoToken } from "../../tokens/Token.ts"
 import { mismatch, type Verification, type VerifiedToken } from "../../tokens/TokenVerifier.ts"
 import { type Issuer, makeIssuers } from "./makeIssuers.ts"
 
@@ -109,11 +109,17 @@ export class JwtAuthenticator implements Authenticator {
     return { _tag: "Ignore", hint: `The ${fieldNames[other]} has a token, but auth_jwt.from is "${from}"` }
   }
 
-  private resultOf(issuer: Issuer, token: VerifiedToken, { assigned, clientId }: Credentials): AuthResult {
+  private resultOf(
+    issuer: Issuer,
+    token: VerifiedToken,
+    { assigned, certificateThumbprint, clientId }: Credentials
+  ): AuthResult {
     const { claimClientId, claimSuperuser, claimUserName, idTokens, requireAcl } = issuer.settings
     const isAclOptional = issuer.settings.claimAcl.endsWith("?")
     const claimAcl = isAclOptional ? issuer.settings.claimAcl.slice(0, -1) : issuer.settings.claimAcl
     const { claims, expiresAt, key, kind } = token
+    const unbound = bindingError(claims, certificateThumbprint)
+    if (unbound !== undefined) return refused(tokenRefusal("genuine", unbound))
     const report = (setting: string, reason: string): string => {
       const fields = { setting: `${issuer.table}.${setting}`, reason, client_id: clientId }
       this.options.log.about(fields.setting, "warning", "a token lacks a valid claim", fields, tokenClaimMissing)

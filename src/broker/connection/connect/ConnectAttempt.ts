@@ -238,6 +238,7 @@ export class ConnectAttempt {
       listener: listener.name,
       certificateName: certificate?.commonName,
       certificateSubject: certificate?.distinguishedName,
+      certificateThumbprint: certificate?.thumbprint,
       protocolVersion: connect.protocolVersion
     }
   }
