@@ -8,7 +8,7 @@ interface Benchmark {
   readonly does: string
   /** The variables that the script reads, for the list. */
   readonly variables?: string
-  /** What is built first. */
+  /** The targets to build first. */
   readonly needs?: "executable" | "package" | undefined
   /** The script and its arguments. */
   readonly command: ReadonlyArray<string>

@@ -1,4 +1,4 @@
-// What a feature adds to the settings: its tables, and its part in their checks. Each start and each command loads all
+// A feature's part of the settings: its tables, and its part in their checks. Each start and each command loads all
 // declarations, so code that reads files or needs a parser stands behind `fileChecks`.
 import type { Effect } from "effect"
 import type { UrlSettings } from "./database/databaseOf.ts"

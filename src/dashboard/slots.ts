@@ -97,7 +97,7 @@ export interface ClientsAddition {
 
 export const clientsAdditions = new LazySlot<ClientsAddition>()
 
-/** What a feature knows about a client, also about one without a session. */
+/** The details that a feature shows for a client, also for one without a session. */
 export interface ClientRecord {
   /** Replaces the badge of the connection. Undefined if the feature does not know the client. */
   readonly state: ComponentChildren

@@ -1,3 +1,3 @@
-// What other features use of the API of alerts.
+// Exports the API of alerts to other features.
 export type { ActiveAlerts } from "./api.ts"
 export { combinedActive } from "./combineAlerts.ts"

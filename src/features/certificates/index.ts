@@ -1,2 +1,2 @@
-// What other features use to issue client certificates.
+// Lets other features issue client certificates.
 export { clientNameRule, isClientName } from "./clientHandlers.ts"

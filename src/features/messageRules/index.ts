@@ -1,4 +1,4 @@
-// What other features use of message rules: the contract of a sink, templates, values and dead letters.
+// Exports for other features: the contract of a sink, templates, values and dead letters.
 export type { DeadLetters, RefusedResult } from "./DeadLetters.ts"
 export { type Envelope, hasBytes, labelOf, templateFields } from "./Envelope.ts"
 export {

@@ -1,4 +1,4 @@
-// What the core and other features ask about devices. They go on without it if no extension provides these services.
+// The services that tell the core and other features about devices. They are optional.
 import { Context } from "effect"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 

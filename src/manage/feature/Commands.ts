@@ -1,4 +1,4 @@
-// What a feature adds to the command line. Every command but the start of a broker loads these declarations, so they
+// A feature's part of the command line. Every command but the start of a broker loads these declarations, so they
 // import their work when they run.
 import type { Effect } from "effect"
 import type { Command } from "effect/cli"

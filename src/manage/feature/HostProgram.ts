@@ -1,4 +1,4 @@
-// What the broker needs from the program that starts it: the command `emqttd`, the library or a test.
+// The interface to the program that starts the broker: the command `emqttd`, the library or a test.
 import { Context, Effect } from "effect"
 import type { LogLevel } from "../../config/sections/log.ts"
 import { refuse, type Refused } from "../errors.ts"

@@ -1,4 +1,4 @@
-// What a feature adds to the API, the site and the command line.
+// A feature's part of the API, the site and the command line.
 import type { Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import type { Resource } from "../Resource.ts"

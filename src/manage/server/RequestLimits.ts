@@ -1,4 +1,4 @@
-// What the requests to one node have used of the limits that they share. The API and the other parts of the site all
+// Counts the requests to one node against the limits that they share. The API and the other parts of the site all
 // count here.
 import { Semaphore } from "effect"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"

@@ -1,4 +1,4 @@
-// What other features use to send their results to a channel.
+// Lets other features send their results to a channel.
 export type { Notifier } from "./Notifier.ts"
 export { NotifierService } from "./NotifierService.ts"
 export { RuleResults } from "./RuleResults.ts"

@@ -1,2 +1,2 @@
-// What the pages of other features may use.
+// Exports for the pages of other features.
 export { NoChannel } from "./Channels.tsx"

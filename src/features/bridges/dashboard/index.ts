@@ -1,3 +1,3 @@
-// What the pages of other features may use.
+// Exports for the pages of other features.
 export { bridgeKinds } from "./bridgeKinds.ts"
 export { TypeField } from "./TypeField.tsx"

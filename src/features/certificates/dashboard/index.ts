@@ -1,3 +1,3 @@
-// What the pages of other features may use.
+// Exports for the pages of other features.
 export type { ClientCertificateIssued, ClientCertificatesPage } from "../api.ts"
 export { issueClient } from "./issueClient.ts"

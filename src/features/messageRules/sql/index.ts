@@ -1,4 +1,4 @@
-// What other features need to read the SQL of message rules.
+// Lets other features read the SQL of message rules.
 export { eventOf, isAlarmSource, isEventSource } from "../sources.ts"
 export { parseRule } from "./parseRule.ts"
 export type { Expression, Statement } from "./Syntax.ts"
