@@ -1146,7 +1146,7 @@ export interface BrokerSettings {
     /** Addresses whose rate is remembered, 16 to 10,000,000, about 200 bytes each. Above it the address that was inactive longest is forgotten. */
     readonly tracked_addresses?: number | undefined
   } | undefined
-  /** Limits for each owner: a verified user name, an API key, or else an address (docs/reference/limits.md). 0 = no quota. Workers split subscriptions, queued_bytes, delayed_messages and message_rate equally. A lower quota deletes nothing. */
+  /** Limits for each owner: a verified user name, an API key, or else an address (docs/reference/limits.md). 0 = no quota. Workers split subscriptions, queued_bytes, delayed_messages and both rates equally. A lower quota deletes nothing. */
   readonly quotas?: {
     /** MQTT connections of one owner, 0 to 100,000,000, in the whole cluster. Above it: CONNACK 0x97 (3.x: 3). */
     readonly connections?: number | undefined
@@ -1164,6 +1164,8 @@ export interface BrokerSettings {
     readonly delayed_messages?: number | undefined
     /** Messages per second that the owner publishes, over MQTT and HTTP together, 0 to 100,000,000, on each node. */
     readonly message_rate?: number | undefined
+    /** Bytes per second that the owner publishes, over MQTT and HTTP together, "0B" to "16TiB", on each node. Topics and properties count too. */
+    readonly byte_rate?: string | number | undefined
     /** Networks whose clients have no quotas, as in ["127.0.0.1", "10.0.0.0/8"]. Only for clients without a verified user name. An IPv6 address stands for its /64. */
     readonly exempt_addresses?: ReadonlyArray<string> | undefined
     /** The API keys that have no quotas. The key of a tenant is never exempt. */
@@ -1192,6 +1194,8 @@ export interface BrokerSettings {
       readonly delayed_messages?: string | number | undefined
       /** The quota of this user: it replaces quotas.message_rate. 0 = no quota. */
       readonly message_rate?: string | number | undefined
+      /** The quota of this user: it replaces quotas.byte_rate. 0 = no quota. */
+      readonly byte_rate?: string | number | undefined
     }> | undefined
   } | undefined
   /** The default quotas of each tenant, for all its clients and keys together (docs/reference/tenants.md). "default" takes the value of [quotas]. A tenant's own quotas replace them. */
@@ -1212,6 +1216,8 @@ export interface BrokerSettings {
     readonly delayed_messages?: string | number | undefined
     /** The quota of each tenant: it replaces quotas.message_rate. 0 = no quota. */
     readonly message_rate?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.byte_rate. 0 = no quota. */
+    readonly byte_rate?: string | number | undefined
   } | undefined
   /** Banned clients: `emqttd ctl bans add|remove|list`. Bans are kept in the store. */
   readonly bans?: {

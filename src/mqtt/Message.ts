@@ -342,6 +342,14 @@ export class Message implements Frame, PublishBytes {
   }
 }
 
+/** The size of the packet with its properties and its full topic. A topic alias does not make the topic free. */
+export const wholeSize = ({ buffer, end, shape, start, topicName }: Message): number => {
+  if ((shape & (Shape.TopicAlias | Shape.OtherTopic)) === 0) return end - start
+  let lastOfLength = start + 1
+  while (buffer.readUInt8(lastOfLength) >= 0x80) lastOfLength++
+  return end - start - buffer.readUInt16BE(lastOfLength + 1) + Buffer.byteLength(topicName.text)
+}
+
 const nameOf = (topic: string): TopicName => {
   if (!validateTopicName(topic)) {
     throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-3.3.2-2", "a message with an invalid topic name")

@@ -3,6 +3,7 @@ import { Context } from "effect"
 import { rotatedCas } from "../../access/certificates/rotatedCas.ts"
 import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
 import { claimRules } from "../../access/rules/claimRules.ts"
+import { byteRateQuotas } from "../../access/tenants/byteRateQuotas.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { largeUploads } from "../../access/uploads/Uploads.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
@@ -19,6 +20,7 @@ const alternativeNames: Restriction = {
 export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>>("emqttd/DeclaredRestrictions", {
   defaultValue: () => [
     alternativeNames,
+    byteRateQuotas,
     claimRules,
     largeUploads,
     ...features.flatMap(({ restrictions = [] }) => restrictions),

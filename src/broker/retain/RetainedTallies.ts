@@ -2,11 +2,7 @@
 import type { Ledger } from "../../metrics/ledger/Ledger.ts"
 import type { Owner } from "../../metrics/ledger/Owner.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
-import type { Message } from "../../mqtt/Message.ts"
-
-/** The whole packet, with topic and properties. A topic alias does not make the topic free. */
-export const retainedSize = ({ end, payloadLength, start, topic }: Message): number =>
-  Math.max(end - start, topic.length + payloadLength)
+import { type Message, wholeSize } from "../../mqtt/Message.ts"
 
 /** Measured as resident memory. */
 const bytesOfMessage = 768
@@ -16,7 +12,7 @@ const bytesOfLevel = 96
 export const overheadOf = ({ levels, text }: { readonly levels: number; readonly text: string }): number =>
   bytesOfMessage + text.length + levels * bytesOfLevel
 
-export const retainedMemory = (message: Message): number => retainedSize(message) + overheadOf(message.topicName)
+export const retainedMemory = (message: Message): number => wholeSize(message) + overheadOf(message.topicName)
 
 export class RetainedTallies {
   readonly messages: Tally

@@ -3,8 +3,8 @@
 // Invariant: each node has a message, or one of the nodes below it has one. `size`, `payloadBytes`, `expiring` and
 // the tallies are the sums over all messages in the tree.
 import { messageOwner, noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
-import type { Message } from "../../mqtt/Message.ts"
-import { overheadOf, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
+import { type Message, wholeSize } from "../../mqtt/Message.ts"
+import { overheadOf, RetainedTallies } from "./RetainedTallies.ts"
 
 export class RetainedTree {
   /** Number of messages, including expired ones that `sweep` has not removed yet. */
@@ -141,14 +141,14 @@ export class RetainedTree {
     node.expiresAt = expiresAt
     this.size++
     this.payloadBytes += message.payloadLength
-    this.tallies.add(owner, 1, retainedSize(message), overheadOf(message.topicName))
+    this.tallies.add(owner, 1, wholeSize(message), overheadOf(message.topicName))
     if (expiresAt !== 0) this.expiring++
   }
 
   private subtract(node: RetainedNode, message: Message): void {
     this.size--
     this.payloadBytes -= message.payloadLength
-    this.tallies.add(node.owner, -1, retainedSize(message), overheadOf(message.topicName))
+    this.tallies.add(node.owner, -1, wholeSize(message), overheadOf(message.topicName))
     if (node.expiresAt !== 0) this.expiring--
   }
 

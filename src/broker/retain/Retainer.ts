@@ -11,10 +11,10 @@ import type { RetainSettings } from "../../config/Settings.ts"
 import { Ledger } from "../../metrics/ledger/Ledger.ts"
 import { messageOwner, noOwner } from "../../metrics/ledger/Owner.ts"
 import type { Tally } from "../../metrics/ledger/Tally.ts"
-import { Message } from "../../mqtt/Message.ts"
+import { Message, wholeSize } from "../../mqtt/Message.ts"
 import { isSystemTopic } from "../../mqtt/Topic.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
+import { retainedMemory, RetainedTallies } from "./RetainedTallies.ts"
 import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"
 
 /**
@@ -192,7 +192,7 @@ export class Retainer extends MailboxActor<Message> {
   limitForDelayed(message: Message): string | undefined {
     if (message.payloadLength === 0) return undefined
     const { ledger, promised: { bytes, memory, messages }, settings } = this
-    const [owner, size] = [messageOwner(message), retainedSize(message)]
+    const [owner, size] = [messageOwner(message), wholeSize(message)]
     if (messages.of(owner) >= ledger.quotaOf("retained_messages", owner)) {
       return ledger.nameOf("retained_messages", owner)
     }
@@ -267,9 +267,9 @@ export class Retainer extends MailboxActor<Message> {
     const { ledger, settings, tree } = this
     const owner = messageOwner(message)
     const held = tree.held(message.topic)
-    const size = retainedSize(message)
+    const size = wholeSize(message)
     const addedMessages = held?.message === undefined ? 1 : 0
-    const addedBytes = held?.message === undefined ? size : size - retainedSize(held.message)
+    const addedBytes = held?.message === undefined ? size : size - wholeSize(held.message)
     // Two owners must not grow without end when one makes topics and the other takes them over.
     const isOfAnother = held !== undefined && held.owner !== owner && held.owner !== noOwner
     const quota = ledger.exceededQuota("retained_messages", owner, isOfAnother ? 1 : addedMessages) ??

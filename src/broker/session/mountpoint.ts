@@ -12,7 +12,7 @@ import {
   tenantOfTopic
 } from "../../config/tenantNames.ts"
 import { TopicTemplate } from "../../config/TopicTemplate.ts"
-import { type Message, prefixedResponseTopic, renamedMessage } from "../../mqtt/Message.ts"
+import { type Message, prefixedResponseTopic, renamedMessage, wholeSize } from "../../mqtt/Message.ts"
 import type { Connect, PublishProperties, Subscribe, Unsubscribe, Will } from "../../mqtt/Packet.ts"
 import { hasMoreBytes, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
@@ -110,6 +110,9 @@ export const mountedMessage = (mount: Mount, message: Message, topics: TopicTabl
   mount.mountpoint === "" ? message : renamedMessage(message, mount.mountpoint + message.topic, topics, {
     properties: mountedProperties(mount, message.properties)
   })
+
+/** The size of a mounted message for usage and rates. The client has not sent the mount point, so that is free. */
+export const unmountedSize = (mountpoint: string, message: Message): number => wholeSize(message) - mountpoint.length
 
 export const fitsMount = ({ coversResponseTopic, mountpoint }: Mount, { properties, topic }: Will): boolean =>
   !hasMoreBytes(mountpoint + topic, 65_535) &&

@@ -32,7 +32,10 @@ const amounts = {
   delayed_messages: setting("delayed_messages", "Quota of delayed messages", count, 0)`
     Delayed messages that wait, {range}, on each node.`,
   message_rate: setting("message_rate", "Quota of the message rate", count, 0)`
-    Messages per second that the owner publishes, over MQTT and HTTP together, {range}, on each node.`
+    Messages per second that the owner publishes, over MQTT and HTTP together, {range}, on each node.`,
+  byte_rate: setting("byte_rate", "Quota of the byte rate", bytes, "0B")`
+    Bytes per second that the owner publishes, over MQTT and HTTP together, {range}, on each node. Topics and
+    properties count too.`
 }
 
 export type Quota = keyof typeof amounts
@@ -59,7 +62,8 @@ const replacing = (whose: string) => {
     retained_messages: ofCount("retained_messages"),
     retained_bytes: ofBytes("retained_bytes"),
     delayed_messages: ofCount("delayed_messages"),
-    message_rate: ofCount("message_rate")
+    message_rate: ofCount("message_rate"),
+    byte_rate: ofBytes("byte_rate")
   }
 }
 
@@ -75,7 +79,7 @@ export const quotas = section({
   isLive: true,
   explanation: `
     Limits for each owner: a verified user name, an API key, or else an address (docs/reference/limits.md). 0 = no
-    quota. Workers split subscriptions, queued_bytes, delayed_messages and message_rate equally. A lower quota deletes
+    quota. Workers split subscriptions, queued_bytes, delayed_messages and both rates equally. A lower quota deletes
     nothing.`,
   fields: {
     ...amounts,

@@ -4,6 +4,7 @@ import { resource } from "../../manage/Resource.ts"
 
 const resources = [
   resource(220, () => import("./api.ts"), () => import("./handlers.ts")),
+  resource(225, () => import("./quotas/api.ts"), () => import("./quotas/handlers.ts")),
   resource(230, () => import("./usage/api.ts"), () => import("./usage/handlers.ts"))
 ] as const
 
@@ -16,6 +17,10 @@ declare module "../../manage/Resource.ts" {
 export const management: Management = {
   resources,
   commands: async () => ({
-    ctl: [(await import("./ctl.ts")).tenantsCommand, (await import("./usage/ctl.ts")).usageCommand]
+    ctl: [
+      (await import("./ctl.ts")).tenantsCommand,
+      (await import("./quotas/ctl.ts")).quotasCommand,
+      (await import("./usage/ctl.ts")).usageCommand
+    ]
   })
 }

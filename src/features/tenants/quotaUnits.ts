@@ -10,6 +10,7 @@ export const quotaUnits: Readonly<Record<TenantQuota, "count" | "bytes">> = {
   retained_bytes: "bytes",
   delayed_messages: "count",
   message_rate: "count",
+  byte_rate: "bytes",
   history_bytes: "bytes"
 }
 

@@ -11,7 +11,7 @@ import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 const rememberedAtMost = 10_000
 
 /** A limit that a principal has exceeded. */
-export interface Excess {
+interface Excess {
   readonly setting: string
   /** The time until the principal may publish again. */
   readonly waitMillis: number

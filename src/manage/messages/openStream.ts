@@ -10,7 +10,7 @@ import { sumOf } from "../../base/std/collections.ts"
 import { admitsPrincipal, shareOf } from "../../broker/http/principalLimits.ts"
 import { withoutHidden } from "../../broker/router/hiddenTopics.ts"
 import type { Subscription } from "../../broker/router/Subscription.ts"
-import { type Mount, mountedFilter, unmountedResponseTopic } from "../../broker/session/mountpoint.ts"
+import { type Mount, mountedFilter, unmountedResponseTopic, unmountedSize } from "../../broker/session/mountpoint.ts"
 import type { SessionUsage } from "../../broker/session/SessionTallies.ts"
 import { validateSubscription } from "../../broker/session/subscriptions/subscriptionRequests.ts"
 import { subscriptionCost } from "../../broker/session/subscriptions/Subscriptions.ts"
@@ -215,7 +215,10 @@ export class StreamReader {
       if (next?._tag === "Message") {
         bytes += next.message.end - next.message.start
         const { tenant } = this.principal.subject
-        if (tenant !== undefined) this.node.services.ledger.traffic.sent(tenant, next.message.payloadLength)
+        if (tenant !== undefined) {
+          const size = unmountedSize(this.mount.mountpoint, next.message)
+          this.node.services.ledger.traffic.sent(tenant, next.message.payloadLength, size)
+        }
         entries.push(this.entryOf(next.message, next.isRetained))
         continue
       }

@@ -5,10 +5,16 @@ import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Task } from "../../base/otp/Scheduler.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { publishLimitsOf } from "../../broker/connection/ConnectionServices.ts"
-import { rateQuota } from "../../broker/connection/publish/PublishRate.ts"
+import type { RateExcess } from "../../broker/connection/publish/PublishRate.ts"
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { AckMode, originOf } from "../../broker/publish/Source.ts"
-import { listenerMount, type Mount, mountedMessage, tenantMount } from "../../broker/session/mountpoint.ts"
+import {
+  listenerMount,
+  type Mount,
+  mountedMessage,
+  tenantMount,
+  unmountedSize
+} from "../../broker/session/mountpoint.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { ownerOf } from "../../metrics/ledger/Owner.ts"
@@ -23,7 +29,6 @@ import type { Principal } from "../Principal.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import type { RequestLimits } from "../server/RequestLimits.ts"
 import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
-import type { Excess } from "./PrincipalRates.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 
 type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services">
@@ -137,20 +142,18 @@ class Publishing implements Task {
     const excess = this.parts.rates.excessOf(principal, settings, messages.length, bytes, this.now) ??
       this.quotaExcess()
     if (excess === undefined) return true
-    const isQuota = excess.setting === rateQuota
-    const limit = isQuota ? this.parts.services.ledger.nameOf("message_rate", ownerOf(this.origin)) : excess.setting
     const error = {
-      reasonCode: isQuota ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
-      message: `${principal.name} publishes faster than ${limit} allows`,
+      reasonCode: "quota" in excess ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
+      message: `${principal.name} publishes faster than ${excess.setting} allows`,
       retryAfterSeconds: Math.ceil(excess.waitMillis / 1_000)
     }
     return this.end({ error, index: 0 })
   }
 
-  private quotaExcess(): Excess | undefined {
-    const { messages, now, origin, parts: { services } } = this
-    const waitMillis = services.ownerRates.take(ownerOf(origin), origin.clientId, messages.length, now)
-    return waitMillis === 0 ? undefined : { setting: rateQuota, waitMillis }
+  private quotaExcess(): RateExcess | undefined {
+    const { messages, mount, now, origin, parts: { services } } = this
+    const bytes = sumOf(messages, (message) => unmountedSize(mount.mountpoint, message))
+    return services.ownerRates.take(ownerOf(origin), origin.clientId, messages.length, bytes, now)
   }
 
   /** Returns false if the next turn has to go on. */
@@ -185,7 +188,8 @@ class Publishing implements Task {
       )
     }
     if (subject.tenant !== undefined && reasonCode < 0x80) {
-      this.parts.services.ledger.traffic.received(subject.tenant, message.payloadLength)
+      const bytes = unmountedSize(this.mount.mountpoint, message)
+      this.parts.services.ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
     }
     this.results[index] = { reasonCode, receivers, message: explanations[reasonCode] ?? "" }
     if (--this.waiting > 0) return

@@ -10,6 +10,8 @@ export const noTraffic = () => ({
   messages_out: 0,
   bytes_in: 0,
   bytes_out: 0,
+  packet_bytes_in: 0,
+  packet_bytes_out: 0,
   connects: 0,
   peak_connections: 0
 })
@@ -27,16 +29,18 @@ export class TenantTraffic {
   readonly recorder = new SetOnce<TrafficRecorder>()
   private counts = new Map<TenantKey, Traffic>()
 
-  received(tenant: TenantKey, payloadBytes: number): void {
+  received(tenant: TenantKey, payloadBytes: number, packetBytes: number): void {
     const counts = getOrInsert(this.counts, tenant, noTraffic)
     counts.messages_in++
     counts.bytes_in += payloadBytes
+    counts.packet_bytes_in += packetBytes
   }
 
-  sent(tenant: TenantKey, payloadBytes: number): void {
+  sent(tenant: TenantKey, payloadBytes: number, packetBytes: number): void {
     const counts = getOrInsert(this.counts, tenant, noTraffic)
     counts.messages_out++
     counts.bytes_out += payloadBytes
+    counts.packet_bytes_out += packetBytes
   }
 
   connected(tenant: TenantKey): void {

@@ -93,12 +93,12 @@ describe("the usage of tenants", () => {
     })
     expect(acme.stored_bytes).toBeGreaterThan(5)
     expect(await inner.text("/api/v1/usage/csv?tenant=zeta&separator=semicolon")).toBe(
-      "day;tenant;generation;removed;messages_in;messages_out;bytes_in;bytes_out;connects;peak_connections;stored_bytes;complete\r\n" +
-        `${zeta.day};zeta;1;false;1;0;1;0;1;1;0;true\r\n`
+      "day;tenant;generation;removed;messages_in;messages_out;bytes_in;bytes_out;connects;peak_connections;stored_bytes;complete;packet_bytes_in;packet_bytes_out\r\n" +
+        `${zeta.day};zeta;1;false;1;0;1;0;1;1;0;true;7;0\r\n`
     )
     expect(
       (await inner.text("/metrics")).split("\n").filter((line) =>
-        /^emqttd_tenant(s_|_connections|_received)/.test(line)
+        /^emqttd_tenant(s_|_connections|_received_bytes)/.test(line)
       )
     ).toEqual([
       "emqttd_tenants_unlabeled 1",

@@ -135,10 +135,10 @@ describe("a quota", () => {
   it("for messages forgets quiet owners, but no debt", () => {
     const ledger = new Ledger(withQuotas("message_rate = 1")(defaultSettings))
     const rates = new OwnerRates({ ledger, counters: new Counters(), log: { about: () => {} } as never })
-    rates.take("user greedy", "", 1_000, 0)
-    for (let index = 0; index < 5_000; index++) rates.take(`user ${index}`, "", 1, index * 10)
-    expect(rates["buckets"].size).toBeLessThanOrEqual(1_024)
-    expect(rates.take("user greedy", "", 1, 50_000)).toBe(950_000)
+    rates.take("user greedy", "", 1_000, 0, 0)
+    for (let index = 0; index < 5_000; index++) rates.take(`user ${index}`, "", 1, 0, index * 10)
+    expect(rates["buckets"].message_rate.byOwner.size).toBeLessThanOrEqual(1_024)
+    expect(rates.take("user greedy", "", 1, 0, 50_000)?.waitMillis).toBe(950_000)
   })
 })
 

@@ -1,6 +1,6 @@
 // Checks the invariants of src/broker/retain: the shape of the tree, its sums and the limits.
 import { ownerOf } from "../../../src/metrics/ledger/Owner.ts"
-import { retainedSize } from "../../../src/broker/retain/RetainedTallies.ts"
+import { wholeSize } from "../../../src/mqtt/Message.ts"
 import { rule, same, sum } from "./rule.ts"
 
 export const checkRetainedTree = (tree): void => {
@@ -20,7 +20,7 @@ export const checkRetainedTree = (tree): void => {
   same(tree.payloadBytes, sum(full, ({ message }) => message.payloadLength), "the size of retained payloads")
   same(
     tree.tallies.bytes.total,
-    sum(full, ({ message }) => retainedSize(message)),
+    sum(full, ({ message }) => wholeSize(message)),
     "the size of retained packets"
   )
   for (const [owner, own] of Map.groupBy(full, ({ message }) => ownerOf(message.origin))) {

@@ -26,13 +26,14 @@ import { later, type PublishResult, refusedWith, unstorable } from "../../publis
 import { AckMode, originOf } from "../../publish/Source.ts"
 import { isPlaceholder } from "../../session/AwaitingPubrel.ts"
 import type { ClientConnection, SessionHandle } from "../../session/ClientConnection.ts"
+import { unmountedSize } from "../../session/mountpoint.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { leakedWindowAdvice } from "../loopAdvice.ts"
 import type { FrameSource } from "../takeFrames.ts"
 import { AckGate, type AckType, type WaitingAck } from "./AckGate.ts"
 import { messageDigest } from "./messageDigest.ts"
-import { PublishRate, type RateOwner, rateQuota, sameRates } from "./PublishRate.ts"
+import { PublishRate, type RateOwner, sameRates } from "./PublishRate.ts"
 import { Resumption } from "./Resumption.ts"
 import { type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
 
@@ -252,8 +253,9 @@ export class Incoming implements PublishHandler, RateOwner {
     if (message.retain && !services.settings.connection.retainAvailable) {
       throw new ProtocolError(ReasonCode.RetainNotSupported, "MQTT5-3.2.2-14", "connection.retain_available is false")
     }
+    const { hasQuota } = services.ledger
     const tooFast = (this.rate !== null && this.isTooFast(this.rate, message, reader.end - reader.start)) ||
-      (services.ledger.hasQuota.message_rate && this.isAboveQuota(qos))
+      ((hasQuota.message_rate || hasQuota.byte_rate) && this.isAboveQuota(message))
     this.count(qos)
     this.lastMessageAt = message.receivedAt
     this.lastTopic = message.topicName.text
@@ -448,7 +450,8 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /** Returns true if the message is refused. Throws if an acknowledgement of MQTT 3 would hide that. */
-  private isAboveQuota(qos: number): boolean {
+  private isAboveQuota(message: Message): boolean {
+    const { qos } = message
     const { ownerRates, scheduler } = this.services
     // A repeated QoS 2 message was counted before.
     if (qos === 2) {
@@ -456,10 +459,12 @@ export class Incoming implements PublishHandler, RateOwner {
       const known = this.session.awaitingPubrel.digestOf(packetIdentifier)
       if (this.isRepeat(packetIdentifier, known, this.digest, this.dup)) return false
     }
-    if (ownerRates.take(this.session.owner, this.origin.clientId, 1, scheduler.now) === 0) return false
+    const bytes = unmountedSize(this.mountpoint, message)
+    const excess = ownerRates.take(this.session.owner, this.origin.clientId, 1, bytes, scheduler.now)
+    if (excess === undefined) return false
     if (this.version === 5 || qos === 0) return true
-    const limit = this.services.ledger.nameOf("message_rate", this.session.owner)
-    throw new ProtocolError(ReasonCode.QuotaExceeded, rateQuota, `publishes faster than ${limit} allows`)
+    const { quota, setting } = excess
+    throw new ProtocolError(ReasonCode.QuotaExceeded, `quotas.${quota}`, `publishes faster than ${setting} allows`)
   }
 
   private publish(message: Message, hookResult: HookResult | undefined): PublishResult {
@@ -469,7 +474,7 @@ export class Incoming implements PublishHandler, RateOwner {
     else {
       const { arrivedAt, origin: { tenant }, services: { scheduler }, times } = this
       if (tenant !== undefined && result.reasonCode < 0x80) {
-        this.services.ledger.traffic.received(tenant, message.payloadLength)
+        this.services.ledger.traffic.received(tenant, message.payloadLength, unmountedSize(this.mountpoint, message))
       }
       if (arrivedAt !== 0) times.published(arrivedAt, scheduler)
       if (times.tracer !== null) times.tracer.published(message, result.receivers, scheduler)

@@ -1,4 +1,4 @@
-// Rate limits for publishers, with token buckets: those of one client, and the quota of one owner.
+// Rate limits for publishers, with token buckets: those of one client, and the quotas of one owner.
 import type { Timed, Timer, TimerWheel } from "../../../base/otp/TimerWheel.ts"
 import { TokenBucket } from "../../../base/std/TokenBucket.ts"
 import type { LimitsSettings } from "../../../config/Settings.ts"
@@ -100,37 +100,80 @@ export class PublishRate implements Timed {
   }
 }
 
-export const rateQuota = "quotas.message_rate"
+export type RateQuota = "message_rate" | "byte_rate"
+
+export interface RateExcess {
+  readonly quota: RateQuota
+  /** Says where the quota is set. */
+  readonly setting: string
+  readonly waitMillis: number
+}
+
+/** A token bucket that also knows how much it gave in the last full second. */
+class MeteredBucket extends TokenBucket {
+  private second = 0
+  private inThisSecond = 0
+  private inLastSecond = 0
+
+  charge(amount: number, now: number): void {
+    this.owe(amount, now)
+    this.advance(now)
+    this.inThisSecond += amount
+  }
+
+  rateAt(now: number): number {
+    this.advance(now)
+    return this.inLastSecond
+  }
+
+  private advance(now: number): void {
+    const second = Math.floor(now / 1_000)
+    if (second === this.second) return
+    this.inLastSecond = second === this.second + 1 ? this.inThisSecond : 0
+    this.inThisSecond = 0
+    this.second = second
+  }
+}
 
 const fewBuckets = 1_024
+
+const noBuckets = () => ({ byOwner: new Map<Owner, MeteredBucket>(), sweepAtSize: fewBuckets })
 
 type Parts = Pick<SessionServices, "counters" | "ledger" | "log">
 
 /**
- * Applies `quotas.message_rate`. All connections and HTTP requests of an owner share one bucket.
- * The number of buckets follows the number of owners that have published lately. A full bucket equals a new
- * one, so deleting it changes nothing.
+ * Applies the quotas `message_rate` and `byte_rate`. All connections and HTTP requests of an owner share one bucket for
+ * each. The number of buckets follows the number of owners that have published lately. A full bucket equals a new
+ * one, so deleting it changes no limit.
  */
 export class OwnerRates {
   private readonly parts: Parts
-  private readonly buckets = new Map<Owner, TokenBucket>()
-  private sweepAtSize = fewBuckets
+  private readonly buckets = { message_rate: noBuckets(), byte_rate: noBuckets() }
 
   constructor(parts: Parts) {
     this.parts = parts
   }
 
-  /** Returns 0 if the owner may publish these messages. Otherwise they are refused, and it has to wait this many ms. */
-  take(owner: Owner, clientId: string, messages: number, now: number): number {
+  /**
+   * Returns undefined if the owner may publish these messages. Refused ones count for neither quota.
+   * It is on the packet path, so its arguments are no record.
+   */
+  take(owner: Owner, clientId: string, messages: number, bytes: number, now: number): RateExcess | undefined {
+    const ofMessages = this.bucketOf("message_rate", owner, now)
+    const ofBytes = this.bucketOf("byte_rate", owner, now)
+    const messagesWait = ofMessages?.waitMillis(now) ?? 0
+    const waitMillis = Math.max(messagesWait, ofBytes?.waitMillis(now) ?? 0)
+    if (waitMillis === 0) {
+      ofMessages?.charge(messages, now)
+      ofBytes?.charge(bytes, now)
+      return undefined
+    }
     const { counters, ledger, log } = this.parts
-    const rate = ledger.quotaOf("message_rate", owner)
-    if (rate === Infinity) return 0
-    const bucket = this.bucketOf(owner, rate, now)
-    if (bucket.take(messages, now)) return 0
     counters.messages_rate_refused_total += messages
     counters.messages_refused_total += messages
     counters.quota_exceeded_total += messages
-    const limit = ledger.nameOf("message_rate", owner)
+    const quota = waitMillis === messagesWait ? "message_rate" : "byte_rate"
+    const limit = ledger.nameOf(quota, owner)
     log.about(
       owner,
       "warning",
@@ -138,19 +181,27 @@ export class OwnerRates {
       { client_id: clientId, limit, owner: shownOwner(owner) },
       limitAlertOf(owner, limit)
     )
-    return bucket.waitMillis(now)
+    return { quota, setting: limit, waitMillis }
   }
 
-  private bucketOf(owner: Owner, rate: number, now: number): TokenBucket {
-    const { buckets } = this
-    const known = buckets.get(owner)
+  /** The amount of the last full second. It is measured only while the owner has this quota. */
+  rateOf(quota: RateQuota, owner: Owner, now: number): number | undefined {
+    return this.bucketOf(quota, owner, now)?.rateAt(now)
+  }
+
+  private bucketOf(quota: RateQuota, owner: Owner, now: number): MeteredBucket | undefined {
+    const rate = this.parts.ledger.quotaOf(quota, owner)
+    if (rate === Infinity) return undefined
+    const buckets = this.buckets[quota]
+    const { byOwner } = buckets
+    const known = byOwner.get(owner)
     if (known?.perSecond === rate) return known
-    if (buckets.size >= this.sweepAtSize) {
-      for (const [other, bucket] of buckets) if (bucket.isFull(now)) buckets.delete(other)
-      this.sweepAtSize = Math.max(fewBuckets, 2 * buckets.size)
+    if (byOwner.size >= buckets.sweepAtSize) {
+      for (const [other, bucket] of byOwner) if (bucket.isFull(now)) byOwner.delete(other)
+      buckets.sweepAtSize = Math.max(fewBuckets, 2 * byOwner.size)
     }
-    const bucket = new TokenBucket(rate, 0, now)
-    buckets.set(owner, bucket)
+    const bucket = new MeteredBucket(rate, 0, now)
+    byOwner.set(owner, bucket)
     return bucket
   }
 }

@@ -102,11 +102,12 @@ export class PacketWriter {
     output.reserve(size)
     const start = output.position
     writePublish(output, message, hop, scheduler.now)
-    outlet.append(output.buffer, start, output.position)
+    const end = output.position
+    outlet.append(output.buffer, start, end)
     countSent(outlet, message, hop.qos)
     // Each client of a tenant has a translation.
     const tenant = translation === undefined ? undefined : connection.subject.tenant
-    if (tenant !== undefined && !hop.dup) this.services.ledger.traffic.sent(tenant, message.payloadLength)
+    if (tenant !== undefined && !hop.dup) this.services.ledger.traffic.sent(tenant, message.payloadLength, end - start)
     if (counters.follower !== null && !hop.dup) counters.follower.delivered(connection.sessionId, whole)
     return true
   }

@@ -198,7 +198,7 @@ export class StreamCursor implements LogReader {
   }
 
   /**
-   * Waits for up to `limit` messages, or fewer if their payloads reach `maxBytes`. The page is empty only at the end.
+   * Waits for up to `limit` messages, or fewer if their sizes reach `maxBytes`. The page is empty only at the end.
    * Only for a cursor without `wake`.
    */
   next(limit: number, maxBytes = 1024 * 1024): Effect.Effect<CursorPage> {
@@ -212,7 +212,7 @@ export class StreamCursor implements LogReader {
           if (message === undefined) break
           message.unmount(this.options.mountpoint ?? "")
           messages.push(message)
-          bytes += message.payloadLength
+          bytes += message.bytes
         }
         this.wake = undefined
         this.notePosition()

@@ -1,8 +1,9 @@
 // The quotas of a tenant, how much of them it uses, and the form that sets them.
 import type { TenantQuota } from "../../../access/tenants/Tenant.ts"
 import { bytesText, numberText } from "../../../dashboard/format/numbers.ts"
-import { inPath, withQuery } from "../../../dashboard/state/api.ts"
+import { inPath } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
+import { inTenant, tenantFlag } from "../../../dashboard/state/tenants.ts"
 import { texts } from "../../../dashboard/texts.ts"
 import { Card } from "../../../dashboard/widgets/Card.tsx"
 import { ctl } from "../../../dashboard/widgets/Copy.tsx"
@@ -10,9 +11,9 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
 import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
-import type { Owners } from "../../../manage/owners/api.ts"
 import type { ShownTenant } from "../api.ts"
-import { quotaUnits } from "../quotaUnits.ts"
+import type { QuotasInUse } from "../quotas/api.ts"
+import { isTenantQuota, quotaUnits } from "../quotaUnits.ts"
 import { quotaTexts as t } from "./texts.ts"
 
 const quotas = Object.keys(quotaUnits) as ReadonlyArray<TenantQuota>
@@ -57,17 +58,11 @@ const setQuotas = ({ name, quotas: before }: ShownTenant, field: Fields) => {
 /** In the form, each size is beside its unit. */
 const inForm = quotas.toSorted((one, other) => quotaUnits[one].localeCompare(quotaUnits[other]))
 
-export const Quotas = ({ of: tenant }: { readonly of: ShownTenant }) => {
-  const owner = `tenant ${tenant.name}`
-  const response = useLive<Owners>(withQuery("owners", { owner }))
-  const held: Partial<Record<string, unknown>> = response.value?.owners[0] ?? {}
-  const rows = quotas.map((quota) => ({
-    quota,
-    limit: tenant.quotas[quota] ?? tenant.default_quotas[quota] ?? 0,
-    // The ledger does not hold these two.
-    used: quota === "message_rate" || quota === "history_bytes" ? undefined : Number(held[quota] ?? 0)
-  }))
-  const editing = (
+/** Without `of`, it shows the quotas of the tenant that is logged in. */
+export const Quotas = ({ of: tenant }: { readonly of?: ShownTenant }) => {
+  const response = useLive<QuotasInUse>(inTenant("quotas", tenant?.name))
+  const rows = response.value?.quotas.flatMap(({ name, ...use }) => isTenantQuota(name) ? { quota: name, ...use } : [])
+  const editing = tenant && (
     <Action
       words={t.change}
       subject={tenant.name}
@@ -78,20 +73,20 @@ export const Quotas = ({ of: tenant }: { readonly of: ShownTenant }) => {
     </Action>
   )
   return (
-    <Card title={t.title} command={ctl("owners", owner)} tools={editing}>
+    <Card title={t.title} command={ctl("quotas", ...tenantFlag(tenant?.name))} tools={editing}>
       <Table
         response={response}
-        rows={response.value && rows}
+        rows={rows}
         keyOf={(row) => row.quota}
         columns={[
           { title: texts.columns.name, cell: ({ quota }) => t.names[quota] },
           {
             title: t.used,
             kind: "number",
-            cell: ({ limit, quota, used }) =>
-              used === undefined
+            cell: ({ quota, quota_used, used }) =>
+              used === null
                 ? "–"
-                : limit > 0 && used >= limit
+                : quota_used >= 1
                 ? <Badge tone="warn">{amountText(quota, used)}</Badge>
                 : amountText(quota, used)
           },
@@ -99,7 +94,7 @@ export const Quotas = ({ of: tenant }: { readonly of: ShownTenant }) => {
             title: t.quota,
             kind: "number",
             cell: ({ limit, quota }) =>
-              limitText(quota, limit) + (tenant.quotas[quota] === undefined ? ` (${t.default})` : "")
+              limitText(quota, limit ?? 0) + (tenant && tenant.quotas[quota] === undefined ? ` (${t.default})` : "")
           }
         ]}
       />

@@ -9,6 +9,7 @@ import { ctl } from "../../../dashboard/widgets/Copy.tsx"
 import { ExportCsv } from "../../../dashboard/widgets/ExportCsv.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import type { UsagePage } from "../usage/api.ts"
+import { Quotas } from "./Quotas.tsx"
 import { usageTexts as t } from "./texts.ts"
 
 /** The broker keeps 400 days by default. */
@@ -54,6 +55,8 @@ const Days = ({ path }: { readonly path: string }) => {
         { title: t.messagesOut, kind: "number", cell: (row) => row.messages_out },
         { title: t.bytesIn, kind: "number", cell: (row) => bytesText(row.bytes_in) },
         { title: t.bytesOut, kind: "number", cell: (row) => bytesText(row.bytes_out) },
+        { title: t.packetBytesIn, kind: "number", cell: (row) => bytesText(row.packet_bytes_in ?? row.bytes_in) },
+        { title: t.packetBytesOut, kind: "number", cell: (row) => bytesText(row.packet_bytes_out ?? row.bytes_out) },
         { title: t.connects, kind: "number", cell: (row) => row.connects },
         { title: t.peak, kind: "number", cell: (row) => row.peak_connections },
         { title: t.stored, kind: "number", cell: (row) => bytesText(row.stored_bytes) }
@@ -71,7 +74,12 @@ export const Usage = ({ tenant }: { readonly tenant: string | undefined }) => {
   )
 }
 
-export const OwnUsage = () => <Usage tenant={undefined} />
+export const OwnUsage = () => (
+  <>
+    <Usage tenant={undefined} />
+    <Quotas />
+  </>
+)
 
 /** Thousands of tenants have too many rows for a table. */
 export const UsageOfAll = () => {

@@ -34,6 +34,7 @@ const names: Readonly<Record<TenantQuota, string>> = {
   retained_bytes: "Retained data",
   delayed_messages: "Delayed messages",
   message_rate: "Messages/s",
+  byte_rate: "Data/s",
   history_bytes: "History"
 }
 
@@ -58,8 +59,10 @@ export const usageTexts = {
   removed: "removed",
   messagesIn: "Messages in",
   messagesOut: "Messages out",
-  bytesIn: "Data in",
-  bytesOut: "Data out",
+  bytesIn: "Payload in",
+  bytesOut: "Payload out",
+  packetBytesIn: "Total in",
+  packetBytesOut: "Total out",
   connects: "Connects",
   peak: "Peak connections",
   stored: "Stored"

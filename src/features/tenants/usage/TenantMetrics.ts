@@ -55,6 +55,8 @@ export class TenantMetrics {
       counter("tenant_messages_sent_total", "Messages sent to the clients of a tenant.", sums("messages_out")),
       counter("tenant_received_bytes_total", "Payloads of the accepted messages of a tenant.", sums("bytes_in")),
       counter("tenant_sent_bytes_total", "Payloads sent to the clients of a tenant.", sums("bytes_out")),
+      counter("tenant_received_packet_bytes_total", "Accepted PUBLISH packets of a tenant.", sums("packet_bytes_in")),
+      counter("tenant_sent_packet_bytes_total", "PUBLISH packets sent to a tenant.", sums("packet_bytes_out")),
       counter("tenant_connects_total", "Accepted MQTT connections of a tenant.", sums("connects")),
       gauge("tenant_connections", "Connected clients of a tenant.", levels(connections)),
       gauge("tenant_stored_bytes", "Queues, delayed messages and history of a tenant.", levels(held)),

@@ -29,14 +29,23 @@ export const dayOfKey = (key: string): Day => key.slice(0, 10)
 const tenantOfKey = (key: string) => key.slice(11, key.lastIndexOf(" ")) as TenantKey
 
 const trafficSums = ["messages_in", "messages_out", "bytes_in", "bytes_out", "connects"] as const
+const packetSums = ["packet_bytes_in", "packet_bytes_out"] as const
 
 export const addTraffic = (to: Traffic, more: Traffic): void => {
   for (const name of trafficSums) to[name] += more[name]
+  for (const name of packetSums) to[name] += more[name]
   to.peak_connections = Math.max(to.peak_connections, more.peak_connections)
 }
 
 /** The stored form is the store's id and these numbers, with spaces between. Later releases may append more. */
-const numbers = ["at", ...trafficSums, "peak_connections", "held_bytes", "retained_bytes"] as const
+const numbers = ["at", ...trafficSums, "peak_connections", "held_bytes", "retained_bytes", ...packetSums] as const
+
+/** A record that 0.4.0 has stored or sent lacks the sizes of packets. Its payloads are their lower bound. */
+export const withPacketBytes = (record: UsageRecord): UsageRecord => ({
+  ...record,
+  packet_bytes_in: record.packet_bytes_in || record.bytes_in,
+  packet_bytes_out: record.packet_bytes_out || record.bytes_out
+})
 
 export const emptyRecord = (key: string, store: string): UsageRecord => ({
   key,
@@ -52,8 +61,9 @@ export const encodeUsage = (record: UsageRecord): Uint8Array =>
 
 export const decodeUsage = (key: string, value: Uint8Array): UsageRecord | undefined => {
   const [store = "", ...words] = Buffer.from(value).toString().split(" ")
-  const record = emptyRecord(key, store)
-  for (const [index, name] of numbers.entries()) record[name] = Number(words[index])
+  const read = emptyRecord(key, store)
+  for (const [index, name] of numbers.entries()) read[name] = Number(words[index])
+  const record = withPacketBytes(read)
   return numbers.every((name) => Number.isFinite(record[name])) ? record : undefined
 }
 
@@ -72,7 +82,7 @@ export const sumsByTenant = (records: ReadonlyArray<UsageRecord>): ReadonlyMap<T
   const byTenant = Map.groupBy(latestOfEach(records, "key"), ({ key }) => tenantOfKey(key))
   return new Map(Array.from(byTenant, ([tenant, own]) => {
     const traffic = noTraffic()
-    for (const record of own) addTraffic(traffic, record)
+    for (const record of own) addTraffic(traffic, withPacketBytes(record))
     const last = latestOfEach(own, "store")
     const retained = Math.max(...last.map(({ retained_bytes }) => retained_bytes))
     return [tenant, { ...traffic, stored_bytes: retained + sumOf(last, ({ held_bytes }) => held_bytes) }]

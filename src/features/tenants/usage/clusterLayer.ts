@@ -9,7 +9,7 @@ import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { UsageLogService } from "./UsageLogService.ts"
-import { dayOf, type UsageRecord } from "./UsageRecord.ts"
+import { dayOf, type UsageRecord, withPacketBytes } from "./UsageRecord.ts"
 import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 
 type Failing<A> = Effect.Effect<A, { readonly message: string }>
@@ -52,7 +52,7 @@ const takeOver = Effect.fnUntraced(
     const { clusteredNode, services: { journal } } = broker
     if (clusteredNode?.state !== "member") return yield* Effect.fail({ message: "it leaves too" })
     const usage = yield* broker.extensions.load(UsageLogService)
-    for (const record of records) usage.put(record)
+    for (const record of records) usage.put(withPacketBytes(record))
     if (!usage.save()) return yield* Effect.fail({ message: "its store takes no changes" })
     yield* awaitBatch(journal, journal.barrier())
     return true

@@ -36,7 +36,19 @@ const eachPage = Effect.fnUntraced(function* <R>(
 
 const usageLines = ({ usage }: Pick<UsagePage, "usage">): ReadonlyArray<string> =>
   aligned([
-    ["DAY", "TENANT", "MESSAGES_IN", "MESSAGES_OUT", "BYTES_IN", "BYTES_OUT", "CONNECTS", "PEAK_CONNECTIONS", "STORED"],
+    [
+      "DAY",
+      "TENANT",
+      "MESSAGES_IN",
+      "MESSAGES_OUT",
+      "BYTES_IN",
+      "BYTES_OUT",
+      "CONNECTS",
+      "PEAK_CONNECTIONS",
+      "STORED",
+      "PACKET_BYTES_IN",
+      "PACKET_BYTES_OUT"
+    ],
     ...usage.map((row) => [
       plain(row.day),
       plain(row.tenant) + (row.removed ? " (removed)" : ""),
@@ -46,7 +58,9 @@ const usageLines = ({ usage }: Pick<UsagePage, "usage">): ReadonlyArray<string> 
       bytesText(row.bytes_out),
       String(row.connects),
       String(row.peak_connections),
-      bytesText(row.stored_bytes)
+      bytesText(row.stored_bytes),
+      bytesText(row.packet_bytes_in ?? row.bytes_in),
+      bytesText(row.packet_bytes_out ?? row.bytes_out)
     ])
   ])
 

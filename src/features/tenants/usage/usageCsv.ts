@@ -2,6 +2,7 @@
 import { csvLine, headLine, type Separator } from "../../../manage/csvExport.ts"
 import type { UsagePage } from "./api.ts"
 
+/** New columns come last, so the others keep their places. */
 const columns = [
   "day",
   "tenant",
@@ -13,11 +14,15 @@ const columns = [
   "bytes_out",
   "connects",
   "peak_connections",
-  "stored_bytes"
+  "stored_bytes",
+  "complete",
+  "packet_bytes_in",
+  "packet_bytes_out"
 ] as const
 
-export const csvHead = (hasBom: boolean, separator: Separator): string =>
-  headLine([...columns, "complete"], hasBom, separator)
+export const csvHead = (hasBom: boolean, separator: Separator): string => headLine(columns, hasBom, separator)
 
 export const csvLines = ({ complete, usage }: UsagePage, separator: Separator): string =>
-  usage.map((row) => csvLine([...columns.map((column) => row[column] ?? ""), complete], separator)).join("")
+  usage.map((row) => csvLine(columns.map((name) => name === "complete" ? complete : row[name] ?? ""), separator)).join(
+    ""
+  )
