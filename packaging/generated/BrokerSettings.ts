@@ -1420,6 +1420,8 @@ export interface BrokerSettings {
     readonly create_up_to?: number | undefined
     /** A tenant's own keys and accounts can add stored users until it has this many, 0 to 10,000,000. They leave a tenth of auth_users.max_users to the operator. */
     readonly max_users?: number | undefined
+    /** The size of the users, keys, accounts and labels of one tenant, "0B" to "1TiB". Above it, the tenant's own requests can add no more. "0B" = automatic: about 40 MB, and less with a small store or little memory (docs/reference/tenants.md). */
+    readonly max_record_bytes?: string | number | undefined
     /** The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for which no plugin names one is refused. */
     readonly from_plugins?: ReadonlyArray<string> | undefined
   } | undefined

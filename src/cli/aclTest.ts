@@ -16,7 +16,7 @@ import { ExitCode, exitWith, orExit } from "../base/terminal/Exit.ts"
 import { plain } from "../base/terminal/render.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
-import { isTenantName, qualifiedUserName, tenantKey, tenantNameError } from "../config/tenantNames.ts"
+import { isTenantName, parseName, tenantKey, tenantNameError } from "../config/tenantNames.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import { storeFailure } from "../store/Engine.ts"
@@ -69,7 +69,7 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
   const { tenant, user } = question
   const subject = withClaims({
     clientId: question.client,
-    userName: user && tenant ? qualifiedUserName(tenant, user) : user,
+    userName: user && parseName(user, tenant || undefined).full,
     tenant: tenant === undefined ? undefined : tenantKey(tenant, 1),
     address: question.address,
     listener: question.listener,

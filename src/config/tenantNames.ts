@@ -47,3 +47,19 @@ export const qualifiedUserName = (tenantName: string, shortName: string): string
 /** The user name within its tenant. Without a tenant it stays as it is. */
 export const shortUserName = (userName: string, tenant: TenantKey | undefined): string =>
   tenant === undefined ? userName : userName.slice(tenant.lastIndexOf("@") + 1)
+
+/** The TENANT of TENANT/NAME. That tenant need not exist. */
+export const tenantNameIn = (name: string): string | undefined => {
+  const end = name.indexOf("/")
+  return end > 0 ? name.slice(0, end) : undefined
+}
+
+/** Reads a name from a request or a command, which may give NAME or TENANT/NAME. Without a tenant it stays as it is. */
+export const parseName = (
+  given: string,
+  tenantName: string | undefined
+): { readonly short: string; readonly full: string } => {
+  if (tenantName === undefined) return { short: given, full: given }
+  const short = tenantNameIn(given) === tenantName ? given.slice(tenantName.length + 1) : given
+  return { short, full: qualifiedUserName(tenantName, short) }
+}

@@ -6,7 +6,7 @@ import { Effect } from "effect"
 import { unmountedFilter } from "../broker/session/mountpoint.ts"
 import type { Session } from "../broker/session/Session.ts"
 import { sessionIdOf, shownId, shownTenant, tenantOfSession } from "../config/sessionIds.ts"
-import { qualifiedUserName, type TenantKey, tenantMountpoint, tenantNameOf } from "../config/tenantNames.ts"
+import { parseName, type TenantKey, tenantMountpoint, tenantNameOf } from "../config/tenantNames.ts"
 import { parseSharedFilter } from "../mqtt/Topic.ts"
 import { NotFound } from "./errors.ts"
 import { CurrentPrincipal } from "./Principal.ts"
@@ -25,14 +25,14 @@ export class Scope {
   /** "" for the operator, who sees whole topics. */
   readonly mountpoint: string
   private readonly topicPrefix: string
-  private readonly namePrefix: string
+  private readonly tenantName: string | undefined
 
   constructor(tenant?: TenantKey, isConfined = false) {
     this.tenant = tenant
     this.isConfined = isConfined
     this.topicPrefix = tenant === undefined ? "" : tenantMountpoint(tenantNameOf(tenant))
     this.mountpoint = isConfined ? this.topicPrefix : ""
-    this.namePrefix = tenant === undefined ? "" : qualifiedUserName(tenantNameOf(tenant), "")
+    this.tenantName = tenant && tenantNameOf(tenant)
   }
 
   includes(tenant: TenantKey | undefined): boolean {
@@ -70,13 +70,13 @@ export class Scope {
     return tenant === undefined ? shownId(id) : `${shownId(id)}\0\0${tenant}`
   }
 
-  /** The login name of a key or an account, such as "acme/backend". A request may give it with or without the tenant. */
+  /** The login name of a user, key or account, such as "acme/backend". A request may leave the tenant out. */
   qualified(name: string): string {
-    return name.startsWith(this.namePrefix) ? name : this.namePrefix + name
+    return parseName(name, this.tenantName).full
   }
 
   unqualified(name: string): string {
-    return this.qualified(name).slice(this.namePrefix.length)
+    return parseName(name, this.tenantName).short
   }
 
   topic(shown: string): string {

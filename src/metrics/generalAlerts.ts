@@ -66,7 +66,8 @@ export const tenantQuota: AlertKind = {
   name: "tenant_quota",
   severity: "warning",
   title: "A tenant has reached a quota",
-  advice: "Find out why the tenant needs so much, or raise its quota with: emqttd ctl tenants set",
+  advice:
+    "Find out why the tenant needs so much, or raise the named setting, or its quota with: emqttd ctl tenants set",
   manual: "docs/reference/tenants.md#quotas",
   ends: fiveMinutes,
   delayMillis: 60_000,

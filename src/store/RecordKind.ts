@@ -3,6 +3,7 @@
 import { Option, Schema } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import type { RecordRow } from "./Engine.ts"
+import type { RecordShare } from "./RecordShare.ts"
 
 interface RecordCodec<A> {
   /** Returns undefined if the record is invalid. */
@@ -20,6 +21,8 @@ export interface RecordKind<A = unknown> {
   readonly codec: RecordCodec<A>
   /** The largest number of records. */
   readonly limit: (settings: Settings) => number
+  /** Says how one tenant is kept from using up the room of the others. */
+  readonly share: RecordShare<A>
   readonly join: JoinPolicy
   /**
    * "permanent": the tombstone stays, so no returning node brings the record back. Credentials and permissions need this.

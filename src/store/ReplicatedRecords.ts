@@ -3,14 +3,20 @@
 // A change counts at once. It returns its journal batch, so the caller can wait until it is on disk.
 import { invariant } from "../base/std/invariant.ts"
 import type { Settings } from "../config/Settings.ts"
+import type { TenantKey } from "../config/tenantNames.ts"
+import { Tally } from "../metrics/ledger/Tally.ts"
 import type { Journal } from "./Journal.ts"
 import type { RecordKind } from "./RecordKind.ts"
+import { Charges, recordBytes } from "./RecordShare.ts"
 import type { RecordLoaders } from "./StoredState.ts"
 
 export type RecordJournal = Pick<Journal, "deleteRecord" | "putRecord">
 
 export abstract class ReplicatedRecords<A> {
   readonly kind: RecordKind<A>
+  readonly charges = new Charges()
+  /** Only a cluster has tombstones, and RecordReplica.ts charges them. */
+  readonly tombstoneCharges = new Charges()
   protected readonly entries = new Map<string, A>()
   private readonly journal: RecordJournal
   private readonly limitInForce: () => number
@@ -42,6 +48,10 @@ export abstract class ReplicatedRecords<A> {
       : [...this.entries].flatMap(([key, one]) => backup.withoutSecrets(one) === one ? [] : key)
   }
 
+  hasKey(key: string): boolean {
+    return this.entries.has(key)
+  }
+
   hasRoomFor(key: string): boolean {
     return this.entries.has(key) || !this.isFull
   }
@@ -60,8 +70,10 @@ export abstract class ReplicatedRecords<A> {
   /** Takes a record from the store, so nothing is written. Returns false if it is invalid. */
   load(key: string, value: Uint8Array): boolean {
     const entry = this.kind.codec.decode(key, value)
-    if (entry !== undefined) this.restore(key, entry)
-    return entry !== undefined
+    if (entry === undefined) return false
+    this.restore(key, entry)
+    this.charge(key, entry, value)
+    return true
   }
 
   /** Takes a record from another node. Null means that it was removed there. Returns false if it is refused. */
@@ -90,12 +102,20 @@ export abstract class ReplicatedRecords<A> {
 
   protected write(key: string, entry: A, value = this.kind.codec.encode(entry)): number {
     this.entries.set(key, entry)
+    this.charge(key, entry, value)
     return this.journal.putRecord(this.kind.name, key, value)
   }
 
   protected erase(key: string): number {
     this.entries.delete(key)
+    this.charges.set(key, undefined)
     return this.journal.deleteRecord(this.kind.name, key)
+  }
+
+  private charge(key: string, entry: A, value: Uint8Array): void {
+    const { share } = this.kind
+    const tenant = share.by === "tenant" ? share.tenantOf(entry) : undefined
+    this.charges.set(key, tenant && { tenant, bytes: recordBytes(key, value) })
   }
 }
 
@@ -124,6 +144,8 @@ export class NamedRecords<A extends { readonly name: string }> extends Replicate
 /** The records of several kinds on one node. A kind that has no class in `own` gets `NamedRecords`. */
 export class NodeRecords {
   readonly all: ReadonlyArray<ReplicatedRecords<unknown>>
+  /** The records and recent tombstones of each tenant. Load the records after this class is made. */
+  readonly bytes = new Tally<TenantKey>()
 
   constructor(
     journal: RecordJournal,
@@ -135,6 +157,11 @@ export class NodeRecords {
       own.find((records) => records.kind === kind) ??
         new NamedRecords(journal, kind as RecordKind<never>, () => kind.limit(settings()))
     )
+    const count = (tenant: TenantKey, bytes: number) => this.bytes.add(tenant, bytes)
+    for (const { charges, tombstoneCharges } of this.all) {
+      charges.changed.listen(count)
+      tombstoneCharges.changed.listen(count)
+    }
   }
 
   of<A extends { readonly name: string }>(kind: RecordKind<A>): NamedRecords<A> {

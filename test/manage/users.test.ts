@@ -151,7 +151,7 @@ describe("built-in users", () => {
       await refused("one more", "x", /max_users/)
       await refused("", "x", /empty name/)
       await refused("a\0", "x", /U\+0000/)
-      await refused("a".repeat(65_536), "x", /65,535 bytes/)
+      await refused("a".repeat(1_025), "x", /name has at most 1,024 bytes/)
       await refused("b", "", /empty password/)
       await refused("b", "x".repeat(1_025), /1,024 bytes/)
       const page = await adminCall(inner, "GET", `/api/v1/users/?limit=2&after=${encodeURIComponent("%u")}`)

@@ -2,8 +2,9 @@
 // separate from an MQTT user of the same name. The record is JSON, and never contains the password itself.
 import { Effect, Result, Schema } from "effect"
 import { isDotName } from "../../base/platform/isDotName.ts"
-import type { TenantKey } from "../../config/tenantNames.ts"
+import { type TenantKey, tenantNameIn } from "../../config/tenantNames.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
+import { fixedCounts } from "../../store/RecordShare.ts"
 import {
   decoyOf,
   formatPasswordHash,
@@ -48,7 +49,7 @@ export const accountOf = (name: string, value: Uint8Array): Account | undefined 
   return passwordHash && holder && { name, passwordHash, ...holder, since }
 }
 
-export const accountLimits = { operator: 1_000, tenant: 20, tenants: 200_000 }
+const accountLimits = { operator: 1_000, tenant: 20, tenants: 200_000 }
 
 export const accountKind = {
   name: "account",
@@ -56,6 +57,12 @@ export const accountKind = {
   since: "0.3.0",
   codec: { decode: accountOf, encode: storedAccount },
   limit: () => accountLimits.operator + accountLimits.tenants,
+  share: {
+    by: "tenant",
+    tenantOf: ({ tenant }) => tenant,
+    tenantNameIn,
+    countError: fixedCounts("accounts", accountLimits)
+  },
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",

@@ -8,6 +8,7 @@ import { createHmac, randomBytes, randomInt } from "node:crypto"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { increment } from "../../base/std/collections.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
+import { tenantNameIn } from "../../config/tenantNames.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type NamedRecords, type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { formatPasswordHash } from "../authentication/passwords/PasswordHash.ts"
@@ -55,7 +56,7 @@ export const tenantSlotCount = 2_000
 export const tenantSlots = (): ReadonlyArray<string> =>
   Array.from({ length: tenantSlotCount }, (_, index) => `tenant ${index}`)
 
-const tenantIn = (qualifiedName: string): string => qualifiedName.slice(0, qualifiedName.indexOf("/"))
+const tenantIn = (qualifiedName: string): string => tenantNameIn(qualifiedName) ?? ""
 
 const Login = Schema.Struct({
   by: Schema.Literals(["link", "key", "account"]),
@@ -76,6 +77,7 @@ export const loginKind = {
   since: "0.3.0",
   codec: jsonCodec(Login),
   limit: () => keyRoles.length * (slotCounts.link + slotCounts.key + slotCounts.account) + tenantSlotCount,
+  share: { by: "broker", rule: "Tenants have a fixed number of slots, and the one with the most loses a login." },
   // An operator who logs in to a new node can still make it join from the dashboard.
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "permanent",

@@ -21,6 +21,7 @@ export const banKind = {
   since: "0.1.0",
   codec: { decode: (_key, value) => decodeBan(value), encode: encodeBan },
   limit: ({ bans }: { readonly bans: BansSettings }) => bans.maxBans,
+  share: { by: "broker", rule: "Flapping gets a tenth of the bans for one tenant, and half for all tenants." },
   join: mergeByKey,
   // Clients can cause any number of bans for flapping, and a ban that comes back gives nobody a right.
   deletion: "expires",

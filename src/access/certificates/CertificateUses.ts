@@ -24,6 +24,7 @@ export const certificateUseKind: RecordKind<Use> = {
   since: "0.4.0",
   codec: jsonCodec(Use),
   limit: () => maxUses,
+  share: { by: "broker", rule: "Each certificate that the operator has issued has one record." },
   join: { ...mergeByKey, describe: ({ length }) => [`uses of client certificates: ${length}`] },
   deletion: "never",
   damage: "report",

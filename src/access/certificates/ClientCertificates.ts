@@ -49,6 +49,7 @@ export const clientCertificateKind = {
   since: "0.3.0",
   codec: { ...json, decode },
   limit: () => maxClientCertificates,
+  share: { by: "broker", rule: "Only the operator issues certificates, and a tenant can revoke each one once." },
   join: {
     needsConsent: (key) => !isRevocationKey(key),
     // Revocations always stay, because the settings file of the node may still trust its former CA for clients.

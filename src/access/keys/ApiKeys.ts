@@ -1,11 +1,13 @@
 // The keys for the HTTP API: those in the store, which `emqttd ctl keys` changes, and those of `http.keys_file`.
+import { tenantNameIn } from "../../config/tenantNames.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
+import { fixedCounts } from "../../store/RecordShare.ts"
 import { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { type ApiKey, hashSecret, hasSecret, keyOf, storedKey } from "./ApiKey.ts"
 
 /** Keys are for programs and not for devices, so few are needed. */
-export const keyLimits = { operator: 10_000, tenant: 20, tenants: 200_000 }
+const keyLimits = { operator: 10_000, tenant: 20, tenants: 200_000 }
 
 export const keyKind = {
   name: "api_key",
@@ -13,6 +15,12 @@ export const keyKind = {
   since: "0.2.0",
   codec: { decode: keyOf, encode: storedKey },
   limit: () => keyLimits.operator + keyLimits.tenants,
+  share: {
+    by: "tenant",
+    tenantOf: ({ tenant }) => tenant,
+    tenantNameIn,
+    countError: fixedCounts("keys", keyLimits)
+  },
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",

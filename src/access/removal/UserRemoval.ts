@@ -1,6 +1,7 @@
 // The marker of a user that was removed with its data. Each node deletes that data once, when it gets the marker.
 import { Schema } from "effect"
 import { Signal } from "../../base/std/hooks.ts"
+import { isTenantKey, tenantNameIn } from "../../config/tenantNames.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
 
@@ -24,6 +25,13 @@ export const userRemovalKind: RecordKind<UserRemoval> = {
   since: "0.4.0",
   codec: jsonCodec(UserRemoval),
   limit: () => maxMarkers,
+  share: {
+    by: "tenant",
+    tenantOf: ({ tenant }) => isTenantKey(tenant) ? tenant : undefined,
+    tenantNameIn,
+    // `UserRemovals.add` replaces an old marker.
+    countError: () => undefined
+  },
   // The users of another cluster are other users.
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "expires",

@@ -269,6 +269,7 @@ export const ruleKind = {
   since: "0.1.0",
   codec: { decode: keptRuleOf, encode: stored },
   limit: ({ authorization }) => authorization.maxBuiltInRules,
+  share: { by: "operator" },
   join: {
     ...mergeByKey,
     kept: (rows, merge): ReadonlyArray<RecordRow> => merge ? rankedLast(rows, merge.time) : [],

@@ -21,6 +21,7 @@ export const scramKind = {
   since: "0.1.0",
   codec: { decode: (_key, value) => value, encode: (value) => value },
   limit: () => 1,
+  share: { by: "operator" },
   // Each node makes its secret at the start, and it gives nobody a right.
   join: { ...mergeByKey, needsConsent: () => false },
   deletion: "never",

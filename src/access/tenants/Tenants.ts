@@ -1,7 +1,7 @@
 // The tenants of the cluster. All are in memory, and a look-up by name or key takes constant time.
 // The markers of removed tenants are records too, but only `recordOf` and `records` return them.
 import { Signal } from "../../base/std/hooks.ts"
-import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
+import { type TenantKey, tenantNameIn, tenantNameOf } from "../../config/tenantNames.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { keyOfTenant, type Tenant, tenantKind, type TenantQuotas } from "./Tenant.ts"
 
@@ -58,8 +58,8 @@ export class Tenants extends ReplicatedRecords<Tenant> {
 
   /** The tenant whose user a client claims to be, by a name such as "acme/dev1". */
   claimedBy(userName: string | undefined): string | undefined {
-    const end = this.present.size === 0 || userName === undefined ? -1 : userName.indexOf("/")
-    return end < 0 ? undefined : this.find(userName?.slice(0, end) ?? "")?.name
+    const name = this.present.size === 0 || userName === undefined ? undefined : tenantNameIn(userName)
+    return name === undefined ? undefined : this.find(name)?.name
   }
 
   /** In no particular order. */

@@ -1,4 +1,5 @@
 // Reads the tenant from the response of a back end or from a claim.
+import { parseName } from "../../config/tenantNames.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { type Allow, type Deny, deny } from "../authentication/Authenticator.ts"
 
@@ -21,7 +22,6 @@ export const withTenant = (
 ): Allow | Deny => {
   const found = onlyTenant(values)
   if ("error" in found) return { ...deny(ReasonCode.NotAuthorized, `${setting} ${found.error}`), isNoGuess: true }
-  const prefix = `${found.name}/`
-  const userName = allow.userName?.startsWith(prefix) === true ? allow.userName.slice(prefix.length) : allow.userName
+  const userName = allow.userName && parseName(allow.userName, found.name).short
   return { ...allow, userName, tenant: found.name, tenantSource }
 }

@@ -124,6 +124,7 @@ export const uploadKind = {
   since: "0.3.0",
   codec: { decode: uploadOf, encode: ({ text }) => Buffer.from(text) },
   limit: () => 500,
+  share: { by: "operator" },
   join: {
     ...mergeByKey,
     // With a second CA, the cluster might sign its next certificate with one that its clients do not trust.

@@ -1,7 +1,7 @@
 // A user that the node keeps itself, and its record in the store. The record is JSON, so `emqttd store export` shows
 // it. The record never contains the password itself.
 import { Result, Schema } from "effect"
-import { shortUserName, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
+import { shortUserName, type TenantKey, tenantNameIn, tenantNameOf } from "../../config/tenantNames.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import type { Allow } from "../authentication/Authenticator.ts"
 import { formatPasswordHash, parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
@@ -124,6 +124,20 @@ export const userKind = {
   since: "0.1.0",
   codec: { decode: userOf, encode: storedUser },
   limit: ({ auth_users }) => auth_users.maxUsers,
+  share: {
+    by: "tenant",
+    tenantOf: ({ tenant }) => tenant,
+    tenantNameIn,
+    countError: ({ all, isByTenant, own }, { auth_users, tenants: { maxUsers } }) => {
+      // The operator may give a tenant more users.
+      if (!isByTenant) return undefined
+      if (own > maxUsers) return `the tenant would have more than ${maxUsers} users (tenants.max_users)`
+      const ofOperator = Math.ceil(auth_users.maxUsers / 10)
+      return all + ofOperator > auth_users.maxUsers
+        ? "the broker has no room for more users (auth_users.max_users)"
+        : undefined
+    }
+  },
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",

@@ -56,6 +56,12 @@ export const makeReplicas = (
     timestamps: recordTimestamps,
     guard,
     urgent: () => Array.from(removals.tenantNames(), (name) => [tenantKind.name, name] as const),
+    tenantAt: (name, time) => {
+      const tenant = replicated.tenants.find(name)
+      return tenant && (tenant.generation === 1 || tenant.createdAt <= time)
+        ? replicated.tenants.keyOf(name)
+        : undefined
+    },
     kept: new Map([...replicated.records.all, replicated.revisions, bridges].map((one) => [one.kind.name, one])),
     wake: () => cluster.post(() => records.flush())
   })

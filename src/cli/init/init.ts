@@ -6,6 +6,7 @@ import { accountKind, storedAccount } from "../../access/accounts/Account.ts"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import { type Upload, uploadRecord } from "../../access/uploads/Upload.ts"
 import { makeUser, userError } from "../../access/users/makeUser.ts"
+import { newNameError } from "../../access/users/nameError.ts"
 import { storedUser, userKind } from "../../access/users/User.ts"
 import { catalog } from "../../app/settings/catalog.ts"
 import { storeSettings } from "../../app/settings/storedOnDisk.ts"
@@ -186,7 +187,7 @@ const firstPassword = Effect.fnUntraced(function* (user: string, flags: InitFlag
 const getAnswers = Effect.fnUntraced(function* (flags: InitFlags) {
   const user = flags.user ?? ((yield* askOrEnd("Name of the first user [mqtt]: ")) || "mqtt")
   const password = yield* firstPassword(user, flags)
-  const error = userError(user, typeof password === "string" ? password : password.password)
+  const error = newNameError(user) ?? userError(user, typeof password === "string" ? password : password.password)
   if (error !== undefined) return yield* badUsage(`the user is not valid: ${error}`)
   if (flags.noTls) return { user, password, hosts: [] }
   if (flags.hosts !== undefined) return { user, password, hosts: yield* hostsOfFlag(flags.hosts) }

@@ -3,9 +3,12 @@
 // A change from another node does not count as a change of this one.
 // Invariant: a record with a permanent tombstone never comes back. Above `maxPermanent` the oldest of these tombstones
 // are dropped. The newest dropped one is the horizon, and the guard refuses a node that has not seen it.
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { RecordRow } from "../../store/Engine.ts"
+import { tombstoneBytes } from "../../store/RecordShare.ts"
 import type { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { FrameKind } from "../Bus.ts"
+import { millisOf } from "../HybridClock.ts"
 import type { JoinGuard } from "../membership/JoinGuard.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 import { timestampBytes } from "./Timestamps.ts"
@@ -19,6 +22,8 @@ export type RecordReplicaOptions =
     readonly kept: ReadonlyMap<string, ReplicatedRecords<unknown>>
     /** The records that a returning node needs before it gets messages. */
     readonly urgent?: () => Iterable<readonly [kind: string, key: string]>
+    /** Finds the present tenant of this name, unless it came after that time, in ms since 1970. */
+    readonly tenantAt?: (name: string, time: number) => TenantKey | undefined
     /** Undefined if the cluster consists of the workers of one node. They wait for each other. */
     readonly guard: Pick<JoinGuard, "horizon" | "raiseHorizon"> | undefined
   }
@@ -63,6 +68,7 @@ export class RecordReplica extends Replica<Uint8Array> {
     })
     this.values = values
     this.own = options
+    this.timestamps.onTombstone.listen((key, time) => this.charge(key, time))
   }
 
   override tick(now: number): void {
@@ -70,6 +76,7 @@ export class RecordReplica extends Replica<Uint8Array> {
     if (now < this.trimDueAt) return
     this.trimDueAt = now + trimMillis
     this.trim()
+    this.releaseOld()
   }
 
   /** Called by the journal for every changed record. Null if the record was deleted. */
@@ -105,6 +112,32 @@ export class RecordReplica extends Replica<Uint8Array> {
 
   private get horizon(): number {
     return this.own.guard?.horizon?.time ?? 0
+  }
+
+  private charge(key: string, time: number | undefined): void {
+    const [kind, ownKey] = splitKey(key)
+    const records = this.own.kept.get(kind)
+    if (records?.kind.share.by !== "tenant") return
+    const name = records.kind.share.tenantNameIn(ownKey)
+    const tenant = name === undefined || time === undefined || !this.isRecent(time)
+      ? undefined
+      : this.own.tenantAt?.(name, millisOf(time))
+    records.tombstoneCharges.set(ownKey, tenant && { tenant, bytes: tombstoneBytes(ownKey) })
+  }
+
+  /** A tenant cannot delete a tombstone, so it pays only until `maxPermanent` applies to it. */
+  private isRecent(time: number): boolean {
+    return millisOf(time) + this.own.rememberMillis >= this.own.clock.millis
+  }
+
+  private releaseOld(): void {
+    for (const [kind, { tombstoneCharges }] of this.own.kept) {
+      for (const key of tombstoneCharges.keys()) {
+        if (!this.isRecent(this.timestamps.get(`${kind}${separator}${key}`)?.time ?? 0)) {
+          tombstoneCharges.set(key, undefined)
+        }
+      }
+    }
   }
 
   private trim(): void {

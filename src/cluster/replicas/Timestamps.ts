@@ -2,6 +2,7 @@
 // anti-entropy can compare all data of two nodes with 2 KB. Plain class.
 // Invariant: the digest of a bucket covers exactly its keys.
 import { fnv1a, fnvBasis, mixed } from "../../base/std/hash.ts"
+import { Signal } from "../../base/std/hooks.ts"
 
 /** When a key was last changed (HybridClock), and on which node. */
 export interface Timestamp {
@@ -26,6 +27,8 @@ export class Timestamps {
   /** True for the keys whose tombstones do not expire. */
   readonly isPermanent: (key: string) => boolean
   readonly tombstones = { expiring: 0, permanent: 0 }
+  /** Called with the time of a new tombstone, and with undefined when it is gone. */
+  readonly onTombstone = new Signal<[key: string, time: number | undefined]>()
 
   constructor(isPermanent: Timestamps["isPermanent"] = () => false) {
     this.isPermanent = isPermanent
@@ -40,7 +43,9 @@ export class Timestamps {
     const bucket = bucketOf(key)
     this.byKey[bucket]?.set(key, { time: timestamp.time, node: timestamp.node, deleted })
     this.count(bucket, key, timestamp)
-    if (deleted) this.tombstones[this.isPermanent(key) ? "permanent" : "expiring"]++
+    if (!deleted) return
+    this.onTombstone.emit(key, timestamp.time)
+    this.tombstones[this.isPermanent(key) ? "permanent" : "expiring"]++
   }
 
   /** Removes a key, such as an old tombstone that all nodes know. */
@@ -51,7 +56,9 @@ export class Timestamps {
     this.byKey[bucket]?.delete(key)
     // The checksum uses exclusive or, so adding the same value again removes it.
     this.count(bucket, key, held)
-    if (held.deleted) this.tombstones[this.isPermanent(key) ? "permanent" : "expiring"]--
+    if (!held.deleted) return
+    this.onTombstone.emit(key, undefined)
+    this.tombstones[this.isPermanent(key) ? "permanent" : "expiring"]--
   }
 
   bucket(bucket: number): IterableIterator<[string, Held]> {

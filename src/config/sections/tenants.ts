@@ -1,5 +1,5 @@
 // `[tenants]`: how many tenants there may be, and whether a login creates one.
-import { integer, trueOrFalse, wordList } from "../settingCodecs.ts"
+import { integer, size, trueOrFalse, wordList } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const tenants = section({
@@ -26,6 +26,10 @@ export const tenants = section({
     maxUsers: setting("max_users", "Users that a tenant may add", integer(0, 10_000_000), 10_000)`
       A tenant's own keys and accounts can add stored users until it has this many, {range}. They leave a tenth of
       auth_users.max_users to the operator.`,
+    maxRecordBytes: setting("max_record_bytes", "Size of a tenant's records", size("0B", "1TiB"), "0B")`
+      The size of the users, keys, accounts and labels of one tenant, {range}. Above it, the tenant's own requests can
+      add no more. "0B" = automatic: about 40 MB, and less with a small store or little memory
+      (docs/reference/tenants.md).`,
     fromPlugins: setting("from_plugins", "Listeners whose tenants plugins name", wordList("names of listeners"), [])`
       The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for
       which no plugin names one is refused.`

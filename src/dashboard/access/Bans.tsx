@@ -1,4 +1,5 @@
 // The clients, users and addresses that may not connect.
+import { parseName } from "../../config/tenantNames.ts"
 import type { BansPage } from "../../manage/bans/api.ts"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import { ask, withQuery } from "../state/api.ts"
@@ -28,7 +29,7 @@ export const BanFields = () => (
 export const addBan = async (kind: string, value: string, field: Fields, tenant?: string): Promise<void> => {
   const milliseconds = Number(field("minutes")) * 60_000 || null
   const run = () => change("POST", "bans", { kind, value, tenant, reason: field("reason"), milliseconds })
-  const name = kind === "user_name" && tenant !== undefined ? `${tenant}/${value}` : value
+  const name = kind === "user_name" ? parseName(value, tenant).full : value
   const hit = kind === "client_id"
     ? 0
     : (await ask<ClientsPage>(withQuery("clients", { [kind]: name, limit: 0 }))).total

@@ -22,6 +22,7 @@ export const acmeOrderKind = {
   since: "0.4.0",
   codec: jsonCodec(AcmeOrder),
   limit: () => 100,
+  share: { by: "operator" },
   // The order belongs to the account of the former cluster.
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "expires",

@@ -10,7 +10,7 @@ import { listCas } from "../../broker/listener/certificates/listCas.ts"
 import { newKey } from "../../broker/listener/certificates/makeCertificate.ts"
 import { isSerial, newSerial } from "../../broker/listener/certificates/newSerial.ts"
 import { keyTypes } from "../../config/sections/acme.ts"
-import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
+import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { Invalid, noTenant, NotFound, refuse } from "../../manage/errors.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
@@ -65,7 +65,8 @@ export const clientHandlers = (node: Needs): ClientHandlers => {
     },
 
     issueClient: Effect.fnUntraced(function* ({ payload }) {
-      const { days = defaultDays, key_type = "ecdsa", name, serial = newSerial() } = payload
+      const { days = defaultDays, key_type = "ecdsa", serial = newSerial() } = payload
+      const name = parseName(payload.name, payload.tenant).short
       yield* requireWritable(node)
       if (!isClientName(name)) {
         return yield* new Invalid({ message: `name: expected ${clientNameRule}` })

@@ -14,6 +14,7 @@ import {
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
 import { keyTypes } from "../../config/sections/acme.ts"
+import { parseName } from "../../config/tenantNames.ts"
 import { warnWithoutTenant } from "../../manage/activation/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, requireTenant, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"
@@ -84,7 +85,7 @@ const client = Command.make("client", {
     // A node that is down has issued nothing, so its error needs no warning about a lost key.
     yield* ask((api) => api.certificates.listClients({ query: { limit: 0 } }))
     yield* requireTenant(tenant)
-    const issued = yield* saveClientFiles({ name, days, key_type: keyType, tenant })
+    const issued = yield* saveClientFiles({ name: parseName(name, tenant).short, days, key_type: keyType, tenant })
     yield* print(issued, () =>
       [
         `issued: ${issued.name}, serial number ${issued.serial}, valid until ${timeText(issued.expires_at)}`,

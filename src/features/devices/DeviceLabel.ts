@@ -1,6 +1,8 @@
 // The label of a device: its display name, tags and note. All nodes share it.
 import { Schema } from "effect"
+import { shownTenant, tenantOfSession } from "../../config/sessionIds.ts"
 import { jsonCodec, mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
+import { fixedCounts } from "../../store/RecordShare.ts"
 
 const DeviceLabel = Schema.Struct({
   /** The `clientKeyOf` of the device. */
@@ -11,7 +13,7 @@ const DeviceLabel = Schema.Struct({
 })
 export type DeviceLabel = typeof DeviceLabel.Type
 
-export const labelLimits = { operator: 1_000_000, tenant: 10_000, tenants: 1_000_000 }
+const labelLimits = { operator: 1_000_000, tenant: 10_000, tenants: 1_000_000 }
 
 export const deviceLabelKind: RecordKind<DeviceLabel> = {
   name: "device_label",
@@ -19,6 +21,12 @@ export const deviceLabelKind: RecordKind<DeviceLabel> = {
   since: "0.4.0",
   codec: jsonCodec(DeviceLabel),
   limit: () => labelLimits.operator + labelLimits.tenants,
+  share: {
+    by: "tenant",
+    tenantOf: ({ name }) => tenantOfSession(name),
+    tenantNameIn: (key) => shownTenant(key).tenant,
+    countError: fixedCounts("labels of devices", labelLimits)
+  },
   join: mergeByKey,
   deletion: "expires",
   damage: "report",

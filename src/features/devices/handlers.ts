@@ -10,17 +10,16 @@ import { downloadHeaders } from "../../manage/server/jointResponse.ts"
 import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { type Listing, makePage, pageResponse } from "../../manage/server/pageResponse.ts"
-import { withinShare } from "../../manage/server/withinShare.ts"
+import { shareCheck } from "../../manage/server/shareCheck.ts"
 import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import type { DeviceRow, DevicesApi, DevicesPage, DevicesQuery, ExportQuery, LabelChange } from "./api.ts"
 import { Device } from "./Device.ts"
 import { csvHead, csvLines } from "./deviceCsv.ts"
-import { type DeviceLabel, labelLimits } from "./DeviceLabel.ts"
 import { deviceRow } from "./deviceRow.ts"
 import { devicesOn } from "./DevicesService.ts"
 import { labelError } from "./labelError.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "requestLimits" | "services">
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "services">
 
 export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
@@ -131,6 +130,7 @@ const exportCsv = Effect.fnUntraced(function* (node: Needs, { bom, separator, ..
 const setLabel = Effect.fnUntraced(function* (node: Needs, clientId: string, change: LabelChange) {
   yield* requireWritable(node)
   const devices = devicesOn(node)
+  const refusalOf = yield* shareCheck(node)
   const former = devices.labels.find(clientId)
   const label = {
     name: clientId,
@@ -144,10 +144,9 @@ const setLabel = Effect.fnUntraced(function* (node: Needs, clientId: string, cha
     const removed = devices.labels.remove(clientId)
     return yield* commitChange(node, "device label removed", { client_id: clientId }, removed?.batch)
   }
-  const put = Effect.sync(() => devices.name(label))
-  const tenantOf = ({ name }: DeviceLabel) => tenantOfSession(name)
-  const shared = { noun: "labels of devices", records: devices.labels, tenantOf, limits: labelLimits }
-  const batch = yield* former === undefined ? withinShare(node, shared, tenantOf(label), put) : put
+  const refusal = refusalOf(tenantOfSession(clientId), [devices.labels, [label]])
+  if (refusal !== undefined) return yield* refusal
+  const batch = devices.name(label)
   yield* commitChange(node, "device label set", { client_id: clientId }, batch)
   if (devices.find(clientId)?.firstSeenAt !== 0) return
   // Another node may have the device. Until it has said so, the list has the device twice.

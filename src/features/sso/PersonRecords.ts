@@ -38,6 +38,7 @@ export const personLoginKind = {
   since: "0.4.0",
   codec: jsonCodec(PersonLogin),
   limit: () => accountRoles.length * slotsPerRole + tenantSlotCount,
+  share: { by: "broker", rule: "Tenants have a fixed number of slots, and the one with the most loses a login." },
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "permanent",
   damage: "report",

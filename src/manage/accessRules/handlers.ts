@@ -14,7 +14,7 @@ import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { inTimeSlices } from "../../base/otp/inSlices.ts"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { InputError } from "../../base/std/InputError.ts"
-import { qualifiedUserName } from "../../config/tenantNames.ts"
+import { parseName } from "../../config/tenantNames.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
@@ -167,7 +167,7 @@ const testAccess = Effect.fnUntraced(function* (node: Parts<"builtIn" | "service
   const { tenant: tenantName, user_name: given } = question
   const tenant = tenantName === undefined ? undefined : node.builtIn.tenants.keyOf(tenantName)
   if (tenantName !== undefined && tenant === undefined) return yield* new Invalid({ message: "tenant: there is none" })
-  const userName = given && tenantName !== undefined ? qualifiedUserName(tenantName, given) : given
+  const userName = given && parseName(given, tenantName).full
   const { listener = "tcp", qos = "0", retain } = question
   if (isIP(address) === 0) return yield* new Invalid({ message: "address: expected an IP address" })
   if (action === "publish" && !validateTopicName(topic)) {

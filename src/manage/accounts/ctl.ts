@@ -4,7 +4,7 @@ import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { listFlags, namedArgument, onlyTenant, tenantFlag } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
-import { qualifiedUserName } from "../../config/tenantNames.ts"
+import { parseName } from "../../config/tenantNames.ts"
 import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the account, such as ann or acme/ann")
@@ -33,7 +33,7 @@ const add = Command.make("add", {
   Effect.gen(function* () {
     const password = yield* askSecret(name)
     yield* ask((api) => api.accounts.add({ payload: { name, tenant, password, role } }))
-    const added = tenant === undefined || name.includes("/") ? name : qualifiedUserName(tenant, name)
+    const added = parseName(name, tenant).full
     yield* print({ added }, () => [`added: ${plain(added)}`])
   })).pipe(
     Command.withDescription(`Add an account for the dashboard. ${passwordSource}.`),

@@ -2,7 +2,6 @@
 import { Effect } from "effect"
 import {
   type Account,
-  accountLimits,
   accountNameError,
   accountPasswordError,
   hashAccountPassword
@@ -24,8 +23,8 @@ import {
 } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { pageResponse } from "../server/pageResponse.ts"
+import { shareCheck } from "../server/shareCheck.ts"
 import { verifyAccount } from "../server/verifyAccount.ts"
-import { withinShare } from "../server/withinShare.ts"
 import type { AccountsApi } from "./api.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "requestLimits" | "services">
@@ -50,12 +49,6 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
   /** The next request may reach another node. */
   const commit = (message: string, fields: LogFields, batch: number) =>
     Effect.andThen(commitChange(node, message, fields, batch), Effect.promise(() => awaitReplicas(node.clusteredNode)))
-  const shared = {
-    noun: "accounts",
-    records: accounts,
-    tenantOf: ({ tenant }: Account) => tenant,
-    limits: accountLimits
-  }
   const find = Effect.fnUntraced(function* (name: string) {
     const scope = yield* ownScope
     const account = accounts.find(scope.qualified(name))
@@ -78,14 +71,16 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
       if (error !== undefined) return yield* refuse(error)
       const [name, tenant, role] = [scope.qualified(payload.name), scope.tenant, payload.role ?? "administrator"]
       const passwordHash = yield* hashed(payload.password)
+      const refusalOf = yield* shareCheck(node)
       // The account of a removed tenant of that name gives way.
-      const put = Effect.suspend(() => {
-        const former = accounts.find(name)
-        return former !== undefined && former.tenant === tenant
-          ? new Refused({ message: `there is an account ${name} already`, code: "already_exists" })
-          : Effect.succeed(accounts.put({ name, ...tenant && { tenant }, passwordHash, role, since: Date.now() }))
-      })
-      const { batch } = yield* withinShare(node, shared, tenant, put)
+      const former = accounts.find(name)
+      if (former !== undefined && former.tenant === tenant) {
+        return yield* new Refused({ message: `there is an account ${name} already`, code: "already_exists" })
+      }
+      const account: Account = { name, ...tenant && { tenant }, passwordHash, role, since: Date.now() }
+      const refusal = refusalOf(tenant, [accounts, [account]])
+      if (refusal !== undefined) return yield* refusal
+      const { batch } = accounts.put(account)
       yield* commit("account added", { account: name, role }, batch)
     }),
     password: Effect.fnUntraced(function* ({ params: { name }, payload }) {

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { type Ban, banKey, bannedId, banValue, shownBan } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
-import { qualifiedUserName } from "../../config/tenantNames.ts"
+import { parseName, qualifiedUserName } from "../../config/tenantNames.ts"
 import { noTenant, refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
@@ -93,7 +93,7 @@ const inTenant = Effect.fnUntraced(
     if (kind === "address") return yield* refuse("the ban of an address holds for all tenants")
     const tenant = builtIn.tenants.keyOf(name)
     if (tenant === undefined) return yield* refuse(noTenant(name))
-    return kind === "client_id" ? bannedId(text, tenant) : qualifiedUserName(name, text)
+    return kind === "client_id" ? bannedId(text, tenant) : parseName(text, name).full
   }
 )
 

@@ -20,6 +20,7 @@ export const silenceKind: RecordKind<Silence> = {
   since: "0.4.0",
   codec: jsonCodec(Silence),
   limit: () => 1_000,
+  share: { by: "operator" },
   join: mergeByKey,
   // A silence that came back would hide alerts.
   deletion: "permanent",

@@ -1,18 +1,17 @@
 // Lists, makes and deletes the keys of the HTTP API.
 import { Effect } from "effect"
 import { type ApiKey, hashSecret, isKeyName, makeSecret } from "../../access/keys/ApiKey.ts"
-import { keyLimits } from "../../access/keys/ApiKeys.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import { isDotName } from "../../base/platform/isDotName.ts"
 import { firstPlaceholder } from "../../config/TopicTemplate.ts"
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { hasMoreBytes, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { refuse } from "../errors.ts"
 import { ownScope, scopeOf, tenantField } from "../Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { localUrl } from "../server/localUrl.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { pageResponse } from "../server/pageResponse.ts"
-import { withinShare } from "../server/withinShare.ts"
+import { shareCheck } from "../server/shareCheck.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
 type Needs = Parts<
@@ -22,13 +21,11 @@ type Needs = Parts<
   | "clusteredNode"
   | "currentSettings"
   | "httpAddresses"
-  | "requestLimits"
   | "services"
 >
 
 export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
   const { keys } = node.builtIn
-  const shared = { noun: "keys", records: keys, tenantOf: ({ tenant }: ApiKey) => tenant, limits: keyLimits }
   const remove = Effect.fnUntraced(function* (given: string) {
     yield* requireWritable(node)
     const scope = yield* ownScope
@@ -66,14 +63,13 @@ export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
         since,
         expiresAt
       }
+      const refusalOf = yield* shareCheck(node)
       // The key of a removed tenant of that name gives way.
-      const put = Effect.suspend(() => {
-        const former = keys.find(name)
-        return former !== undefined && former.tenant === tenant
-          ? refuse(`there is a key ${name} already`)
-          : Effect.succeed(keys.put(key))
-      })
-      const { batch } = yield* withinShare(node, shared, tenant, put)
+      const former = keys.find(name)
+      if (former !== undefined && former.tenant === tenant) return yield* refuse(`there is a key ${name} already`)
+      const refusal = refusalOf(tenant, [keys, [key]])
+      if (refusal !== undefined) return yield* refusal
+      const { batch } = keys.put(key)
       yield* commitChange(node, "API key added", { key: name, role }, batch)
       const url = scope.isConfined ? undefined : localUrl(node.httpAddresses, node.currentSettings.http)
       return { key: listed(key, false), secret, ...(url === undefined ? {} : { url }) }
@@ -88,6 +84,7 @@ const errorOf = ({ milliseconds, name, role, topics = [] }: NewKey): string | un
   if (isDotName(name)) return `the name of a key cannot be "." or ".."`
   if (topics.length > 0 && role !== "publisher") return "only a key with the role publisher can have topics"
   if (topics.length > 100) return "a key has at most 100 topic filters"
+  if (topics.some((topic) => hasMoreBytes(topic, 1_024))) return "a topic filter of a key has at most 1,024 bytes"
   if (topics.some((topic) => !validateTopicFilter(topic))) return "a topic filter of the key is not valid"
   if (topics.some(firstPlaceholder)) return "the topics of a key cannot have placeholders, such as %u or ${username}"
   if (typeof milliseconds === "number" && milliseconds <= 0) return "the lifetime of a key must be above 0"

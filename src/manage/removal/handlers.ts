@@ -2,10 +2,10 @@
 // Invariant: the marker and the changes of named.ts are in one batch. The rest follows from the marker, on every node.
 import { Effect } from "effect"
 import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
-import { nameError } from "../../access/users/nameError.ts"
+import { nameError, newNameError } from "../../access/users/nameError.ts"
 import { until } from "../../base/otp/until.ts"
 import { increment } from "../../base/std/collections.ts"
-import type { TenantKey } from "../../config/tenantNames.ts"
+import { type TenantKey, tenantNameIn } from "../../config/tenantNames.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import type { Missing } from "../combining.ts"
 import { refuse } from "../errors.ts"
@@ -13,6 +13,7 @@ import { CurrentPrincipal } from "../Principal.ts"
 import { Scope } from "../Scope.ts"
 import { auditInBulk, commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
+import { shareCheck } from "../server/shareCheck.ts"
 import type { RemovalApi } from "./api.ts"
 import { type NamedChange, namingTenant, namingUser } from "./named.ts"
 import { removalProgress } from "./purge.ts"
@@ -79,6 +80,13 @@ export const handlers: Handlers<typeof RemovalApi, Needs> = (node) => ({
       )
     }
     const marker = { name, ...tenant && { tenant }, removed_at: systemTime() }
+    const refusalOf = yield* shareCheck(node)
+    // The marker of a stored user takes the place of its record, so a tenant above its share can still remove one.
+    if (own !== undefined && node.builtIn.users.find(name) === undefined) {
+      const error = newNameError(new Scope(own).unqualified(name))
+      const refusal = error === undefined ? refusalOf(own, [node.builtIn.removals.users, [marker]]) : refuse(error)
+      if (refusal !== undefined) return yield* refusal
+    }
     node.builtIn.removals.users.add(marker, own === undefined ? "operator" : "tenant")
     yield* commit(node, changes, "user removed with its data", { user_name: name })
     const pending = yield* awaitNodes(node)
@@ -111,9 +119,7 @@ const findUser = Effect.fnUntraced(function* (node: Parts<"auditLog" | "builtIn"
   const error = nameError(name)
   if (error !== undefined) return yield* refuse(error)
   const user = users.find(name)
-  const tenant: TenantKey | undefined = user === undefined
-    ? tenants.keyOf(name.slice(0, Math.max(0, name.indexOf("/"))))
-    : user.tenant
+  const tenant: TenantKey | undefined = user === undefined ? tenants.keyOf(tenantNameIn(name) ?? "") : user.tenant
   yield* orNotFound(own === undefined || own === tenant || undefined, `there is no user ${given}`)
   return { name, tenant, changes: yield* namingUser(node, name, tenant, own === undefined) }
 })

@@ -13,8 +13,6 @@ const maxGuesses = 100
 export const guessMinutes = 10
 
 export class RequestLimits {
-  /** Requests take turns, so several at once cannot pass the limit of a kind of record. */
-  readonly addingRecords = Semaphore.makeUnsafe(1)
   /** Hashing a chosen password takes CPU time, so requests wait for each other. */
   readonly hashingUsers = Semaphore.makeUnsafe(1)
   /** The same for accounts. The operator does not wait for tenants. */

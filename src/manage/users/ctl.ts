@@ -10,7 +10,7 @@ import { choiceFlag, namedArgument, numberFlag, onlyTenant, switchFlag, textFlag
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { readNames } from "../../base/terminal/readNames.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
-import { qualifiedUserName } from "../../config/tenantNames.ts"
+import { parseName } from "../../config/tenantNames.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, requireTenant, wrongUsage } from "../ctl/subcommand.ts"
 import { confirmRemoval, countRows, removalFlags } from "../removal/ctlConfirm.ts"
@@ -103,7 +103,7 @@ const add = Command.make("add", {
     if (ownTopics) yield* offerActivation("rules", enable)
     yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics, tenant } }))
     if (ownTopics && tenant === undefined) yield* confirmOwnTopics(name)
-    const added = tenant === undefined ? name : qualifiedUserName(tenant, name)
+    const added = parseName(name, tenant).full
     yield* print({ added }, () => [`added: ${plain(added)}`])
     yield* offerActivation("users", enable, tenant)
   })).pipe(

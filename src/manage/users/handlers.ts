@@ -1,19 +1,18 @@
 // Lists, adds, changes and removes the built-in users, which the node keeps itself.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import { makeUser, type NewPassword, userError } from "../../access/users/makeUser.ts"
-import { nameError } from "../../access/users/nameError.ts"
+import { newNameError } from "../../access/users/nameError.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import { isRestricted, isStoredLogin, type User } from "../../access/users/User.ts"
 import { InputError } from "../../base/std/InputError.ts"
-import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
+import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, noTenant, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
-import { CurrentPrincipal } from "../Principal.ts"
-import { ownScope, Scope, scopeOf, tenantField, wholeBroker } from "../Scope.ts"
+import { ownScope, type Scope, scopeOf, tenantField, wholeBroker } from "../Scope.ts"
 import {
   auditInBulk,
   awaitDisk,
@@ -24,6 +23,7 @@ import {
   requireWritable
 } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import { shareCheck } from "../server/shareCheck.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
@@ -94,16 +94,6 @@ const namesIn = ({ builtIn: { users } }: Parts<"builtIn">, scope: Scope, search 
   return users.namesWith(search).filter((name) => name.startsWith(prefix) && users.find(name)?.tenant === scope.tenant)
 }
 
-/** Says why a tenant's principal cannot add this many users. The operator may give a tenant more. */
-const shareError = (node: Parts<"builtIn" | "currentSettings">, scope: Scope, count: number): string | undefined => {
-  const { users } = node.builtIn
-  const { maxUsers } = node.currentSettings.tenants
-  if (users.size + count > maxUsers && namesIn(node, scope).length + count > maxUsers) {
-    return `the tenant would have more than ${maxUsers} users (tenants.max_users)`
-  }
-  return users.hasRoomForMore(count + Math.ceil(users.limit / 10)) ? undefined : "the broker has no room for more users"
-}
-
 const noUser = (name: string): string => `there is no user ${name}`
 
 const asListed = ({ clientId, isDisabled, name, scram, superuser, tenant }: User): KeptUser => ({
@@ -133,9 +123,10 @@ export const findUser = ({ builtIn }: Parts<"builtIn">, name: string): KeptUser 
 }
 
 export const addUser = Effect.fnUntraced(function* (node: Needs, wanted: NewUser) {
-  const { name, own_topics: ownTopics = false, password, superuser = false } = wanted
+  const { own_topics: ownTopics = false, password, superuser = false } = wanted
+  const name = parseName(wanted.name, wanted.tenant).short
   yield* requireWritable(node)
-  const error = userError(name, password)
+  const error = newNameError(name) ?? userError(name, password)
   if (error !== undefined) return yield* refuse(error)
   const user = yield* inTenant(node, wanted.tenant, yield* hashed(node, name, password, superuser))
   yield* storeNewUsers(node, [user], ownTopics)
@@ -147,18 +138,17 @@ const inTenant = Effect.fnUntraced(
     if (tenantName === undefined) return user
     const tenant = builtIn.tenants.keyOf(tenantName)
     if (tenant === undefined) return yield* refuse(noTenant(tenantName))
-    const name = qualifiedUserName(tenantName, user.name)
-    const error = nameError(name)
-    return error === undefined ? { ...user, name, tenant } : yield* refuse(error)
+    return { ...user, name: qualifiedUserName(tenantName, user.name), tenant }
   }
 )
 
 const generateUsers = Effect.fnUntraced(function* (node: Needs, wanted: UsersToGenerate) {
-  const { names, own_topics: ownTopics = false, superuser = false } = wanted
+  const { own_topics: ownTopics = false, superuser = false } = wanted
+  const names = wanted.names.map((name) => parseName(name, wanted.tenant).short)
   yield* requireWritable(node)
   if (names.length === 0 || names.length > maxGeneratedUsers) return yield* refuse("a request takes 1 to 1,000 names")
   if (new Set(names).size < names.length) return yield* refuse("a name is repeated")
-  const error = names.map(nameError).find((one) => one !== undefined)
+  const error = names.map(newNameError).find((one) => one !== undefined)
   if (error !== undefined) return yield* refuse(error)
   const made: Array<User> = []
   const users: Array<UserWithPassword> = []
@@ -174,10 +164,10 @@ const generateUsers = Effect.fnUntraced(function* (node: Needs, wanted: UsersToG
 
 /** Adds all users, or none. */
 const storeNewUsers = Effect.fnUntraced(function* (node: Needs, made: ReadonlyArray<User>, ownTopics: boolean) {
-  const principal = Option.getOrUndefined(yield* Effect.serviceOption(CurrentPrincipal))
-  const error = principal?.tenant && shareError(node, new Scope(principal.tenant, true), made.length)
-  if (error !== undefined) return yield* refuse(error)
+  const refusalOf = yield* shareCheck(node)
   const { tenants, users } = node.builtIn
+  const refusal = refusalOf(made[0]?.tenant, [users, made])
+  if (refusal !== undefined) return yield* refusal
   const limited = ownTopics ? made[0] : undefined
   if (limited?.superuser) return yield* refuse("a superuser cannot be limited to its own topics")
   if (ownTopics && made.length > 1) {
@@ -240,6 +230,7 @@ export const changeUser = Effect.fnUntraced(
     if (error !== undefined) return yield* refuse(error)
     if (users.find(name) === undefined) return false
     const fresh = password === undefined ? undefined : yield* hashed(node, name, password, false)
+    const refusalOf = yield* shareCheck(node)
     const before = users.find(name)
     if (before === undefined) return false
     const user = {
@@ -251,6 +242,9 @@ export const changeUser = Effect.fnUntraced(
     }
     const obstacle = isRestricted(user) ? obstacleToRestriction(node) : undefined
     if (obstacle !== undefined) return yield* refuse(obstacle)
+    // A tenant above its share can still disable a user and change a password.
+    const refusal = typeof clientId === "string" ? refusalOf(user.tenant, [users, [user]]) : undefined
+    if (refusal !== undefined) return yield* refusal
     const { batch } = users.put(user)
     yield* commitChange(node, password === undefined ? "user changed" : "user has a new password", {
       user_name: name,

@@ -30,6 +30,7 @@ const keyOf = async (node: Node, tenant: string) => {
   const { body } = await adminCall(node, "POST", "/api/v1/keys/", { name, role: "administrator", tenant })
   return basic(`${body.key.name}:${body.secret}`)
 }
+const recordBytes = ({ broker }: Node, tenant: string) => broker.builtIn.records.bytes.of(tenant)
 const as = (tenant: string, clientId = "a") => ({ clientId, ...loginOf(tenant, "a") })
 
 /** Sets the system clock of this process to noon, so that no test crosses midnight. `pass` moves both clocks. */
@@ -91,10 +92,10 @@ describe("the usage of tenants", () => {
       connects: 2,
       peak_connections: 2
     })
-    expect(acme.stored_bytes).toBeGreaterThan(5)
+    expect(acme.stored_bytes - recordBytes(inner, "acme@1")).toBeGreaterThan(5)
     expect(await inner.text("/api/v1/usage/csv?tenant=zeta&separator=semicolon")).toBe(
       "day;tenant;generation;removed;messages_in;messages_out;bytes_in;bytes_out;connects;peak_connections;stored_bytes;complete;packet_bytes_in;packet_bytes_out\r\n" +
-        `${zeta.day};zeta;1;false;1;0;1;0;1;1;0;true;7;0\r\n`
+        `${zeta.day};zeta;1;false;1;0;1;0;1;1;${recordBytes(inner, "zeta@1")};true;7;0\r\n`
     )
     expect(
       (await inner.text("/metrics")).split("\n").filter((line) =>
@@ -122,19 +123,23 @@ describe("the usage of tenants", () => {
     const key = await keyOf(inner, "acme")
     const { usage } = await (await inner.get("/api/v1/usage", key)).json()
     expect(usage).toMatchObject([{ tenant: "acme", messages_in: 1 }])
-    expect(usage[0].stored_bytes).toBeGreaterThan(1_000)
+    expect(usage[0].stored_bytes - recordBytes(inner, "acme@1")).toBeGreaterThan(1_000)
     expect(await (await inner.get("/api/v1/usage/csv", key)).text()).not.toContain("acme2")
     expect([(await inner.get("/api/v1/usage?tenant=acme2", key)).status, (await inner.get("/metrics", key)).status])
       .toEqual([400, 403])
 
     inner.broker.builtIn.tenants.remove("acme", Date.now())
     await addTenant(inner, "acme")
-    expect((await (await inner.get("/api/v1/usage", await keyOf(inner, "acme"))).json()).usage).toEqual([])
+    expect((await (await inner.get("/api/v1/usage", await keyOf(inner, "acme"))).json()).usage).toMatchObject([{
+      messages_in: 0,
+      connects: 0,
+      stored_bytes: recordBytes(inner, "acme@2")
+    }])
     expect((await usageOf(inner, "&tenant=acme")).usage).toMatchObject([{
       generation: 1,
       removed: true,
       messages_in: 1
-    }])
+    }, { generation: 2, removed: false, messages_in: 0 }])
   })
 
   it.each(["", `store.durability = "memory"`])(
@@ -207,7 +212,7 @@ describe("the usage of tenants", () => {
       connects: 2,
       messages_in: 2,
       peak_connections: 2,
-      stored_bytes: held.retained_bytes.total + held.delayed_bytes.total
+      stored_bytes: held.retained_bytes.total + held.delayed_bytes.total + recordBytes(b, "acme@1")
     }
     expect(await usageOf(a)).toMatchObject({ complete: true, usage: [sums] })
 

@@ -38,6 +38,7 @@ export const bridgeKind = {
   codec: { decode: (_key, value) => decoder.decode(value), encode: (text) => encoder.encode(text) },
   // This keeps another node from filling the memory of this one.
   limit: () => 100_000,
+  share: { by: "operator" },
   // The operator has made these entries. The bridges write the others by themselves.
   join: { needsConsent: (key) => /^(?:made|order) /.test(key), kept: () => [] },
   deletion: "permanent",

@@ -8,7 +8,7 @@ import {
 } from "../../../access/authentication/passwords/generatePassword.ts"
 import { readRuleTable } from "../../../access/rules/parseTomlRules.ts"
 import { userError } from "../../../access/users/makeUser.ts"
-import { nameError } from "../../../access/users/nameError.ts"
+import { nameError, newNameError } from "../../../access/users/nameError.ts"
 import type { User } from "../../../access/users/User.ts"
 import { inTimeSlices, type Steps } from "../../../base/otp/inSlices.ts"
 import { InputError } from "../../../base/std/InputError.ts"
@@ -93,7 +93,8 @@ const deviceError = (
     return "this name belongs to a tenant, and the import knows no tenants. Manage the user in its tenant instead"
   }
   const label = labelOf(node, device)
-  return (exists && password === undefined ? nameError(name) : userError(name, password ?? "")) ??
+  return (exists ? undefined : newNameError(name)) ??
+    (exists && password === undefined ? nameError(name) : userError(name, password ?? "")) ??
     (client_id === undefined ? undefined : bindingError(node, name, client_id)) ??
     topicsError(node, device) ?? (label && labelError(label))
 }

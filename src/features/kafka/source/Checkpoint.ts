@@ -21,6 +21,7 @@ export const checkpointKind: RecordKind<Checkpoint> = {
   since: "0.4.0",
   codec: jsonCodec(Checkpoint),
   limit: () => 10_000,
+  share: { by: "operator" },
   // Kafka has the offsets too, so a joining node needs no consent to lose them.
   join: { needsConsent: () => false, kept: (rows) => rows },
   deletion: "expires",

@@ -10,7 +10,7 @@ import { addTraffic } from "./UsageRecord.ts"
 
 type Needs = Parts<"builtIn" | "currentSettings">
 
-export type Holdings = Readonly<Record<"connections" | "held" | "retained", ReadonlyMap<TenantKey, number>>>
+export type Holdings = Readonly<Record<"connections" | "held" | "records" | "retained", ReadonlyMap<TenantKey, number>>>
 
 /** No tenant can have this name. */
 const others = "(other)"
@@ -32,7 +32,7 @@ export class TenantMetrics {
     addTraffic(this.labeled.get(tenant) ?? this.rest, traffic)
   }
 
-  families({ connections, held, retained }: Holdings): ReadonlyArray<Family> {
+  families({ connections, held, records, retained }: Holdings): ReadonlyArray<Family> {
     this.choose()
     const { labeled, node: { builtIn: { tenants: { size } } }, rest } = this
     if (size === 0) return []
@@ -60,6 +60,7 @@ export class TenantMetrics {
       counter("tenant_connects_total", "Accepted MQTT connections of a tenant.", sums("connects")),
       gauge("tenant_connections", "Connected clients of a tenant.", levels(connections)),
       gauge("tenant_stored_bytes", "Queues, delayed messages and history of a tenant.", levels(held)),
+      gauge("tenant_record_bytes", "Users, keys, accounts and labels of a tenant.", levels(records), "same"),
       gauge("tenant_retained_bytes", "Retained messages of a tenant.", levels(retained), "same")
     ]
   }

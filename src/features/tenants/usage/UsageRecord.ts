@@ -14,8 +14,9 @@ export interface UsageRecord extends Traffic {
   readonly store: string
   /** The last change, by the broker's clock. */
   at: number
-  /** The last amounts that the process saw on that day. Each node has all retained messages, and its own of the rest. */
+  /** The last amounts that the process saw on that day. Each node has its own part of `held_bytes`. */
   held_bytes: number
+  /** Retained messages and replicated records. Each node has all of them. */
   retained_bytes: number
 }
 

@@ -100,11 +100,15 @@ class UsageRecorder implements TrafficRecorder {
   sample(): void {
     this.collect()
     if ((this.node.clusteredNode?.state ?? "member") !== "member") return
-    const { connections, held, retained } = this.holdings()
-    for (const tenant of new Set([...this.open.keys(), ...connections.keys(), ...held.keys(), ...retained.keys()])) {
+    const { connections, held, records, retained } = this.holdings()
+    const holders = [this.open, connections, held, records, retained].flatMap((byTenant) => [...byTenant.keys()])
+    for (const tenant of new Set(holders)) {
       const known = this.open.get(tenant)
       const peak_connections = Math.max(known?.peak_connections ?? 0, this.connectionsOf(tenant))
-      const [held_bytes, retained_bytes] = [held.get(tenant) ?? 0, retained.get(tenant) ?? 0]
+      const [held_bytes, retained_bytes] = [
+        held.get(tenant) ?? 0,
+        (retained.get(tenant) ?? 0) + (records.get(tenant) ?? 0)
+      ]
       const isSame = known?.peak_connections === peak_connections && known.held_bytes === held_bytes &&
         known.retained_bytes === retained_bytes
       if (!isSame) Object.assign(this.change(tenant), { peak_connections, held_bytes, retained_bytes })
@@ -127,12 +131,15 @@ class UsageRecorder implements TrafficRecorder {
 
   private holdings(): Holdings {
     const { ledger: { hasTenants, held }, streams, tallies } = this.node.services
+    const { records, tenants } = this.node.builtIn
     const history = new Map(
       Array.from(streams.ofTenants.keys(), (key) => [tenantOwner(key), streams.ofTenants.bytesOf(key)])
     )
     return {
       connections: ofTenants(...hasTenants ? [tallies.tallyOf("connections").byOwner] : []),
       held: ofTenants(held.queued_bytes.byOwner, held.delayed_bytes.byOwner, history),
+      // The markers of removed users outlive their tenant.
+      records: new Map([...records.bytes.byOwner].filter(([tenant]) => tenants.isCurrent(tenant))),
       retained: ofTenants(held.retained_bytes.byOwner)
     }
   }

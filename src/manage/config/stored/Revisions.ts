@@ -49,6 +49,7 @@ export const revisionKindOf = (catalog: Catalog) => ({
   since: "0.3.0",
   codec: { decode: revisionOf, encode: recordOf },
   limit: () => maxRevisions + 1,
+  share: { by: "operator" },
   join: {
     ...mergeByKey,
     kept: (rows, merge): ReadonlyArray<RecordRow> => merge ? joining(latestValuesIn(rows), merge) : [],
