@@ -10,6 +10,10 @@ import { readRole, roleFields, storedRole } from "./storedRole.ts"
 export const keyRoles = ["administrator", "viewer", "publisher"] as const
 export type KeyRole = (typeof keyRoles)[number]
 
+/** A principal by its name in the audit log, such as "account ann". A tenant must not see the operator's names. */
+const Creator = Schema.Struct({ name: Schema.String, operator: Schema.Boolean })
+export type Creator = typeof Creator.Type
+
 export interface ApiKey {
   /** That of a tenant's key is qualified, as in "acme/backend". */
   readonly name: string
@@ -24,6 +28,8 @@ export interface ApiKey {
   readonly since: number
   /** In ms since 1970. Null means never. */
   readonly expiresAt: number | null
+  /** Its creator and, if that is a key, the creators of that key. Missing for keys of a file or from before 0.5.0. */
+  readonly creators?: ReadonlyArray<Creator>
 }
 
 const Stored = Schema.fromJsonString(Schema.Struct({
@@ -31,27 +37,38 @@ const Stored = Schema.fromJsonString(Schema.Struct({
   ...roleFields(keyRoles),
   topics: Schema.Array(Schema.String),
   since: Schema.Finite,
-  expires_at: Schema.NullOr(Schema.Finite)
+  expires_at: Schema.NullOr(Schema.Finite),
+  creators: Schema.optional(Schema.Array(Creator))
 }))
 const decode = Schema.decodeUnknownResult(Stored)
 
-export const storedKey = ({ expiresAt, role, secretHash, since, tenant, topics }: ApiKey): Uint8Array =>
+export const storedKey = ({ creators, expiresAt, role, secretHash, since, tenant, topics }: ApiKey): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({
     secret_sha256: Buffer.from(secretHash).toString("hex"),
     ...storedRole(role, tenant),
     topics,
     since,
-    expires_at: expiresAt
+    expires_at: expiresAt,
+    creators
   }))
 
 /** Returns undefined if the value does not have the format of `storedKey`. */
 export const keyOf = (name: string, value: Uint8Array): ApiKey | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^[\da-f]{64}$/.test(found.success.secret_sha256)) return undefined
-  const { expires_at, secret_sha256, since, topics } = found.success
+  const { creators, expires_at, secret_sha256, since, topics } = found.success
   const expiresAt = expires_at !== null && expires_at > latestTime ? null : expires_at
   const holder = readRole(found.success)
-  return holder && { name, secretHash: Buffer.from(secret_sha256, "hex"), ...holder, topics, since, expiresAt }
+  return holder &&
+    {
+      name,
+      secretHash: Buffer.from(secret_sha256, "hex"),
+      ...holder,
+      topics,
+      since,
+      expiresAt,
+      ...creators && { creators }
+    }
 }
 
 export const hashSecret = (secret: string): Uint8Array => createHash("sha256").update(secret).digest()

@@ -1,5 +1,6 @@
 // The accounts with which people log in here. Only administrators see them.
 import type { AccountsPage } from "../../manage/accounts/api.ts"
+import type { KeysPage } from "../../manage/keys/api.ts"
 import { accessForms } from "../slots.ts"
 import { inPath, isOpen, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
@@ -9,7 +10,7 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
-import { Field, type Fields } from "../widgets/Form.tsx"
+import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { accountTexts as t } from "./accountTexts.ts"
@@ -38,6 +39,13 @@ export const AddAccount = ({ tenant }: { readonly tenant: string | undefined }) 
     <Field label={texts.keys.role} name="role" options={["administrator", "viewer"]} />
   </Action>
 )
+
+const KeysChoice = ({ account }: { readonly account: string }) => {
+  const { value } = useLive<KeysPage>(withQuery("keys", { created_by: `account ${account}`, limit: perPage }))
+  return value === undefined || value.total === 0
+    ? null
+    : <Check name="keys" label={t.removeKeys(value.total, value.keys.map(({ name }) => name))} />
+}
 
 export const Accounts = () => {
   const [tenant, filter] = useTenantFilter()
@@ -78,8 +86,11 @@ export const Accounts = () => {
               words={t.remove}
               subject={name}
               isDangerous
-              run={() => change("DELETE", `accounts/${inPath(name)}`)}
-            />
+              manual={manual}
+              run={(field) => change("DELETE", `accounts/${inPath(name)}${field("keys") && "?keys=delete"}`)}
+            >
+              <KeysChoice account={name} />
+            </Action>
           </>
         )}
       />

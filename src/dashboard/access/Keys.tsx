@@ -11,7 +11,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
-import { Time } from "../widgets/Text.tsx"
+import { Text, Time } from "../widgets/Text.tsx"
 
 const t = texts.keys
 const c = texts.columns
@@ -72,6 +72,7 @@ export const Keys = () => {
           { title: c.name, cell: (row) => row.name },
           tenantColumn(response.value?.keys, "minor"),
           { title: t.role, cell: (row) => [row.role, ...row.topics].join(" · ") },
+          { title: t.creator, kind: "minor", cell: (row) => <Text of={row.created_by?.join(" < ") ?? ""} /> },
           {
             title: c.expires,
             kind: "minor",

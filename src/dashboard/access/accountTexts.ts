@@ -21,5 +21,7 @@ export const accountTexts = {
     repeated: "New password again",
     differ: "The two new passwords differ."
   },
+  removeKeys: (total: number, names: ReadonlyArray<string>) =>
+    `Also delete the API keys that it has made (${total}): ${names.join(", ")}${total > names.length ? ", …" : ""}`,
   remove: { verb: "Delete", title: "Delete this account?", effect: "All browsers with this account are logged out." }
 } as const

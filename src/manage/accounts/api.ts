@@ -69,9 +69,13 @@ export const AccountsApi = group("accounts", {
     combining: alone,
     roles: ["administrator", "viewer"]
   })),
-  HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
+  HttpApiEndpoint.delete("remove", "/:name", {
+    ...changeByName,
+    query: { keys: Schema.optional(Schema.Literals(["keep", "delete"])) }
+  }).pipe(declared({
     summary: "Delete an account",
-    description: "All logins of the account end.",
+    description:
+      "All logins of the account end. keys=delete also deletes the API keys that it has made, and the keys that those have made.",
     forTenants: "Only the tenant's accounts.",
     combining: alone
   }))

@@ -1,11 +1,13 @@
 // `emqttd ctl accounts`. A password is never printed.
-import { Effect } from "effect"
+import { Console, Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
-import { listFlags, namedArgument, onlyTenant, tenantFlag } from "../../base/terminal/flags.ts"
+import { counted } from "../../base/std/text.ts"
+import { askLine, hasPerson } from "../../base/terminal/askLine.ts"
+import { choiceFlag, listFlags, namedArgument, onlyTenant, tenantFlag } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
 import { parseName } from "../../config/tenantNames.ts"
-import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
+import { ask, askForPage, askSecret, inHelp, print, printsJson } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the account, such as ann or acme/ann")
 const passwordSource = "The command asks for the password, or reads the first line of standard input"
@@ -55,10 +57,40 @@ const password = Command.make("password", { name }, ({ name }) =>
     Command.withShortDescription("Set a new password, also for a forgotten one")
   )
 
-const remove = Command.make("delete", { name }, ({ name }) =>
+/** A tenant's administrator may leave the tenant out of the name, and the creator of a key always has it. */
+const keysOf = Effect.fnUntraced(function* (given: string) {
+  const { accounts } = yield* ask((api) => api.accounts.list({ query: { search: given, limit: 1_000 } }))
+  const account = accounts.find(({ name }) => name === given) ?? accounts.find(({ name, tenant }) => name === parseName(given, tenant).full)
+  const creator = `account ${account?.name ?? given}`
+  // A node of 0.4.0 refuses the parameter, and knows no creators.
+  const { keys, total } = yield* ask((api) =>
+    api.keys.list({ query: { created_by: creator } }).pipe(
+      Effect.catchTag("Invalid", () => Effect.succeed({ keys: [], total: 0 }))
+    )
+  )
+  const names = keys.map(({ name }) => plain(name)).join(", ") + (total > keys.length ? ", …" : "")
+  return total === 0 ? undefined : { creator, text: `${counted(total, "API key")} of ${creator} (${names})` }
+})
+
+const remove = Command.make("delete", {
+  name,
+  keys: choiceFlag(
+    "keys",
+    ["keep", "delete"],
+    "Keep or delete the API keys that it has made (default: ask at a terminal, or keep)"
+  )
+}, ({ keys, name }) =>
   Effect.gen(function* () {
-    yield* ask((api) => api.accounts.remove({ params: { name } }))
-    yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
+    const made = keys === "keep" ? undefined : yield* keysOf(name)
+    const asks = made !== undefined && keys === undefined && hasPerson() && !(yield* printsJson)
+    const deletes = asks ? /^y/i.test((yield* askLine(`Also delete ${made.text}? [y/N] `)) ?? "") : keys === "delete"
+    yield* ask((api) => api.accounts.remove({ params: { name }, query: deletes ? { keys: "delete" } : {} }))
+    yield* print(
+      { deleted: name },
+      () => [`deleted: ${plain(name)}`, ...deletes && made ? [`deleted: ${made.text}`] : []]
+    )
+    if (made === undefined || deletes) return
+    yield* Console.error(`emqttd: kept ${made.text}. To delete: emqttd ctl keys delete-created-by "${made.creator}"`)
   })).pipe(Command.withAlias("remove"), Command.withDescription("Delete an account, and end its logins"))
 
 export const accountsCommand = Command.make("accounts").pipe(

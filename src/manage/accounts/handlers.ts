@@ -6,10 +6,12 @@ import {
   accountPasswordError,
   hashAccountPassword
 } from "../../access/accounts/Account.ts"
+import { principalNameOf } from "../../access/accounts/Logins.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
+import { removeKeysOf } from "../keys/creators.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { ownScope, scopeOf, tenantField } from "../Scope.ts"
 import {
@@ -47,7 +49,7 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
     return yield* hashAccountPassword(password).pipe(Effect.mapError(asRefused), turns.withPermits(1))
   })
   /** The next request may reach another node. */
-  const commit = (message: string, fields: LogFields, batch: number) =>
+  const commit = (message: string, fields: LogFields, batch?: number) =>
     Effect.andThen(commitChange(node, message, fields, batch), Effect.promise(() => awaitReplicas(node.clusteredNode)))
   const find = Effect.fnUntraced(function* (name: string) {
     const scope = yield* ownScope
@@ -113,11 +115,12 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
       yield* awaitDisk(node, batch)
       yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
     }),
-    remove: Effect.fnUntraced(function* ({ params }) {
+    remove: Effect.fnUntraced(function* ({ params, query }) {
       yield* requireWritable(node)
       const { name } = yield* find(params.name)
-      const { batch } = yield* orNotFound(accounts.remove(name), noAccount(name))
-      yield* commit("account removed", { account: name }, batch)
+      yield* orNotFound(accounts.remove(name), noAccount(name))
+      if (query.keys === "delete") yield* removeKeysOf(node, yield* ownScope, principalNameOf({ by: "account", name }))
+      yield* commit("account removed", { account: name })
     })
   }
 }

@@ -18,6 +18,8 @@ export const ListedKey = Schema.Struct({
   since: Schema.Finite,
   /** Null if the key never expires. */
   expires_at: Schema.NullOr(Schema.Finite),
+  /** Its creator and, if that is a key, the creators of that key. Missing if the creator is unknown. */
+  created_by: Schema.optional(Schema.Array(Schema.String)),
   /** "store", or "file" for a key of http.keys_file. */
   from: Schema.Literals(["store", "file"])
 })
@@ -48,12 +50,13 @@ export const KeysApi = group("keys", {
   description: "The keys with which programs use this API."
 }, [
   HttpApiEndpoint.get("list", "/", {
-    query: { ...pageQuery, ...tenantQuery },
+    query: { ...pageQuery, ...tenantQuery, created_by: Schema.optional(Schema.String) },
     success: KeysPage,
     error: [Invalid, NotFound]
   }).pipe(declared({
     summary: "List the API keys",
-    description: `No response contains a secret. ${paging}`,
+    description:
+      `No response contains a secret. created_by selects the keys of a creator such as "account ann", and the keys that those have made. ${paging}`,
     forTenants: "Only the tenant's keys.",
     combining: alone
   })),
@@ -73,6 +76,16 @@ export const KeysApi = group("keys", {
   HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String }, ...changeOfOne }).pipe(declared({
     summary: "Delete an API key that the query names",
     description: `Use it for the names "." and "..", which do not fit into a path.`,
+    forTenants: "Only the tenant's keys.",
+    combining: alone
+  })),
+  HttpApiEndpoint.delete("removeByCreator", "/created-by/:creator", {
+    params: { creator: Schema.String },
+    success: Schema.Struct({ deleted: Schema.Array(Schema.String) }),
+    error: Refused
+  }).pipe(declared({
+    summary: "Delete the API keys of a creator",
+    description: `Deletes each key whose created_by has this name, such as "person ann" or "key backend".`,
     forTenants: "Only the tenant's keys.",
     combining: alone
   }))

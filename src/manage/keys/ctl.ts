@@ -5,25 +5,30 @@ import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { isDotName } from "../../base/platform/isDotName.ts"
 import { listFlags, namedArgument, onlyTenant, readLifetime, tenantFlag, textFlag } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
-import { ask, askForPage, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name, such as shop or acme/backend")
 
 const list = Command.make(
   "list",
-  { ...listFlags, tenant: onlyTenant },
+  {
+    ...listFlags,
+    tenant: onlyTenant,
+    created_by: textFlag("created-by", "CREATOR", `Only the keys of this creator, such as "account ann"`)
+  },
   (query) =>
     askForPage((api) => api.keys.list({ query }), {
       field: "keys",
       tenantAfter: 1,
-      headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
-      cells: ({ expires_at, from, name, role, topics }) => [
+      headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS", "CREATED BY"],
+      cells: ({ created_by, expires_at, from, name, role, topics }) => [
         name,
         role,
         expires_at === null ? "never" : new Date(expires_at).toISOString(),
         from,
-        topics.map(plain).join(" ") || "all"
+        topics.map(plain).join(" ") || "all",
+        created_by?.map(plain).join(" < ") ?? "-"
       ]
     })
 ).pipe(Command.withDescription("List the keys with role and expiry. Nobody can see their secrets again."))
@@ -83,8 +88,17 @@ const remove = Command.make("delete", { name }, ({ name }) =>
     yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
   })).pipe(Command.withDescription("Delete a key"))
 
+const removeByCreator = Command.make("delete-created-by", {
+  creator: namedArgument("creator", `A creator that the list shows, such as "person ann"`)
+}, (params) =>
+  askAndPrint(
+    (api) => api.keys.removeByCreator({ params }),
+    ({ deleted }) =>
+      deleted.length === 0 ? ["no key has this creator"] : deleted.map((name) => `deleted: ${plain(name)}`)
+  )).pipe(Command.withDescription("Delete the keys of a creator, and their keys"))
+
 export const keysCommand = Command.make("keys").pipe(
   Command.withDescription("Manage the keys for the HTTP API"),
-  Command.withSubcommands([list, add, remove]),
+  Command.withSubcommands([list, add, remove, removeByCreator]),
   inHelp("Access", 5)
 )

@@ -6,13 +6,22 @@ import { isDotName } from "../../base/platform/isDotName.ts"
 import { firstPlaceholder } from "../../config/TopicTemplate.ts"
 import { hasMoreBytes, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { refuse } from "../errors.ts"
-import { ownScope, scopeOf, tenantField } from "../Scope.ts"
-import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
+import { CurrentPrincipal } from "../Principal.ts"
+import { ownScope, type Scope, scopeOf, tenantField } from "../Scope.ts"
+import {
+  awaitDisk,
+  changedNothing,
+  commitChange,
+  type Handlers,
+  orNotFound,
+  requireWritable
+} from "../server/Handlers.ts"
 import { localUrl } from "../server/localUrl.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import { shareCheck } from "../server/shareCheck.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
+import { creatorsOf, removeKeysOf, shownCreators } from "./creators.ts"
 
 type Needs = Parts<
   | "auditLog"
@@ -40,8 +49,10 @@ export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
       return yield* pageResponse(node, "keys", query, () => ({
         entries: keys.all(),
         nameOf: ({ name }) => name,
-        matches: ({ tenant }) => scope.includes(tenant),
-        rowOf: (key) => listed(key, !keys.isStored(key.name))
+        matches: (key) =>
+          scope.includes(key.tenant) &&
+          (query.created_by === undefined || shownCreators(scope, key).includes(query.created_by)),
+        rowOf: (key) => listed(scope, key, !keys.isStored(key.name))
       }))
     }),
     add: Effect.fnUntraced(function* ({ payload: wanted }) {
@@ -54,6 +65,8 @@ export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
       const secret = makeSecret()
       const since = Date.now()
       const expiresAt = milliseconds === null ? null : since + milliseconds
+      const principal = yield* CurrentPrincipal
+      const parent = () => keys.find(principal.keyName ?? "")
       const key: ApiKey = {
         name,
         ...tenant && { tenant },
@@ -61,9 +74,16 @@ export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
         role,
         topics,
         since,
-        expiresAt
+        expiresAt,
+        creators: creatorsOf(principal, parent())
       }
       const refusalOf = yield* shareCheck(node)
+      // The request may have waited while its creator was deleted with all keys.
+      const account = /^account (.+)/.exec(principal.name)?.[1]
+      const isGone = account === undefined
+        ? principal.keyName !== undefined && parent() === undefined
+        : node.builtIn.accounts.find(account) === undefined
+      if (isGone) return yield* refuse(`${principal.name} was deleted`)
       // The key of a removed tenant of that name gives way.
       const former = keys.find(name)
       if (former !== undefined && former.tenant === tenant) return yield* refuse(`there is a key ${name} already`)
@@ -72,10 +92,16 @@ export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
       const { batch } = keys.put(key)
       yield* commitChange(node, "API key added", { key: name, role }, batch)
       const url = scope.isConfined ? undefined : localUrl(node.httpAddresses, node.currentSettings.http)
-      return { key: listed(key, false), secret, ...(url === undefined ? {} : { url }) }
+      return { key: listed(scope, key, false), secret, ...(url === undefined ? {} : { url }) }
     }),
     remove: ({ params }) => remove(params.name),
-    removeByQuery: ({ query }) => remove(query.name)
+    removeByQuery: ({ query }) => remove(query.name),
+    removeByCreator: Effect.fnUntraced(function* ({ params: { creator } }) {
+      yield* requireWritable(node)
+      const deleted = yield* removeKeysOf(node, yield* ownScope, creator)
+      yield* deleted.length === 0 ? changedNothing : awaitDisk(node)
+      return { deleted }
+    })
   }
 }
 
@@ -92,12 +118,13 @@ const errorOf = ({ milliseconds, name, role, topics = [] }: NewKey): string | un
   return undefined
 }
 
-const listed = ({ expiresAt, name, role, since, tenant, topics }: ApiKey, isFromFile: boolean): ListedKey => ({
-  name,
-  ...tenantField(tenant),
-  role,
-  topics,
-  since,
-  expires_at: expiresAt,
+const listed = (scope: Scope, key: ApiKey, isFromFile: boolean): ListedKey => ({
+  name: key.name,
+  ...tenantField(key.tenant),
+  role: key.role,
+  topics: key.topics,
+  since: key.since,
+  expires_at: key.expiresAt,
+  ...key.creators && { created_by: shownCreators(scope, key) },
   from: isFromFile ? "file" : "store"
 })
