@@ -1,8 +1,9 @@
 // All sources of access rules in their order, and the decision if none has a matching rule. A reload makes a new object
-// that replaces this one. The first source with a matching rule decides. Superusers are always allowed.
+// that replaces this one. The first source with a matching rule decides. Only binding rules stop a superuser.
 import type { AuthorizationSettings } from "../../config/Settings.ts"
 import { type RoleRules, RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { AskedRules, type AskedSource } from "./AskedRules.ts"
+import { type BindingRule, noBindingRules } from "./BindingRules.ts"
 import { type FetchedRules, FetchedSource } from "./FetchedRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
 import { type ClientRules, RuleSet } from "./RuleSet.ts"
@@ -63,6 +64,11 @@ export class Authorization {
 
   asks(file: string): boolean {
     return this.sets.some((set) => set.file === file)
+  }
+
+  bindingRulesFor(tenant: Subject["tenant"]): ReadonlyArray<BindingRule> {
+    if (tenant === undefined) return noBindingRules
+    return this.sets.flatMap((set) => set instanceof RuleSet && !set.binding.isEmpty ? set.binding.for(tenant) : [])
   }
 
   rulesFor(subject: Subject): ReadonlyArray<RulesInForce> {

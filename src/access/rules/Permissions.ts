@@ -5,6 +5,7 @@ import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { RoleRules } from "../dynamicSecurity/RoleRules.ts"
 import { crossesFence, fenced, hasLoggedIn, isBehindFence } from "../tenants/fence.ts"
 import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
+import { bindingDenial, noBindingRules, subscriptionDenial } from "./BindingRules.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
 const noRules: ReadonlyArray<RulesInForce> = []
@@ -20,6 +21,7 @@ export class Permissions {
   checksMessages = false
   private authorization: Authorization | undefined = undefined
   private rules = noRules
+  private binding = noBindingRules
   private conditional = false
   private isFenced = false
   private cache: Map<string, Decision> | undefined = undefined
@@ -74,6 +76,8 @@ export class Permissions {
   }
 
   private decideFilter(authorization: Authorization, topicFilter: string, qos: number): Decision {
+    const denial = this.binding.length === 0 ? undefined : subscriptionDenial(this.binding, topicFilter)
+    if (denial !== undefined) return denial
     if (this.subject.superuser) return superuser
     const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
     for (const rules of this.rules) {
@@ -144,6 +148,8 @@ export class Permissions {
 
   private decide(authorization: Authorization, topic: string, qos: number, retain: boolean): Decision {
     if (this.isFenced && isBehindFence(topic)) return fenced
+    const denial = this.binding.length === 0 ? undefined : bindingDenial(this.binding, "publish", topic)
+    if (denial !== undefined) return denial
     if (this.subject.superuser) return superuser
     for (const rules of this.rules) {
       const decision = rules.publish(topic, qos, retain)
@@ -163,6 +169,7 @@ export class Permissions {
   private renew(authorization: Authorization): void {
     this.authorization = authorization
     this.rules = this.subject.superuser ? noRules : authorization.rulesFor(this.subject)
+    this.binding = authorization.bindingRulesFor(this.subject.tenant)
     this.conditional = this.rules.some(({ conditional }) => conditional)
     this.isFenced = this.inForce.hasFence === true && !hasLoggedIn(this.subject)
     this.cache = undefined

@@ -57,6 +57,8 @@ export interface Rule {
    * PUBLISH.
    */
   readonly retain: boolean | undefined
+  /** The rule binds everybody in a tenant (BindingRules.ts). */
+  readonly isBinding?: true
   readonly line: number
 }
 

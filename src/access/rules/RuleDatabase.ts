@@ -182,7 +182,11 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     if (Object.keys(table).length > maxKeys) return new InputError(`a rule has at most ${maxKeys} keys`)
     const number = this.lastNumber + 1
     const { errors, rule } = readRuleTable(table, number)
-    return errors.length > 0 ? new InputError(errors.map(({ message }) => message).join("; ")) : { number, table, rule }
+    // 0.4.0 cannot read a rule with this key, so only a binding rule keeps it.
+    const { binding: _, ...ordinary } = table
+    return errors.length > 0
+      ? new InputError(errors.map(({ message }) => message).join("; "))
+      : { number, table: rule.isBinding ? table : ordinary, rule }
   }
 
   private indexBefore(before: number | undefined): number | InputError {

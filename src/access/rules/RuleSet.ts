@@ -5,6 +5,7 @@
 import { atOnce, type Steps } from "../../base/otp/inSlices.ts"
 import { tenantNameOf } from "../../config/tenantNames.ts"
 import { addressBytes } from "./AddressRange.ts"
+import { BindingRules } from "./BindingRules.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
 import {
   type Decision,
@@ -29,6 +30,7 @@ const listedAtMost = 16
 
 export class RuleSet {
   readonly file: string
+  readonly binding = new BindingRules()
   private readonly isMosquitto: boolean
   private common: RuleTable = new TopicList()
   private readonly named = new NamedTables()
@@ -93,6 +95,7 @@ export class RuleSet {
     const { effect, line, who } = rule
     const topics = topicsOf(rule)
     const decision = { allowed: effect === "allow", file: this.file, line, by: `${this.file}:${line}` }
+    if (rule.isBinding) return this.binding.put(rule, rank, decision)
     const packets = packetsOf(rule)
     const names = tableNamesOf(who)
     const rest = isSaidByKey(who) ? undefined : who
@@ -108,6 +111,7 @@ export class RuleSet {
 
   /** Takes the same rule and rank as `put`. */
   drop(rule: Rule, rank: number): void {
+    if (rule.isBinding) return this.binding.drop(rule, rank)
     const topics = topicsOf(rule)
     const names = tableNamesOf(rule.who)
     for (const [index, topic] of topics.entries()) {

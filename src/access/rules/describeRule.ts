@@ -8,11 +8,13 @@ const listed = (value: Schema.Json): string =>
   (Array.isArray(value) ? value : [value]).map((one) => typeof one === "string" ? one : JSON.stringify(one)).join(", ")
 
 export const describeRule = (table: { readonly [key: string]: Schema.Json }): string => {
-  const { action = "pubsub", effect = "", topics = "all topics", ...rest } = table
+  const { action = "pubsub", binding, effect = "", topics = "all topics", ...rest } = table
   const conditions = Object.entries(rest).map(([key, value]) =>
     `${key} ${listed(key === "claims" ? pairsOfClaims(value) : value)}`
   ).join(" and ")
   const verb = action === "pubsub" ? "publish and subscribe" : listed(action)
-  const text = `${listed(effect)} ${verb} to ${listed(topics)} for ${conditions || "all clients"}`
+  const text = `${binding === true ? "binding: " : ""}${listed(effect)} ${verb} to ${listed(topics)} for ${
+    conditions || "all clients"
+  }`
   return text.length > maxLength ? `${text.slice(0, maxLength).toWellFormed()}…` : text
 }

@@ -32,7 +32,8 @@ export function* findCovered(rules: ReadonlyArray<KeptRule>, skip = 0): Steps<Ma
   for (const [index, { number, rule }] of rules.entries()) {
     const names = namesOf(rule)
     const topics = rule.topics ?? [undefined]
-    if (index >= skip) {
+    // A binding rule decides at any position.
+    if (index >= skip && !rule.isBinding) {
       const by = yield* coveringRules(rule, topics, [...names, ""].map((name) => byName.get(name) ?? []))
       if (by.length > 0) covered.set(number, by)
     }

@@ -14,6 +14,7 @@ import { claimTopicOf, hasClaimPlaceholder } from "./claimTopics.ts"
 import { claimNameError, claimText } from "./clientClaims.ts"
 import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, showValue, type TopicSpec, type Who } from "./Rule.ts"
+import { isPersonal } from "./substitute.ts"
 import { topicSpecOf } from "./topicSpecOf.ts"
 
 type Table = { readonly [key: string]: unknown }
@@ -139,8 +140,11 @@ const knownKeys = [
   "action",
   "topics",
   "qos",
-  "retain"
+  "retain",
+  "binding"
 ]
+
+const keysOfBindingRule = ["binding", "effect", "tenant", "action", "topics"]
 
 const maxClaims = 32
 
@@ -176,7 +180,7 @@ class TableReader {
     if (retain !== undefined && action !== "publish") {
       this.error("retain", `a SUBSCRIBE has no RETAIN: say action = "publish" as well`)
     }
-    return {
+    const rule: Rule = {
       effect: effect ?? "deny",
       action: action ?? "pubsub",
       who: this.who(),
@@ -185,6 +189,23 @@ class TableReader {
       retain: typeof retain === "boolean" ? retain : undefined,
       line: this.line
     }
+    return this.isBinding(rule) ? { ...rule, isBinding: true } : rule
+  }
+
+  private isBinding({ effect, topics = [] }: Rule): boolean {
+    const { binding = false, tenant = [] } = this.table
+    if (typeof binding !== "boolean") this.error("binding", `expected true or false, got ${showValue(binding)}`)
+    if (binding !== true) return false
+    if (effect !== "deny") this.error("effect", "a binding rule can only deny")
+    if (listOf(tenant).length === 0) this.error("binding", `a binding rule needs a tenant; "*" means every tenant`)
+    for (const key of knownKeys) {
+      if (this.table[key] === undefined || keysOfBindingRule.includes(key)) continue
+      this.error(key, "a binding rule holds for everybody in a tenant, so it cannot have this condition")
+    }
+    if (topics.some((topic) => topic.exact || isPersonal(topic))) {
+      this.error("topics", "a binding rule takes only topic filters without placeholders")
+    }
+    return true
   }
 
   private choice<const A extends string>(

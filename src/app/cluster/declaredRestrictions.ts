@@ -2,7 +2,7 @@
 import { Context } from "effect"
 import { rotatedCas } from "../../access/certificates/rotatedCas.ts"
 import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
-import { claimRules } from "../../access/rules/claimRules.ts"
+import { bindingRules, claimRules } from "../../access/rules/ruleRestrictions.ts"
 import { byteRateQuotas } from "../../access/tenants/byteRateQuotas.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { largeUploads } from "../../access/uploads/Uploads.ts"
@@ -21,6 +21,7 @@ export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>
   defaultValue: () => [
     alternativeNames,
     byteRateQuotas,
+    bindingRules,
     claimRules,
     largeUploads,
     ...features.flatMap(({ restrictions = [] }) => restrictions),

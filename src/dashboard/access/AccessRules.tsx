@@ -11,7 +11,7 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Action, question } from "../widgets/Dialog.tsx"
-import { Field, type Fields } from "../widgets/Form.tsx"
+import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Badge, showError, tell } from "../widgets/notices.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Text } from "../widgets/Text.tsx"
@@ -92,6 +92,7 @@ const ruleOf = (field: Fields, former: RuleTable = {}): RuleTable => {
     const values = lines.map((line) => valuesOf(former[key]).find((one) => listed(one) === line) ?? line)
     rule[key] = values.length > 1 || (key === "topics" && values.length > 0) ? values : values[0]
   }
+  rule["binding"] = field("binding") !== "" || undefined
   const pairs = field("claims").split(/\r?\n/).filter((line) => line.trim() !== "")
   if (pairs.join("\n") !== pairsOfClaims(former["claims"]).join("\n")) {
     const claims = pairs.length === 0 ? undefined : claimsOfPairs(pairs)
@@ -140,7 +141,10 @@ const RuleFields = ({ others, rule }: { readonly others: ReadonlyArray<KeptRule>
       <Field label={c.client} {...of("client")} placeholder={t.any} />
       <Field label={c.address} {...of("address")} placeholder={t.any} />
       {(isInUse("tenants") || rule?.["tenant"] !== undefined) && (
-        <Field label={texts.tenant.label} {...of("tenant")} placeholder={t.any} />
+        <>
+          <Field label={texts.tenant.label} {...of("tenant")} placeholder={t.any} />
+          <Check label={t.binding} name="binding" defaultChecked={rule?.["binding"] === true} />
+        </>
       )}
       <ClaimsField pairs={pairsOfClaims(rule?.["claims"])} />
       <Field label={t.position} name="before" options={positionsOf(others, rule === undefined)} wide />

@@ -98,10 +98,14 @@ const add = Command.make("add", {
   ),
   listener: textFlag("listener", "NAME", "Apply the rule only to clients of this listener"),
   tenant: textFlag("tenant", "TENANT", `Apply the rule only to clients of this tenant; "*" means every tenant`),
+  binding: switchFlag(
+    "binding",
+    "With deny and --tenant: bind everybody in the tenant, also its superusers and API keys"
+  ),
   claim: claimFlag("Apply the rule only to tokens with this claim. Repeat it for further claims, or for other values"),
   before: numberFlag("before", "NUMBER", "Insert the rule before the rule with this number (default: at the end)"),
   enable: enableFlag
-}, ({ before, claim, enable, everyTopic, ...fields }) =>
+}, ({ before, binding, claim, enable, everyTopic, ...fields }) =>
   Effect.gen(function* () {
     // `deny publish` with a forgotten topic would stop all publishers at once. So a rule for all topics needs an
     // explicit flag.
@@ -114,7 +118,7 @@ const add = Command.make("add", {
     }
     const claims = yield* claimsOf(claim)
     const rule = Record.filter(
-      { ...fields, claims, topics: everyTopic ? undefined : fields.topics },
+      { ...fields, binding: binding || undefined, claims, topics: everyTopic ? undefined : fields.topics },
       Predicate.isNotUndefined
     )
     const former = yield* listed
@@ -132,6 +136,7 @@ const add = Command.make("add", {
       { command: "emqttd ctl acl add allow pubsub 'home/%u/#' --user bob" },
       { command: "emqttd ctl acl add allow subscribe 'sites/${claim:groups}/#' --claim realm_access.roles=operator" },
       { command: "emqttd ctl acl add deny subscribe '#' --before 1", description: "Check this rule first" },
+      { command: "emqttd ctl acl add deny publish 'firmware/#' --tenant '*' --binding", description: "Reserve topics" },
       { command: "emqttd ctl acl add deny pubsub --every-topic", description: "Deny all that no earlier rule allows" }
     ])
   )

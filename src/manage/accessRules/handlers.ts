@@ -2,7 +2,6 @@
 import { Effect, Predicate } from "effect"
 import { isIP } from "node:net"
 import { isDeepStrictEqual } from "node:util"
-import { claimRules } from "../../access/rules/claimRules.ts"
 import { withClaims } from "../../access/rules/clientClaims.ts"
 import { decideAccess } from "../../access/rules/decideAccess.ts"
 import { findCovered } from "../../access/rules/findCovered.ts"
@@ -10,6 +9,7 @@ import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { usesClaims } from "../../access/rules/Rule.ts"
 import { builtIn, type RuleTable } from "../../access/rules/RuleDatabase.ts"
+import { bindingRules, claimRules } from "../../access/rules/ruleRestrictions.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { inTimeSlices } from "../../base/otp/inSlices.ts"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
@@ -64,8 +64,9 @@ export const handlers: Handlers<typeof RulesApi, Needs> = (node) => ({
 export const obstacleToRule = ({ clusteredNode }: Parts<"clusteredNode">, table: RuleTable): InputError | undefined => {
   const restrictions = clusteredNode?.guard?.restrictions
   if (restrictions === undefined) return undefined
-  const { claims, topics } = table
-  const obstacle = ("tenant" in table ? restrictions.obstacleTo(usedTenants) : undefined) ??
+  const { binding, claims, topics } = table
+  const obstacle = (binding === true ? restrictions.obstacleTo(bindingRules) : undefined) ??
+    ("tenant" in table ? restrictions.obstacleTo(usedTenants) : undefined) ??
     (usesClaims(readRuleTable({ claims, topics }, 0).rule) ? restrictions.obstacleTo(claimRules) : undefined)
   return obstacle === undefined ? undefined : new InputError(obstacle)
 }

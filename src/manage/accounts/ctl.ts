@@ -60,7 +60,8 @@ const password = Command.make("password", { name }, ({ name }) =>
 /** A tenant's administrator may leave the tenant out of the name, and the creator of a key always has it. */
 const keysOf = Effect.fnUntraced(function* (given: string) {
   const { accounts } = yield* ask((api) => api.accounts.list({ query: { search: given, limit: 1_000 } }))
-  const account = accounts.find(({ name }) => name === given) ?? accounts.find(({ name, tenant }) => name === parseName(given, tenant).full)
+  const account = accounts.find(({ name }) => name === given) ??
+    accounts.find(({ name, tenant }) => name === parseName(given, tenant).full)
   const creator = `account ${account?.name ?? given}`
   // A node of 0.4.0 refuses the parameter, and knows no creators.
   const { keys, total } = yield* ask((api) =>

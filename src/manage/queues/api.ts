@@ -116,7 +116,7 @@ export const QueuesApi = group("queues", {
     summary: "Show the queue of a shared group",
     description: `${aboutGroup} ${aboutReading} limit applies to each node.`,
     roles,
-    forTenants: "Only the tenant's topics.",
+    forTenants: "Only groups with a member of the tenant.",
     combining: merged<QueuePage>("members", (all) => ({
       total: sumOf(all, ({ total }) => total),
       messages: all.flatMap(({ messages }) => messages).sort((one, other) => one.received_at - other.received_at),
@@ -127,7 +127,7 @@ export const QueuesApi = group("queues", {
     summary: "Delete messages from the queue of a shared group",
     description: `${aboutGroup} ${aboutDeleting} A message that a member has taken is in the queue of its session.`,
     exampleQuery,
-    forTenants: "Only the tenant's topics.",
+    forTenants: "Only groups whose members all belong to the tenant.",
     combining: merged<QueueDeletion>("members", (all) => ({
       dry_run: all[0].dry_run,
       messages: sumOf(all, ({ messages }) => messages),

@@ -15,11 +15,13 @@ import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, NotFound, refuse, type Refused } from "../errors.ts"
 import { propertyFields, shownPayload } from "../messages/messageFields.ts"
 import { Author } from "../Principal.ts"
+import { reservedTopics } from "../reservedTopics.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { awaitDisk, changedNothing, type Handlers, logRequest } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { QueueDeletionQuery, QueuedMessage, QueueQuery, QueuesApi } from "./api.ts"
+import { requireAllMembers, seesQueue } from "./groupOwnership.ts"
 import {
   type Cursor,
   cursorBefore,
@@ -32,7 +34,7 @@ import {
   walkQueue
 } from "./walkQueue.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "services" | "sessions">
+type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "services" | "sessions">
 
 const defaultLimit = 100
 /** A page ends with the message that reaches this size. */
@@ -54,8 +56,8 @@ export const handlers: Handlers<typeof QueuesApi, Needs> = (node) => {
   const deletions: Deletions = new BoundedMap(100)
   const ofSession = (clientId: string, query: QueueQuery) =>
     Effect.map(scopeOf(node, query), (scope) => sessionQueue(node, scope, scope.idOf(clientId)))
-  const ofGroup = (group: string, query: QueueQuery) =>
-    Effect.flatMap(scopeOf(node, query), (scope) => groupQueue(node, scope, group))
+  const ofGroup = (group: string, query: QueueQuery, isDeletion = false) =>
+    Effect.flatMap(scopeOf(node, query), (scope) => groupQueue(node, scope, group, isDeletion))
   return {
     ofSession: ({ params, query }) =>
       Effect.flatMap(ofSession(params.clientId, query), (one) => show(node, one, query)),
@@ -63,7 +65,7 @@ export const handlers: Handlers<typeof QueuesApi, Needs> = (node) => {
       Effect.flatMap(ofSession(params.clientId, query), (one) => remove(node, one, query, deletions)),
     ofGroup: ({ params, query }) => Effect.flatMap(ofGroup(params.group, query), (one) => show(node, one, query)),
     deleteOfGroup: ({ params, query }) =>
-      Effect.flatMap(ofGroup(params.group, query), (one) => remove(node, one, query, deletions))
+      Effect.flatMap(ofGroup(params.group, query, true), (one) => remove(node, one, query, deletions))
   }
 }
 
@@ -91,20 +93,32 @@ const sessionQueue = (node: Parts<"sessions">, scope: Scope, clientId: string): 
   })
 })
 
-const groupQueue = (node: Parts<"services">, scope: Scope, group: string): Effect.Effect<NamedQueue, NotFound> => {
-  const key = groupKeyOf(scope.filter(group))
-  if (key === undefined) {
-    return new NotFound({ message: `${JSON.stringify(group)} is not a shared group such as $share/workers/jobs` })
+const groupQueue = Effect.fnUntraced(
+  function* (
+    node: Parts<"clusteredNode" | "services">,
+    scope: Scope,
+    group: string,
+    isDeletion: boolean
+  ): Effect.fn.Return<NamedQueue, NotFound | Refused> {
+    const key = groupKeyOf(scope.filter(group))
+    if (key === undefined) {
+      return yield* new NotFound({
+        message: `${JSON.stringify(group)} is not a shared group such as $share/workers/jobs`
+      })
+    }
+    const found = node.services.groups.get(key)
+    const isSeen = found !== undefined && seesQueue(scope, found)
+    if (isSeen && isDeletion) yield* requireAllMembers(node, scope, found)
+    const inTurn: Queue["inTurn"] = (run) =>
+      runInSlices(node, function* () {
+        yield stepsPerSlice
+        const queue = isSeen ? node.services.groups.get(key) : undefined
+        // Messages that members have given back are older than those of the main sub-queue.
+        return run(queue instanceof GroupQueue ? queue.subQueues.all.map(({ outgoing }) => outgoing).reverse() : [])
+      })
+    return { fields: { topic_filter: key }, isWhole: false, scope, inTurn }
   }
-  const inTurn: Queue["inTurn"] = (run) =>
-    runInSlices(node, function* () {
-      yield stepsPerSlice
-      const queue = node.services.groups.get(key)
-      // Messages that members have given back are older than those of the main sub-queue.
-      return run(queue instanceof GroupQueue ? queue.subQueues.all.map(({ outgoing }) => outgoing).reverse() : [])
-    })
-  return Effect.succeed({ fields: { topic_filter: key }, isWhole: false, scope, inTurn })
-}
+)
 
 const matching = (scope: Scope, filter: string | undefined): Effect.Effect<(one: WaitingMessage) => boolean, Invalid> =>
   filter === undefined || validateTopicFilter(filter)
@@ -123,13 +137,14 @@ const sizeOf = (queue: Queue) =>
 const show = Effect.fnUntraced(function* (node: Parts<"services">, queue: NamedQueue, query: QueueQuery) {
   const { after, filter, limit = defaultLimit } = query
   const isMatch = yield* matching(queue.scope, filter)
+  const isHidden = reservedTopics(node, queue.scope, "subscribe")
   const total = yield* sizeOf(queue)
   const from = yield* cursorOf(node, queue, after)
   const messages: Array<QueuedMessage> = []
   let bytes = 0
   const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
     for (const [index, one] of found.entries()) {
-      if (!isMatch(one)) continue
+      if (!isMatch(one) || isHidden(one.message.topic)) continue
       if (messages.length >= limit || bytes >= pageBytes) return index
       messages.push(rowOf(node, queue.scope, subQueue, one))
       bytes += one.message.end - one.message.start
@@ -149,6 +164,7 @@ const remove = Effect.fnUntraced(
       return yield* new Invalid({ message: "expected exactly one of id, filter and all=true" })
     }
     const isMatch = yield* matching(queue.scope, filter)
+    const isReserved = reservedTopics(node, queue.scope, "publish")
     // Only the holder of a session may judge the cursor.
     yield* sizeOf(queue)
     const from = id === undefined || after !== undefined ? yield* cursorOf(node, queue, after) : cursorBefore(id)
@@ -157,6 +173,7 @@ const remove = Effect.fnUntraced(
     let hasLooked = false
     const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
       const selected = found.filter(id === undefined ? isMatch : (one) => idOf(subQueue, one) === id)
+        .filter(({ message }) => !isReserved(message.topic))
       const deleted = selected.filter((one) => isDeletable(subQueue, one))
       counts.messages += deleted.length
       counts.in_flight += selected.length - deleted.length

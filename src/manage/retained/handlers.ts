@@ -2,6 +2,7 @@
 // the other nodes learn of the deletion in the usual way.
 // A request never deletes a message that arrived after the request.
 import { Effect } from "effect"
+import type { Action } from "../../access/rules/Rule.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { publishAcknowledged, PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../../broker/publish/Source.ts"
@@ -11,6 +12,7 @@ import { Message } from "../../mqtt/Message.ts"
 import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
+import { requireUnreserved, reservedTopics } from "../reservedTopics.ts"
 import { ownScope, type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import { changedNothing, changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
@@ -30,8 +32,11 @@ export const handlers: Handlers<typeof RetainedApi, Parts<"auditLog" | "builtIn"
   }),
   show: ({ params: { topic } }) =>
     Effect.flatMap(ownScope, (scope) => orNotFound(showRetained(node, scope.topic(topic), scope), noMessage(topic))),
-  remove: ({ params: { topic } }) =>
-    Effect.flatMap(ownScope, (scope) => changedOrNotFound(removeRetained(node, scope.topic(topic)), noMessage(topic))),
+  remove: Effect.fnUntraced(function* ({ params: { topic } }) {
+    const scope = yield* ownScope
+    yield* requireUnreserved(node, scope, "publish", topic)
+    yield* changedOrNotFound(removeRetained(node, scope.topic(topic)), noMessage(topic))
+  }),
   removeAll: ({ query: { confirm, ...filter } }) =>
     Effect.flatMap(scopeOf(node, filter), (scope) => removeAllRetained(node, { ...filter, scope }, confirm))
 })
@@ -53,7 +58,7 @@ const listing = (
     : query.sort === "received_at"
     ? ({ receivedAt }) => node.services.scheduler.clock.toSystemTime(receivedAt)
     : undefined,
-  matches: matching(node, query),
+  matches: matching(node, query, "subscribe"),
   rowOf: (message) => rowOf(node, query.scope, message)
 })
 
@@ -69,6 +74,7 @@ export const showRetained = (
   topic: string,
   scope = wholeBroker
 ): RetainedMessage | undefined => {
+  if (reservedTopics(node, scope, "subscribe")(topic)) return undefined
   const message = node.services.retainer.get(topic)
   return message && { ...rowOf(node, scope, message), ...shownPayload(message.payload) }
 }
@@ -87,7 +93,7 @@ export const removeAllRetained = Effect.fnUntraced(
     const { retainer } = node.services
     const filter = (query.scope ?? wholeBroker).topic(yield* checkFilter(query.filter))
     if (isSystemTopic(filter)) return yield* new Invalid({ message: "filter: the broker itself keeps $SYS topics" })
-    const matches = matching(node, query)
+    const matches = matching(node, query, "publish")
     // Both cursors see the same messages, and none that come later.
     const counted = retainer.cursor(filter)
     const deleting = retainer.cursor(filter)
@@ -136,17 +142,19 @@ const rowOf = (
   }
 }
 
-const matching = ({ services: { scheduler } }: Parts<"services">, filter: Selection) => {
+const matching = (node: Parts<"services">, filter: Selection, action: Action) => {
   const { max_age_seconds = Infinity, max_bytes = Infinity, min_age_seconds = 0, min_bytes = 0, qos } = filter
-  const now = scheduler.refresh()
+  const now = node.services.scheduler.refresh()
   const { scope = wholeBroker } = filter
   const publisher = filter.publisher === undefined ? undefined : sessionIdOf(filter.publisher)
+  const isReserved = reservedTopics(node, scope, action)
   return (message: Message): boolean => {
     const seconds = (now - message.receivedAt) / 1000
     return message.payloadLength >= min_bytes && message.payloadLength <= max_bytes &&
       (min_age_seconds === 0 || seconds >= min_age_seconds) && seconds <= max_age_seconds &&
       (qos === undefined || message.qos === qos) &&
-      (publisher === undefined || message.publisher === publisher) && scope.hasTopic(message.topic)
+      (publisher === undefined || message.publisher === publisher) && scope.hasTopic(message.topic) &&
+      !isReserved(message.topic)
   }
 }
 

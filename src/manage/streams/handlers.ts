@@ -7,6 +7,8 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { CurrentPrincipal } from "../Principal.ts"
+import { reservedTopics } from "../reservedTopics.ts"
+import { ownScope } from "../Scope.ts"
 import { bytesResponse } from "../server/bytesResponse.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { nodeName, type Parts, runInSlices } from "../server/NodeParts.ts"
@@ -36,6 +38,9 @@ export const handlers: Handlers<typeof StreamsApi, Needs> = (node) => ({
   }, Effect.scoped),
   clear: Effect.fnUntraced(function* ({ params: { name } }) {
     const stream = yield* findStream(node, name)
+    if (stream.settings?.filters.some(reservedTopics(node, yield* ownScope, "publish"))) {
+      return yield* refuse("the stream keeps topics that the operator has reserved, so only the operator may clear it")
+    }
     const deleted = yield* Effect.mapError(
       node.services.streams.clear(stream.name),
       ({ message }) => refuse(`the store has not deleted all messages: ${message}`)

@@ -13,6 +13,8 @@ import { parseOwner } from "../../metrics/ledger/Owner.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
+import { reservedTopics } from "../reservedTopics.ts"
+import { ownScope } from "../Scope.ts"
 import { orNotFound } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import type { MessagesQuery } from "./api.ts"
@@ -32,7 +34,10 @@ export const ownMountpoint = CurrentPrincipal.useSync(({ tenant }) =>
 /** Takes a stream and a filter as the principal names them. The operator's filter chooses the part of a tenant. */
 export const locate = Effect.fnUntraced(function* (node: Parts<"services">, name: string, filter = allTopics) {
   const [stream, mountpoint] = [yield* findStream(node, name), yield* ownMountpoint]
-  if (mountpoint !== "") return { subject: { stream: stream.name, filter: mountpoint + (filter || "#") }, mountpoint }
+  if (mountpoint !== "") {
+    const hides = reservedTopics(node, yield* ownScope, "subscribe")
+    return { subject: { stream: stream.name, filter: mountpoint + (filter || "#") }, mountpoint, hides }
+  }
   if (stream.settings?.isPerTenant !== true) return { subject: { stream: name, filter } }
   const tenant = node.services.tenants.keyOf(tenantOfTopic(filter) ?? "")
   if (tenant !== undefined) return { subject: { stream: tenantStreamName(name, tenant), filter } }

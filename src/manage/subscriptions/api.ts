@@ -81,7 +81,7 @@ export const SubscriptionsApi = group("subscriptions", {
     declared({
       summary: "List the shared groups for which messages wait",
       description: `In a cluster a group has one row for each node on which messages wait. ${paging}`,
-      forTenants: "Only the tenant's topics.",
+      forTenants: "Only groups with a member of the tenant.",
       combining: mergedPages
     })
   ),

@@ -7,6 +7,8 @@ import type { Session } from "../../broker/session/Session.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { subscriptionRow } from "../clients/handlers.ts"
 import { NotFound, refuse, type Refused } from "../errors.ts"
+import { seesQueue } from "../queues/groupOwnership.ts"
+import { requireUnreserved } from "../reservedTopics.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
@@ -41,7 +43,7 @@ export const handlers: Handlers<typeof SubscriptionsApi, Needs> = (node) => ({
       // Other nodes have the same groups, and their lists are merged with this one.
       nameOf: ({ key }) => `${scope.shownFilter(key)}\0${nodeName(node)}`,
       searchedOf: ({ key }) => scope.shownFilter(key),
-      matches: ({ key, subQueues }) => subQueues.size > 0 && scope.hasFilter(key),
+      matches: (queue) => queue.subQueues.size > 0 && scope.hasFilter(queue.key) && seesQueue(scope, queue),
       rowOf: ({ key, counts, subQueues }) => ({
         topic_filter: scope.shownFilter(key),
         messages: subQueues.size,
@@ -55,6 +57,7 @@ export const handlers: Handlers<typeof SubscriptionsApi, Needs> = (node) => ({
     const { identifier = 0, qos = 0 } = wanted
     const scope = yield* scopeOf(node, wanted)
     const [client_id, topic_filter] = [scope.idOf(wanted.client_id), scope.filter(wanted.topic_filter)]
+    yield* requireUnreserved(node, scope, "subscribe", wanted.topic_filter)
     const session = yield* findSession(node, client_id)
     const event = yield* askSession<ConnectionEvent>((respond) =>
       session.command({

@@ -10,6 +10,8 @@ import { clockStepMillis } from "../../broker/stream/log/StreamLog.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.ts"
+import { NotFound } from "../errors.ts"
+import { reservedTopics } from "../reservedTopics.ts"
 import { ownScope, type Scope } from "../Scope.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
@@ -67,6 +69,8 @@ export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "
     retained !== undefined && (retained.expiresAt === 0 || retained.expiresAt > scheduler.now)
       ? retained.message
       : undefined
+
+  const hides = (scope: Scope, topic: string) => reservedTopics(node, scope, "subscribe")(scope.topic(topic))
 
   /** The retained message may have come while nothing was counted. */
   const lastAt = (entry: TopicEntry, maxBytes?: number): Sample | undefined => {
@@ -185,7 +189,7 @@ export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "
     return { prefix: parent === undefined ? "" : `${parent}/`, entries }
   }
 
-  function* rowsOf(entries: ReadonlyArray<TopicEntry>, withPayloads: boolean): Work<ReadonlyArray<Branch>> {
+  function* rowsOf(entries: ReadonlyArray<TopicEntry>, showsPayload: Matcher): Work<ReadonlyArray<Branch>> {
     const rows: Array<Branch> = []
     for (const entry of entries) {
       const seen = lastAt(entry, shortValueBytes)
@@ -201,7 +205,7 @@ export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "
         messages_per_second: watch.rateOf(entry.counted),
         last_at: at === 0 ? null : timeOf(at),
         retained: retainedAt(entry) !== undefined,
-        preview: withPayloads && last !== undefined ? previewOf(last) : null
+        preview: last !== undefined && showsPayload(entry) ? previewOf(last) : null
       })
       yield costOfRow + (compares ? 2 * count : 0)
     }
@@ -232,7 +236,9 @@ export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "
           nameOf: ({ topic = "" }) => topic,
           rowOf: (child) => child
         }))
-      const branches = yield* runInSlices(node, () => rowsOf(rows, withPayloads))
+      const isHidden = reservedTopics(node, scope, "subscribe")
+      const showsPayload: Matcher = ({ topic = "" }) => withPayloads && !isHidden(scope.topic(topic))
+      const branches = yield* runInSlices(node, () => rowsOf(rows, showsPayload))
       return HttpServerResponse.jsonUnsafe({
         total,
         branches,
@@ -242,6 +248,7 @@ export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "
     }),
     values: Effect.fnUntraced(function* ({ query: { topic } }) {
       const scope = yield* ownScope
+      if (hides(scope, topic)) return { messages: 0, values: [] }
       yield* streams.topics.refresh
       const entry = find(scope, topic)
       const traffic = watch.look()
@@ -285,11 +292,12 @@ export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "
     }),
     birth: Effect.fnUntraced(function* ({ query: { topic } }) {
       const scope = yield* ownScope
-      const birth = hooks.births?.of(scope.topic(topic))
+      const birth = hides(scope, topic) ? undefined : hooks.births?.of(scope.topic(topic))
       return HttpServerResponse.jsonUnsafe({ at: birth?.at ?? null, metrics: birth?.names.all ?? [] })
     }),
     payload: Effect.fnUntraced(function* ({ query: { id, topic } }) {
       const scope = yield* ownScope
+      if (hides(scope, topic)) return yield* new NotFound({ message: "the operator has reserved this topic" })
       const kept = find(scope, topic).kept?.last
       const isKept = kept !== undefined && idOf({ at: kept.at, number: kept.offset }) === id
       const whole = isKept ? (yield* readKept(scope.topic(topic), kept))?.payload : payloadOf(scope, topic, id)

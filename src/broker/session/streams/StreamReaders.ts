@@ -2,6 +2,7 @@
 // client takes them, so the limits of the queue never drop them. Plain state of one Outgoing.
 // Invariant: a durable session records its position in the batch of the deliveries that have moved it.
 import { Effect } from "effect"
+import { isOfTenant } from "../../../config/sessionIds.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import type { Waiter } from "../../../store/Journal.ts"
 import { isHiddenFrom } from "../../router/hiddenTopics.ts"
@@ -82,10 +83,14 @@ export class StreamReaders {
 
   private delivers(kept: StreamMessage, route: Route, access: ReadAuthorizer | null | undefined): boolean {
     const { connection: { maximumPacketSize, version }, services: { scheduler } } = this
-    const message = kept.toMessage(version === 5)
+    const message = this.messageOf(kept)
     const { end, start } = message.frame(version)
     return !this.isOwn(message, route) && !message.isExpired(scheduler.refresh()) && end - start <= maximumPacketSize &&
       access?.allows(message, Math.min(message.qos, route.qos)) !== false
+  }
+
+  private messageOf(kept: StreamMessage): Message {
+    return kept.toMessage(this.connection.version === 5, isOfTenant(this.session.clientId))
   }
 
   /** [MQTT5-3.8.3-3] */
@@ -130,9 +135,7 @@ export class StreamReaders {
     const loss = cursor.takeLoss()
     if (loss !== undefined) return this.lossNotice(reader, loss)
     const message = cursor.take(accepts)
-    if (message !== undefined) {
-      return message.toMessage(this.connection.version === 5)
-    }
+    if (message !== undefined) return this.messageOf(message)
     if (reader.hasEnded) return undefined
     if (!cursor.isRemovedHere) reader.toldKeepers = undefined
     const keepers = cursor.checkRemoval()

@@ -29,6 +29,8 @@ export interface CursorOptions {
   readonly delivers?: (message: StreamMessage) => boolean
   /** `next` takes this off the topics. */
   readonly mountpoint?: string
+  /** `next` skips the messages of these topics. */
+  readonly hides?: ((topic: string) => boolean) | undefined
   /** Called when `take` may have a result. Without it, the cursor does not wait for new messages. */
   readonly wake?: (() => void) | undefined
 }
@@ -210,6 +212,7 @@ export class StreamCursor implements LogReader {
           const message = this.take()
           if (message === undefined && !this.isAtEnd) return
           if (message === undefined) break
+          if (this.options.hides?.(message.topic) === true) continue
           message.unmount(this.options.mountpoint ?? "")
           messages.push(message)
           bytes += message.bytes

@@ -136,11 +136,12 @@ export class StreamMessage {
    * Makes the message for a session. With `hasMetadata` it gets
    * the user properties of EMQX after its own: `ts` is the time in microseconds, and `key` is the publisher.
    * If it has such a name itself, they also come before its own. A client may take the first or the last of a name.
+   * A tenant does not learn who else publishes to its topics.
    */
-  toMessage(hasMetadata: boolean): Message {
+  toMessage(hasMetadata: boolean, isForTenant = false): Message {
     const { buffer, end, payloadStart, propertiesStart, publisher, topicEnd, topicStart } = this
     const time = hasMetadata ? `${this.time}000` : ""
-    const key = hasMetadata ? shownId(publisher) : ""
+    const key = hasMetadata && (!isForTenant || isOfTenant(publisher)) ? shownId(publisher) : ""
     const copies = !hasMetadata ? 0 : hasMetadataName(buffer, propertiesStart, payloadStart) ? 2 : 1
     const propertiesBytes = payloadStart - propertiesStart +
       copies * (metadataBytes + time.length + Buffer.byteLength(key))
