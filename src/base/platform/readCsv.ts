@@ -21,12 +21,17 @@ export interface CsvError {
  * `text` comes from decodeText.ts, so its lines end in "\n". Without `likelySeparator` the first row must name the columns,
  * because it shows the separator. Rows without content are left out.
  */
-export const readCsv = (text: string, likelySeparator?: string): ReadonlyArray<CsvRow> | CsvError => {
+export const readCsv = (
+  text: string,
+  likelySeparator?: string,
+  maxFields = Infinity
+): ReadonlyArray<CsvRow> | CsvError => {
   const named = /^(?:sep=(.)|"sep=(.)")[,;\t]*\n/i.exec(text)
   const separator = named?.[1] ?? named?.[2] ?? likelySeparator ?? /[,;\t|]/.exec(text)?.[0] ?? ","
   const rows: Array<CsvRow> = []
   let at = named?.[0].length ?? 0
   let line = named === null ? 1 : 2
+  let fields = 0
   const endsField = (): boolean => at >= text.length || text[at] === separator || text[at] === "\n"
   const plain = (): string => {
     const from = at
@@ -46,6 +51,7 @@ export const readCsv = (text: string, likelySeparator?: string): ReadonlyArray<C
   for (; at < text.length; line++) {
     const row = { line, fields: new Array<CsvField>() }
     do {
+      if (++fields > maxFields) return { line, message: "the file has too many fields. Delete columns, or split it." }
       const isQuoted = text[at] === '"'
       const field = isQuoted ? quoted() : plain()
       if (field === undefined) return { line: row.line, message: "a quote is not closed." }

@@ -16,5 +16,9 @@ export const quotaUnits: Readonly<Record<TenantQuota, "count" | "bytes">> = {
 
 export const isTenantQuota = (name: string): name is TenantQuota => Object.hasOwn(quotaUnits, name)
 
+/** The use of quotas also lists two limits of `[tenants]`: users and record_bytes. */
+export const countsBytes = (name: string): boolean =>
+  isTenantQuota(name) ? quotaUnits[name] === "bytes" : name === "record_bytes"
+
 export const unknownQuota = (name: string): string =>
   `there is no quota ${JSON.stringify(name.slice(0, 100))}. The quotas are ${Object.keys(quotaUnits).join(", ")}`

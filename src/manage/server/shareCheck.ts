@@ -22,7 +22,7 @@ const fullShares = 4
 /** This is enough for a user, its label and many tombstones. */
 const bytesPerUser = 4_096
 
-const byteLimits = ({ builtIn, services: { budget } }: Needs) => {
+export const byteLimits = ({ builtIn, services: { budget } }: Needs) => {
   const { node, tenants: { maxRecordBytes, maxUsers } } = builtIn.settings()
   // Each worker has all records in its memory.
   const room = Math.min(budget.limitBytes / 4, memoryLimit() / Math.max(1, node.workers) / 8)
@@ -49,7 +49,7 @@ const bytesError = (node: Needs, tenant: TenantKey, writes: ReadonlyArray<Writes
 }
 
 /** Says why the entries of this tenant, or of the operator, do not fit. The operator may give a tenant more bytes. */
-const shareError = (
+export const shareError = (
   node: Needs,
   tenant: TenantKey | undefined,
   isByTenant: boolean,

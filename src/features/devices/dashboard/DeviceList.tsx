@@ -74,15 +74,8 @@ export const DeviceList = ({ current, filter, find, noMatch, setFilter, tenant }
           query={{ state: filter.state, tag: filter.tag, search: find || undefined, tenant }}
           file="devices.csv"
         />
-        {/* The import knows no tenants. */}
-        {tenant === undefined && isOpen("devices/import", "POST")
-          ? (
-            <>
-              <ImportDevices />
-              <AddDevice />
-            </>
-          )
-          : <AddUser tenant={tenant} />}
+        <ImportDevices tenant={tenant} />
+        {tenant === undefined && isOpen("tenants") ? <AddDevice /> : <AddUser tenant={tenant} />}
       </div>
       <Table
         response={response}

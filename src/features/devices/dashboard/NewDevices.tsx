@@ -1,9 +1,10 @@
 // The buttons that import devices from a file, and add a single one.
 // Invariant: the browser gets the generated passwords before the first user exists.
 import { useState } from "preact/hooks"
+import { parseName } from "../../../config/tenantNames.ts"
 import { InactiveNote, offerActivation, withAccessRules } from "../../../dashboard/access/Activation.tsx"
 import { toBase64 } from "../../../dashboard/format/payload.ts"
-import { mayChange, messageOf, RequestRefused, send } from "../../../dashboard/state/api.ts"
+import { isOpen, mayChange, messageOf, RequestRefused, send } from "../../../dashboard/state/api.ts"
 import { change } from "../../../dashboard/state/live.ts"
 import { Shared, useShared } from "../../../dashboard/state/Shared.ts"
 import { texts } from "../../../dashboard/texts.ts"
@@ -13,11 +14,11 @@ import { Check, Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
 import { Alert } from "../../../dashboard/widgets/notices.tsx"
 import { save } from "../../../dashboard/widgets/Payload.tsx"
 import { Pager, Table, usePages } from "../../../dashboard/widgets/Table.tsx"
-import { NoTenantWarning } from "../../../dashboard/widgets/Tenant.tsx"
+import { ClientTenantField, NoTenantWarning } from "../../../dashboard/widgets/Tenant.tsx"
 import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
 import { type ClientCertificateIssued, issueClient } from "../../certificates/dashboard/index.ts"
 import type { ImportPlan, PlannedRow, PlanRequest } from "../onboarding/api.ts"
-import { batchesOf, countOf, csvOf, devicesCsv } from "../onboarding/importFiles.ts"
+import { batchesOf, countOf, csvOf, devicesCsv, ignoredTenantError } from "../onboarding/importFiles.ts"
 import { ConnectPanel } from "./ConnectPanel.tsx"
 import { onboardingTexts as t } from "./onboardingTexts.ts"
 
@@ -35,8 +36,15 @@ const withPlan = async (
   next: (plan: ImportPlan) => Promise<void> | void
 ): Promise<void> => {
   const packed = await new Response(file.stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer()
-  const makePlan = () =>
-    send<ImportPlan>("POST", "devices/import/plan", { ...options, file: toBase64(new Uint8Array(packed)) })
+  const makePlan = async () => {
+    const made = await send<ImportPlan>("POST", "devices/import/plan", {
+      ...options,
+      file: toBase64(new Uint8Array(packed))
+    })
+    const error = ignoredTenantError(made, options.tenant)
+    if (error !== undefined) throw new Error(error)
+    return made
+  }
   const plan = await makePlan()
   const needsRules = plan.obstacles.length > 0 && countOf(plan, "error") === 0 &&
     plan.rows.some(({ device }) => device.topics)
@@ -85,9 +93,10 @@ const Progress = () => {
 const askToStay = (event: Event) => event.preventDefault()
 
 const runImport = (plan: ImportPlan, { certificates, existing }: Options): Promise<void> => {
+  const { tenant } = plan
   const left = [...batchesOf(plan)]
   const all = left.flat()
-  const toIssue = certificates ? all.map(({ name }) => name) : []
+  const toIssue = certificates ? all.map(({ name }) => parseName(name, tenant).short) : []
   const files = new Map<string, string>()
   const download = (name: string, text: string) => (files.set(name, text), save(name, text))
   if (plan.rows.some((row) => row.is_password_new)) download(passwordsFile, devicesCsv(all, plan.separator))
@@ -99,13 +108,13 @@ const runImport = (plan: ImportPlan, { certificates, existing }: Options): Promi
   const sendRest = async (): Promise<void> => {
     advance()
     for (let devices; (devices = left[0]) !== undefined; left.shift()) {
-      await change("POST", "devices/import", { devices, update: existing === "update" || isInDoubt })
+      await change("POST", "devices/import", { devices, update: existing === "update" || isInDoubt, tenant })
       isInDoubt = false
       done += devices.length
       advance()
     }
     for (const name of toIssue.slice(issued.length)) {
-      issued.push(await issueClient({ name }))
+      issued.push(await issueClient({ name, tenant }))
       advance()
     }
   }
@@ -127,7 +136,7 @@ const runImport = (plan: ImportPlan, { certificates, existing }: Options): Promi
       words: isDone ? t.done(done) : t.stopped(done, all.length),
       manual,
       isQuiet: true,
-      run: isDone ? () => offerActivation("users") : attempt,
+      run: isDone ? () => offerActivation("users", tenant) : attempt,
       children: (
         <div class="wide onboarding">
           <Alert of={error} />
@@ -138,8 +147,8 @@ const runImport = (plan: ImportPlan, { certificates, existing }: Options): Promi
             <button key={name} type="button" onClick={() => save(name, text)}>{t.download(name)}</button>
           ))}
           {issued[0] && <Command text={issued[0].listener_command} />}
-          {all.length === 1 && done === 1 && all[0] && <ConnectPanel device={all[0]} />}
-          <InactiveNote subject="users" isInDialog />
+          {!tenant && all.length === 1 && done === 1 && all[0] && <ConnectPanel device={all[0]} />}
+          {!tenant && <InactiveNote subject="users" isInDialog />}
           <Progress />
         </div>
       )
@@ -156,7 +165,7 @@ const showPlan = (plan: ImportPlan, options: Options): void => {
   question.set({
     words: isRight ? { ...confirm, effect } : t.wrong(errors),
     manual,
-    run: isRight ? () => runImport(plan, options) : askForFile,
+    run: isRight ? () => runImport(plan, options) : () => askForFile(options.tenant),
     children: (
       <>
         <Rows {...plan} />
@@ -166,14 +175,14 @@ const showPlan = (plan: ImportPlan, options: Options): void => {
   })
 }
 
-const askForFile = (): void => {
+const askForFile = (tenant: string | undefined): void => {
   let file: File | undefined
   question.set({
-    words: t.import,
+    words: isOpen("tenants") ? t.import : { ...t.import, effect: t.columnsOfTenant },
     manual,
     run: (field) => {
       const existing = (["skip", "update"] as const).find((one) => one === field("existing"))
-      const options = { existing, certificates: field("certificates") !== "" }
+      const options = { existing, certificates: field("certificates") !== "", tenant: field("tenant") || undefined }
       return file && withPlan(file, options, (plan) => showPlan(plan, options))
     },
     children: (
@@ -183,14 +192,15 @@ const askForFile = (): void => {
           <input type="file" required onChange={(event) => void (file = event.currentTarget.files?.[0])} />
         </label>
         <Field label={t.existing} name="existing" options={t.choices} wide />
-        <Check label={t.certificates} name="certificates" />
-        <NoTenantWarning />
+        {isOpen("certificates/clients", "POST") && <Check label={t.certificates} name="certificates" />}
+        <ClientTenantField tenant={tenant} />
       </>
     )
   })
 }
 
-export const ImportDevices = () => mayChange() ? <button onClick={askForFile}>{t.open}</button> : null
+export const ImportDevices = ({ tenant }: Pick<Options, "tenant">) =>
+  mayChange() ? <button onClick={() => askForFile(tenant)}>{t.open}</button> : null
 
 const addDevice = (field: Fields): Promise<void> => {
   const names = ["name", "password", "client_id", "tags", "topics"]

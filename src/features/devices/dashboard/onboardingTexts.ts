@@ -7,6 +7,7 @@ export const onboardingTexts = {
     title: "Import devices",
     effect: "The columns are name, password, client_id, tags, topics, display_name and note. Only name is needed."
   },
+  columnsOfTenant: "The columns are name, password, client_id, tags, display_name and note. Only name is needed.",
   open: "Import CSV",
   file: "CSV file",
   existing: "Users that exist",

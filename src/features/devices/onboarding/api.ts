@@ -4,10 +4,12 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
-import { Refused } from "../../../manage/errors.ts"
+import { NotFound, Refused } from "../../../manage/errors.ts"
+import { tenantOfRow, tenantQuery } from "../../../manage/pages.ts"
 
 /** A missing field keeps its value if the user exists. */
 export const NewDevice = Schema.Struct({
+  /** A plan has the login name, such as "acme/dev1". A request may leave the tenant out. */
   name: Schema.String,
   password: Schema.optional(Schema.String),
   /** True if a plan has generated the password. It then gets a fast hash. */
@@ -33,6 +35,7 @@ const PlannedRow = Schema.Struct({
 })
 
 export const ImportPlan = Schema.Struct({
+  ...tenantOfRow,
   rows: Schema.Array(PlannedRow),
   warnings: Schema.Array(Schema.String),
   /** Why the import would be refused, although its rows may be right. */
@@ -42,6 +45,7 @@ export const ImportPlan = Schema.Struct({
 })
 
 const PlanRequest = Schema.Struct({
+  ...tenantQuery,
   /** The bytes of the file in base64. They may be compressed with gzip. */
   file: Schema.String,
   /** The policy for a row whose user exists. By default it is an error. */
@@ -50,13 +54,19 @@ const PlanRequest = Schema.Struct({
   certificates: Schema.optional(Schema.Boolean)
 })
 
-const ImportRequest = Schema.Struct({ devices: Schema.Array(NewDevice), update: Schema.optional(Schema.Boolean) })
+const ImportRequest = Schema.Struct({
+  ...tenantQuery,
+  devices: Schema.Array(NewDevice),
+  update: Schema.optional(Schema.Boolean)
+})
 
 export type NewDevice = typeof NewDevice.Type
 export type PlannedRow = typeof PlannedRow.Type
 export type ImportPlan = typeof ImportPlan.Type
 export type PlanRequest = typeof PlanRequest.Type
 export type ImportRequest = typeof ImportRequest.Type
+
+const forTenants = "A tenant imports only its own users and labels, within its limits, and without topics."
 
 export const OnboardingApi = group("onboarding", {
   prefix: "/api/v1/devices/import",
@@ -65,21 +75,24 @@ export const OnboardingApi = group("onboarding", {
 }, [
   HttpApiEndpoint.post("plan", "/plan", {
     payload: PlanRequest.annotate({ examples: [{ file: "bmFtZQptZXRlci0xNwo=" }] }),
-    success: ImportPlan
+    success: ImportPlan,
+    error: [NotFound, Refused]
   }).pipe(declared({
     summary: "Check a CSV file of devices",
     description:
       "Changes nothing. Returns the result of each row, with a generated password where one is missing. Save the passwords, and then import the devices of each batch.",
+    forTenants,
     combining: alone
   })),
   HttpApiEndpoint.post("import", "/", {
     payload: ImportRequest.annotate({ examples: [{ devices: [{ name: "meter-17", password: "secret" }] }] }),
     success: Schema.Struct({ added: Schema.Int, updated: Schema.Int }),
-    error: Refused
+    error: [NotFound, Refused]
   }).pipe(declared({
     summary: "Import devices",
     description:
       "Imports all of its 1 to 500 devices, or none. A new user needs a password. A user that exists is an error, unless update is true.",
+    forTenants,
     combining: alone
   }))
 ])

@@ -5,14 +5,15 @@ import * as fs from "node:fs"
 import { counted } from "../../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../../base/terminal/fileErrorReason.ts"
-import { choiceFlag, namedArgument, switchFlag, textFlag } from "../../../base/terminal/flags.ts"
+import { choiceFlag, namedArgument, switchFlag, tenantFlag, textFlag } from "../../../base/terminal/flags.ts"
 import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { aligned, plain } from "../../../base/terminal/render.ts"
+import { parseName } from "../../../config/tenantNames.ts"
 import { enableFlag, offerActivation } from "../../../manage/activation/ctl.ts"
 import { ask, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { hasClientFiles, onFile, saveClientFiles } from "../../certificates/cli/index.ts"
 import type { ImportPlan } from "./api.ts"
-import { batchesOf, countOf, devicesCsv } from "./importFiles.ts"
+import { batchesOf, countOf, devicesCsv, ignoredTenantError } from "./importFiles.ts"
 
 /** A request has at most 1 MiB, so the file goes compressed. */
 const readPacked = Effect.fnUntraced(function* (file: string) {
@@ -80,11 +81,13 @@ const progressOf = (noun: string, total: number) => {
 }
 
 /** A name whose key is in the folder has its certificate already. Returns the number of new ones. */
-const issueCertificates = Effect.fnUntraced(function* (folder: string, all: ReadonlyArray<string>) {
-  const names = all.filter((name) => !hasClientFiles(name, folder))
+const issueCertificates = Effect.fnUntraced(function* (folder: string, { rows, tenant }: ImportPlan) {
+  const names = rows.map(({ device }) => parseName(device.name, tenant).short).filter((name) =>
+    !hasClientFiles(name, folder)
+  )
   const progress = progressOf("certificates", names.length)
   for (const [index, name] of names.entries()) {
-    const { listener_command } = yield* saveClientFiles({ name }, folder)
+    const { listener_command } = yield* saveClientFiles({ name, tenant }, folder)
     if (index === 0) printNotice(`To make a listener ask for these certificates, run: ${plain(listener_command)}`)
     progress(index + 1)
   }
@@ -99,11 +102,15 @@ export const importCommand = Command.make(
     dryRun: switchFlag("dry-run", "Show the result of each row, and change nothing"),
     existing: choiceFlag("existing", ["skip", "update"], "Skip or update users that exist. By default they are errors"),
     certificates: textFlag("certificates", "FOLDER", "Issue a client certificate for each device, into this folder"),
+    tenant: tenantFlag("Import the devices for this tenant"),
     enable: enableFlag
   },
-  Effect.fnUntraced(function* ({ certificates, dryRun, enable, existing, file, output }) {
-    const payload = { file: yield* readPacked(file), existing, certificates: certificates !== undefined }
-    const makePlan = ask((api) => api.onboarding.plan({ payload }))
+  Effect.fnUntraced(function* ({ certificates, dryRun, enable, existing, file, output, tenant }) {
+    const payload = { file: yield* readPacked(file), existing, certificates: certificates !== undefined, tenant }
+    const makePlan = ask((api) => api.onboarding.plan({ payload })).pipe(Effect.tap((made) => {
+      const error = ignoredTenantError(made, tenant)
+      return error === undefined ? Effect.void : exitWith(ExitCode.Refused, [`emqttd: ${error}`])
+    }))
     let plan = yield* makePlan
     if (dryRun) yield* printRows(plan)
     for (const warning of plan.warnings) yield* Console.error(`emqttd: ${plain(warning)}`)
@@ -143,15 +150,14 @@ export const importCommand = Command.make(
     }
     let done = 0
     const progress = progressOf("devices", devices.length)
-    const again = `emqttd ctl devices import ${plain(output ?? file)} --existing ${existing ?? "skip"}`
+    const again = `emqttd ctl devices import ${plain(output ?? file)} --existing ${existing ?? "skip"}` +
+      (tenant === undefined ? "" : ` --tenant "${plain(tenant)}"`)
     const issued = yield* Effect.gen(function* () {
       for (const devices of batches) {
-        yield* ask((api) => api.onboarding.import({ payload: { devices, update: existing === "update" } }))
+        yield* ask((api) => api.onboarding.import({ payload: { devices, update: existing === "update", tenant } }))
         progress(done += devices.length)
       }
-      return certificates === undefined
-        ? 0
-        : yield* issueCertificates(certificates, plan.rows.map(({ device }) => device.name))
+      return certificates === undefined ? 0 : yield* issueCertificates(certificates, plan)
     }).pipe(Effect.onError(() =>
       Console.error(
         `emqttd: the import stopped after ${done} of ${devices.length} devices. To continue, run: ${again}` +
@@ -166,7 +172,7 @@ export const importCommand = Command.make(
         : [`The passwords are in ${plain(output)}. The broker keeps only their hashes.`],
       ...certificates === undefined ? [] : [`${issued} certificates and their keys are in ${plain(certificates)}.`]
     ])
-    yield* offerActivation("users", enable)
+    yield* offerActivation("users", enable, plan.tenant)
   })
 ).pipe(
   Command.withDescription(

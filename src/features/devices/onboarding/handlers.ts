@@ -2,6 +2,7 @@
 // Invariant: a batch is checked and written in one turn, so it is imported completely or not at all.
 import { Effect } from "effect"
 import {
+  generatePassword,
   hasGeneratedForm,
   randomPassword,
   takeBack
@@ -15,8 +16,10 @@ import { InputError } from "../../../base/std/InputError.ts"
 import { counted } from "../../../base/std/text.ts"
 import { awaitReplicas } from "../../../manage/cluster/awaitReplicas.ts"
 import { refuse } from "../../../manage/errors.ts"
+import { type Scope, scopeOf, tenantField } from "../../../manage/Scope.ts"
 import { changedNothing, commitChange, type Handlers, requireWritable } from "../../../manage/server/Handlers.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { shareCheck, shareError } from "../../../manage/server/shareCheck.ts"
 import { bindingError, hashed, obstacleToRestriction } from "../../../manage/users/handlers.ts"
 import {
   asksStoreFirst,
@@ -38,8 +41,18 @@ import { readDevices } from "./readDevices.ts"
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "requestLimits" | "services">
 
 export const handlers: Handlers<typeof OnboardingApi, Needs> = (node) => ({
-  plan: ({ payload }) => Effect.andThen(changedNothing, inTimeSlices(planImport(node, payload))),
-  import: ({ payload }) => importDevices(node, payload)
+  plan: Effect.fnUntraced(function* ({ payload }) {
+    const scope = yield* scopeOf(node, payload)
+    yield* changedNothing
+    const plan = yield* inTimeSlices(planImport(node, scope, payload))
+    const obstacles = [
+      ...plan.obstacles,
+      scope.isConfined && payload.certificates && "Only the operator may issue certificates.",
+      yield* foreseenShareError(node, scope, batchesOf(plan).flat())
+    ].filter((one) => typeof one === "string")
+    return { ...tenantField(scope.tenant), ...plan, obstacles }
+  }),
+  import: ({ payload }) => Effect.flatMap(scopeOf(node, payload), (scope) => importDevices(node, scope, payload))
 })
 
 /** A batch is stored in one turn of the event loop, during which clients wait. */
@@ -47,14 +60,25 @@ const maxBatch = 500
 const maxTopics = 100
 const userExists = "this user exists already"
 
-const topicsError = (node: Parts<"builtIn">, { name, topics = [] }: NewDevice): string | undefined => {
+/** A user of the operator can have a name such as "acme/dev1", if it is older than that tenant. */
+const userIn = ({ builtIn }: Parts<"builtIn">, scope: Scope, name: string): User | undefined => {
+  const user = builtIn.users.find(name)
+  return scope.includes(user?.tenant) ? user : undefined
+}
+
+/** The expected client id of a user that is not bound, which is also its name in the placeholder of access rules. */
+const ownName = (node: Parts<"builtIn">, scope: Scope, name: string): string =>
+  ruleWords(node).key === "user" ? scope.unqualified(name) : name
+
+const topicsError = (node: Parts<"builtIn">, scope: Scope, { name, topics = [] }: NewDevice): string | undefined => {
   if (topics.length === 0) return undefined
+  if (scope.isConfined) return "topics need access rules, which only the operator may add. Delete this column"
   if (topics.length > maxTopics) return `a device has at most ${maxTopics} topics`
   const wrong = topics.findIndex((topic) => !validateTopicFilter(topic))
   if (wrong >= 0) return `topic ${wrong + 1} is no topic filter. Put a comma between two topics`
   if (node.builtIn.users.find(name)?.superuser) return "this user is a superuser, so topics would have no effect"
   const { own } = ruleWords(node)
-  if (!fitsPlaceholder(name) && topics.some((topic) => topic.includes(own))) {
+  if (!fitsPlaceholder(ownName(node, scope, name)) && topics.some((topic) => topic.includes(own))) {
     return `${own} needs a name without "/", "+" and "#", and without "$" at its start`
   }
   return readRuleTable({ effect: "allow", topics }, 0).errors[0]?.message
@@ -64,12 +88,12 @@ const topicsError = (node: Parts<"builtIn">, { name, topics = [] }: NewDevice): 
  * A user that is not bound is expected to connect with its name as client id. A device without a label gets its name as
  * display name, so that the list has it before its first connection. Undefined if there is nothing to write.
  */
-const labelOf = (node: Parts<"builtIn" | "extensions">, device: NewDevice): DeviceLabel | undefined => {
+const labelOf = (node: Parts<"builtIn" | "extensions">, scope: Scope, device: NewDevice): DeviceLabel | undefined => {
   const { client_id, display_name, note, tags } = device
-  const name = client_id ?? node.builtIn.users.find(device.name)?.clientId ?? device.name
+  const name = scope.idOf(client_id ?? userIn(node, scope, device.name)?.clientId ?? ownName(node, scope, device.name))
   const former = devicesOn(node).labels.find(name)
   if ((display_name ?? note ?? tags) === undefined) {
-    const named = { name, display_name: device.name, tags: [], note: "" }
+    const named = { name, display_name: scope.unqualified(device.name), tags: [], note: "" }
     return former === undefined && labelError(named) === undefined ? named : undefined
   }
   return {
@@ -82,31 +106,35 @@ const labelOf = (node: Parts<"builtIn" | "extensions">, device: NewDevice): Devi
 
 const deviceError = (
   node: Parts<"builtIn" | "extensions">,
+  scope: Scope,
   device: NewDevice,
   mayUpdate: boolean
 ): string | undefined => {
   const { client_id, name, password } = device
   const user = node.builtIn.users.find(name)
   const exists = user !== undefined
+  if (exists && !scope.includes(user.tenant)) return "this name is taken outside the tenant"
   if (exists && !mayUpdate) return userExists
-  if ((exists ? user.tenant : node.builtIn.tenants.claimedBy(name)) !== undefined) {
-    return "this name belongs to a tenant, and the import knows no tenants. Manage the user in its tenant instead"
+  if (scope.tenant === undefined && (exists ? user.tenant : node.builtIn.tenants.claimedBy(name)) !== undefined) {
+    return "this name belongs to a tenant. Name that tenant for the import"
   }
-  const label = labelOf(node, device)
-  return (exists ? undefined : newNameError(name)) ??
+  const label = labelOf(node, scope, device)
+  return (exists ? undefined : newNameError(scope.unqualified(name))) ??
     (exists && password === undefined ? nameError(name) : userError(name, password ?? "")) ??
     (client_id === undefined ? undefined : bindingError(node, name, client_id)) ??
-    topicsError(node, device) ?? (label && labelError(label))
+    topicsError(node, scope, device) ?? (label && labelError(label))
 }
 
 /** Devices share an access rule if their topics differ only in their own names. */
-const grantsOf = (node: Parts<"builtIn">, devices: ReadonlyArray<NewDevice>): ReadonlyArray<Grant> => {
+const grantsOf = (node: Parts<"builtIn">, scope: Scope, devices: ReadonlyArray<NewDevice>): ReadonlyArray<Grant> => {
   const { own } = ruleWords(node)
   const grants = new Map<string, Grant & { names: Array<string> }>()
   for (const { name, topics: given = [] } of devices) {
     if (given.length === 0) continue
-    const withPlaceholder = (topic: string) => topic.split("/").map((level) => level === name ? own : level).join("/")
-    const topics = fitsPlaceholder(name) ? given.map(withPlaceholder) : given
+    const inTopics = ownName(node, scope, name)
+    const withPlaceholder = (topic: string) =>
+      topic.split("/").map((level) => level === inTopics ? own : level).join("/")
+    const topics = fitsPlaceholder(inTopics) ? given.map(withPlaceholder) : given
     const key = topics.join("\0")
     const grant = grants.get(key) ?? { names: [], topics }
     grant.names.push(name)
@@ -117,6 +145,7 @@ const grantsOf = (node: Parts<"builtIn">, devices: ReadonlyArray<NewDevice>): Re
 
 const obstaclesTo = (
   node: Parts<"builtIn" | "clusteredNode" | "extensions">,
+  scope: Scope,
   batches: ReadonlyArray<ReadonlyArray<NewDevice>>
 ): ReadonlyArray<string> => {
   const { rules, users } = node.builtIn
@@ -124,7 +153,7 @@ const obstaclesTo = (
   const devices = batches.flat()
   const newUsers = devices.filter(({ name }) => users.find(name) === undefined).length
   const newRules = batches.reduce((sum, batch) => {
-    const { length } = grantsOf(node, batch)
+    const { length } = grantsOf(node, scope, batch)
     return length === 0 ? sum : sum + length + 1
   }, 0)
   return [
@@ -138,6 +167,34 @@ const obstaclesTo = (
   ].filter((one) => typeof one === "string")
 }
 
+/** `loginOf` has the hashes for a device with a password. An update keeps all that the device does not name. */
+const recordsOf = (
+  node: Parts<"builtIn" | "extensions">,
+  scope: Scope,
+  devices: ReadonlyArray<NewDevice>,
+  loginOf: (device: NewDevice) => User | undefined
+) => {
+  const users = devices.flatMap((device): ReadonlyArray<User> => {
+    const { client_id, name } = device
+    const before = userIn(node, scope, name)
+    const login = loginOf(device) ?? before
+    const kept = { superuser: before?.superuser ?? false, clientId: client_id ?? before?.clientId }
+    return login === undefined ? [] : [{ ...before, ...login, ...kept, name, tenant: scope.tenant }]
+  })
+  // Several users can have one client id. Its label must count once for the share.
+  const all = devices.flatMap((device) => labelOf(node, scope, device) ?? [])
+  const labels = [...new Map(all.map((label) => [label.name, label])).values()]
+  return { users, labels, writes: [[node.builtIn.users, users], [devicesOn(node).labels, labels]] as const }
+}
+
+/** Checks the whole file against a tenant's share, so that no import stops halfway. One sample stands for all hashes. */
+const foreseenShareError = Effect.fnUntraced(function* (node: Needs, scope: Scope, devices: ReadonlyArray<NewDevice>) {
+  if (scope.tenant === undefined) return undefined
+  const sample = yield* hashed(node, "sample", generatePassword(), false)
+  const { writes } = recordsOf(node, scope, devices, ({ password }) => password === undefined ? undefined : sample)
+  return shareError(node, scope.tenant, scope.isConfined, writes)
+})
+
 /** Slow hashes and long rows make a batch smaller, so that its request is short and fits `http.max_body`. */
 const weightOf = ({ builtIn }: Parts<"builtIn">, device: NewDevice): number => {
   const { auth_scram: { iterations, mechanisms }, http } = builtIn.settings()
@@ -148,9 +205,10 @@ const weightOf = ({ builtIn }: Parts<"builtIn">, device: NewDevice): number => {
 
 function* planImport(
   node: Parts<"builtIn" | "clusteredNode" | "extensions">,
+  scope: Scope,
   { certificates, existing, file }: PlanRequest
 ): Steps<ImportPlan> {
-  const read = readDevices(Buffer.from(file, "base64"))
+  const read = readDevices(Buffer.from(file, "base64"), scope.isConfined ? "tenant" : "operator")
   if ("message" in read) {
     const row = { line: read.line, result: "error", error: read.message, device: { name: "" } } as const
     return { rows: [row], warnings: [], obstacles: [], separator: "," }
@@ -161,20 +219,21 @@ function* planImport(
   let [batch, weight] = [0, 0]
   for (const { device: given, error: inRow, line } of read.rows) {
     yield
-    const { name, client_id = name } = given
-    const exists = node.builtIn.users.find(name) !== undefined
+    const [name, short] = [scope.qualified(given.name), scope.unqualified(given.name)]
+    const { client_id = ownName(node, scope, name) } = given
+    const exists = userIn(node, scope, name) !== undefined
     const password = given.password ?? (exists ? undefined : randomPassword())
     const generated = password !== undefined && (given.generated ?? given.password === undefined) &&
       hasGeneratedForm(password)
     // JSON would have null for each field that is undefined.
-    const fields = Object.entries({ ...given, password, generated: generated || undefined })
+    const fields = Object.entries({ ...given, name, password, generated: generated || undefined })
     const device = { name, ...Object.fromEntries(fields.filter(([, value]) => value !== undefined)) }
     const isSkipped = exists && existing === "skip"
-    const inFile = inRow ?? nameError(name) ??
+    const inFile = inRow ?? nameError(short) ??
       (lineOfName.has(name) ? `line ${lineOfName.get(name)} has the same name` : undefined) ??
       (lineOfId.has(client_id) ? `line ${lineOfId.get(client_id)} has the same client id` : undefined) ??
-      (certificates && !isClientName(name) ? `a name for a certificate has ${clientNameRule}` : undefined)
-    const error = inFile ?? (isSkipped ? undefined : deviceError(node, device, existing === "update"))
+      (certificates && !isClientName(short) ? `a name for a certificate has ${clientNameRule}` : undefined)
+    const error = inFile ?? (isSkipped ? undefined : deviceError(node, scope, device, existing === "update"))
     const isConflict = inFile === undefined && exists && existing === undefined
     if (!lineOfName.has(name)) lineOfName.set(name, line)
     if (!lineOfId.has(client_id)) lineOfId.set(client_id, line)
@@ -206,21 +265,24 @@ function* planImport(
     counted(bound, "existing user")
   } to the client id in the file, and no other one will work. To avoid that, delete the column client_id.`
   const warnings = [...read.warnings, ...earlier.length === 0 ? [] : [denials], ...bound === 0 ? [] : [binding]]
-  return { rows, warnings, obstacles: obstaclesTo(node, batches), separator: read.separator === ";" ? ";" : "," }
+  return { rows, warnings, obstacles: obstaclesTo(node, scope, batches), separator: read.separator === ";" ? ";" : "," }
 }
 
-const importDevices = Effect.fnUntraced(function* (node: Needs, { devices, update = false }: ImportRequest) {
-  const { users } = node.builtIn
+const importDevices = Effect.fnUntraced(function* (node: Needs, scope: Scope, request: ImportRequest) {
+  const { tenants, users } = node.builtIn
+  const { update = false } = request
+  const devices = request.devices.map((device) => ({ ...device, name: scope.qualified(device.name) }))
   if (devices.length === 0 || devices.length > maxBatch) {
     return yield* refuse(`a request takes 1 to ${maxBatch} devices`)
   }
   if (new Set(devices.map(({ name }) => name)).size < devices.length) return yield* refuse("a name is repeated")
   const refusal = (): string | undefined => {
+    if (scope.tenant !== undefined && !tenants.isCurrent(scope.tenant)) return "the tenant was removed"
     for (const device of devices) {
-      const error = deviceError(node, device, update)
+      const error = deviceError(node, scope, device, update)
       if (error !== undefined) return `${device.name.slice(0, 100)}: ${error}`
     }
-    return obstaclesTo(node, [devices])[0]
+    return obstaclesTo(node, scope, [devices])[0]
   }
   const early = refusal()
   if (early !== undefined) return yield* refuse(early)
@@ -230,23 +292,20 @@ const importDevices = Effect.fnUntraced(function* (node: Needs, { devices, updat
     logins.set(name, yield* hashed(node, name, (generated ? takeBack(password) : undefined) ?? password, false))
   }
   yield* requireWritable(node)
+  const refusalOf = yield* shareCheck(node)
   // Other requests ran during the hashes. Nothing waits from here to the last `put`.
   const late = refusal()
   if (late !== undefined) return yield* refuse(late)
+  const records = recordsOf(node, scope, devices, ({ name }) => logins.get(name))
+  const aboveShare = refusalOf(scope.tenant, ...records.writes)
+  if (aboveShare !== undefined) return yield* aboveShare
   // The access rules come first, so no user exists without them.
-  const grants = grantsOf(node, devices)
+  const grants = grantsOf(node, scope, devices)
   const rules = grants.length === 0 ? [] : limitToTopics(node, grants)
   if (rules instanceof InputError) return yield* refuse(rules.reason)
   const usersBefore = users.size
-  for (const device of devices) {
-    const before = users.find(device.name)
-    const login = logins.get(device.name) ?? before
-    if (login === undefined) continue
-    const clientId = device.client_id ?? before?.clientId
-    users.put({ ...before, ...login, superuser: before?.superuser ?? false, clientId })
-    const label = labelOf(node, device)
-    if (label !== undefined) devicesOn(node).name(label)
-  }
+  for (const user of records.users) users.put(user)
+  for (const label of records.labels) devicesOn(node).name(label)
   const added = users.size - usersBefore
   const counts = { added, updated: devices.length - added }
   const names = devices.map(({ name }) => name)

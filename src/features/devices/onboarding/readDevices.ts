@@ -20,7 +20,8 @@ export interface DeviceFile {
 }
 
 const maxRows = 20_000
-const maxBytes = 4 * 1024 * 1024
+/** All clients wait while a file is read, so a tenant's file is smaller. */
+const fileLimits = { operator: { mebibytes: 4, fields: Infinity }, tenant: { mebibytes: 1, fields: 100_000 } }
 /** The header is among these first lines. */
 const headLines = 20
 
@@ -50,7 +51,7 @@ const findHeader = (text: string) => {
   return best.score === 0 ? undefined : best
 }
 
-const unpacked = (bytes: Uint8Array): Uint8Array | undefined =>
+const unpacked = (bytes: Uint8Array, maxBytes: number): Uint8Array | undefined =>
   bytes[0] === 0x1f && bytes[1] === 0x8b
     ? Result.getOrUndefined(Result.try(() => gunzipSync(bytes, { maxOutputLength: maxBytes })))
     : bytes
@@ -59,10 +60,12 @@ const unpacked = (bytes: Uint8Array): Uint8Array | undefined =>
 const isWorkbook = (bytes: Uint8Array): boolean =>
   /^(?:504b0304|d0cf11e0)/.test(Buffer.from(bytes.subarray(0, 4)).toString("hex"))
 
-export const readDevices = (file: Uint8Array): DeviceFile | CsvError => {
-  const bytes = unpacked(file)
+export const readDevices = (file: Uint8Array, by: keyof typeof fileLimits = "operator"): DeviceFile | CsvError => {
+  const { fields: maxFields, mebibytes } = fileLimits[by]
+  const maxBytes = mebibytes * 2 ** 20
+  const bytes = unpacked(file, maxBytes)
   if (bytes === undefined || bytes.length > maxBytes) {
-    return { line: 1, message: "the file is damaged, or has more than 4 MiB. Split a large file." }
+    return { line: 1, message: `the file is damaged, or has more than ${mebibytes} MiB. Split a large file.` }
   }
   if (isWorkbook(bytes)) {
     return {
@@ -84,7 +87,7 @@ export const readDevices = (file: Uint8Array): DeviceFile | CsvError => {
   }
   // One field takes some 100 bytes of memory, and can be as short as its separator.
   if (text.split("\n", 5 * maxRows + 1).length > 5 * maxRows) return tooMany
-  const table = readCsv(text, header.separator)
+  const table = readCsv(text, header.separator, maxFields)
   if ("message" in table) return table
   const [head, ...others] = table.filter(({ line }) => line >= header.line)
   const names = head?.fields.map((field) => columnOf(field.text)) ?? []

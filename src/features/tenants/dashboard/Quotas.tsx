@@ -13,14 +13,13 @@ import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import type { ShownTenant } from "../api.ts"
 import type { QuotasInUse } from "../quotas/api.ts"
-import { isTenantQuota, quotaUnits } from "../quotaUnits.ts"
+import { countsBytes, quotaUnits } from "../quotaUnits.ts"
 import { quotaTexts as t } from "./texts.ts"
 
 const quotas = Object.keys(quotaUnits) as ReadonlyArray<TenantQuota>
 const units = ["B", "KiB", "MiB", "GiB"]
 
-const amountText = (quota: TenantQuota, value: number): string =>
-  quotaUnits[quota] === "bytes" ? bytesText(value) : numberText(value)
+const amountText = (quota: string, value: number): string => countsBytes(quota) ? bytesText(value) : numberText(value)
 
 const limitText = (quota: TenantQuota, value = 0): string => value === 0 ? t.none : amountText(quota, value)
 
@@ -61,7 +60,6 @@ const inForm = quotas.toSorted((one, other) => quotaUnits[one].localeCompare(quo
 /** Without `of`, it shows the quotas of the tenant that is logged in. */
 export const Quotas = ({ of: tenant }: { readonly of?: ShownTenant }) => {
   const response = useLive<QuotasInUse>(inTenant("quotas", tenant?.name))
-  const rows = response.value?.quotas.flatMap(({ name, ...use }) => isTenantQuota(name) ? { quota: name, ...use } : [])
   const editing = tenant && (
     <Action
       words={t.change}
@@ -76,25 +74,26 @@ export const Quotas = ({ of: tenant }: { readonly of?: ShownTenant }) => {
     <Card title={t.title} command={ctl("quotas", ...tenantFlag(tenant?.name))} tools={editing}>
       <Table
         response={response}
-        rows={rows}
-        keyOf={(row) => row.quota}
+        rows={response.value?.quotas}
+        keyOf={(row) => row.name}
         columns={[
-          { title: texts.columns.name, cell: ({ quota }) => t.names[quota] },
+          { title: texts.columns.name, cell: ({ name }) => t.nameOf(name) },
           {
             title: t.used,
             kind: "number",
-            cell: ({ quota, quota_used, used }) =>
+            cell: ({ name, quota_used, used }) =>
               used === null
                 ? "–"
                 : quota_used >= 1
-                ? <Badge tone="warn">{amountText(quota, used)}</Badge>
-                : amountText(quota, used)
+                ? <Badge tone="warn">{amountText(name, used)}</Badge>
+                : amountText(name, used)
           },
           {
             title: t.quota,
             kind: "number",
-            cell: ({ limit, quota }) =>
-              limitText(quota, limit ?? 0) + (tenant && tenant.quotas[quota] === undefined ? ` (${t.default})` : "")
+            cell: ({ limit, name }) =>
+              (limit === null ? t.none : amountText(name, limit)) +
+              (tenant && tenant.quotas[name] === undefined ? ` (${t.default})` : "")
           }
         ]}
       />

@@ -38,9 +38,12 @@ const names: Readonly<Record<TenantQuota, string>> = {
   history_bytes: "History"
 }
 
+const limitNames = new Map(Object.entries({ ...names, users: "Users", record_bytes: "Data of logins and labels" }))
+
 export const quotaTexts = {
   title: "Quotas",
   names,
+  nameOf: (limit: string) => limitNames.get(limit) ?? limit,
   used: "Used",
   quota: "Quota",
   none: "none",

@@ -20,11 +20,13 @@ export type QuotaUse = typeof QuotaUse.Type
 const QuotasInUse = Schema.Struct({ tenant: Schema.String, quotas: Schema.Array(QuotaUse), missing })
 export type QuotasInUse = typeof QuotasInUse.Type
 
+/** Each node has the whole amount of these. */
+const replicated = new Set(["retained_messages", "retained_bytes", "users", "record_bytes"])
+
 const joinUse = (one: QuotaUse, other: QuotaUse): QuotaUse => {
   const { limit, name } = one
   const fullest = other.quota_used > one.quota_used ? other : one
-  // Each node has all retained messages.
-  if (name === "retained_messages" || name === "retained_bytes") return fullest
+  if (replicated.has(name)) return fullest
   if (one.used === null || other.used === null) return one.used === null ? other : one
   const used = one.used + other.used
   const isOfCluster = name === "connections" || name === "sessions"

@@ -3,14 +3,14 @@ import { Command } from "effect/cli"
 import { tenantFlag } from "../../../base/terminal/flags.ts"
 import { aligned, bytesText, plain } from "../../../base/terminal/render.ts"
 import { askAndPrint, inHelp } from "../../../manage/ctl/subcommand.ts"
-import { isTenantQuota, quotaUnits } from "../quotaUnits.ts"
+import { countsBytes } from "../quotaUnits.ts"
 import type { QuotasInUse } from "./api.ts"
 
 const quotaLines = ({ quotas }: QuotasInUse): ReadonlyArray<string> =>
   aligned([
     ["QUOTA", "USED", "LIMIT", "HIGHEST_USE"],
     ...quotas.map(({ limit, name, quota_used, used }) => {
-      const text = isTenantQuota(name) && quotaUnits[name] === "bytes" ? bytesText : String
+      const text = countsBytes(name) ? bytesText : String
       const ofLimit = limit === null ? ["none", "-"] : [text(limit), `${Math.round(100 * quota_used)}%`]
       return [plain(name), used === null ? "-" : text(used), ...ofLimit]
     })

@@ -9,6 +9,7 @@ import { scopeOf } from "../../../manage/Scope.ts"
 import type { Handlers } from "../../../manage/server/Handlers.ts"
 import { type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
+import { byteLimits } from "../../../manage/server/shareCheck.ts"
 import { type Owner, tenantOwner } from "../../../metrics/ledger/Owner.ts"
 import type { QuotasApi, QuotaUse } from "./api.ts"
 
@@ -29,7 +30,7 @@ export const handlers: Handlers<typeof QuotasApi, Needs> = (node) => ({
       const quota_used = (used ?? 0) / ledger.quotaOf(name, owner)
       return { name, limit: limit === Infinity ? null : limit, used, quota_used }
     })
-    return { tenant: tenantNameOf(tenant), quotas: [...quotas, historyUse(node, tenant)] }
+    return { tenant: tenantNameOf(tenant), quotas: [...quotas, historyUse(node, tenant), ...recordUse(node, tenant)] }
   })
 })
 
@@ -41,6 +42,15 @@ function* countSessions({ services: { tallies }, sessions }: Needs, owner: Owner
     yield 1
   }
   return sums
+}
+
+/** These limits come from `[tenants]`, and hold for the tenant's own requests. */
+const recordUse = (node: Needs, tenant: TenantKey): ReadonlyArray<QuotaUse> => {
+  const { builtIn } = node
+  return [
+    { name: "users", limit: builtIn.settings().tenants.maxUsers, used: builtIn.users.charges.counts.of(tenant) },
+    { name: "record_bytes", limit: byteLimits(node).ofOne, used: builtIn.records.bytes.of(tenant) }
+  ].map((use) => ({ ...use, quota_used: use.limit === 0 ? 1 : use.used / use.limit }))
 }
 
 /** This quota holds for each stream. */
