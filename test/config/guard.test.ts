@@ -52,9 +52,9 @@ describe("each setting that can be stored and takes a free text", () => {
     "auto_subscribe.topics": "filter users zones",
     quotas: "exempt_addresses exempt_keys exempt_listeners",
     tenant_quotas:
-      "connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate",
+      "connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate byte_rate",
     "quotas.users":
-      "name connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate",
+      "name connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate byte_rate",
     access: "refused_subscriptions",
     auth_jwt: "secret algorithms issuer audience claim_client_id claim_user_name claim_superuser claim_acl" +
       issuerTenants,
