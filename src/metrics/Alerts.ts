@@ -1,19 +1,18 @@
 // The alerts of this node: the active ones, and a bounded history. Plain code without a timer and without I/O, so a
 // broken store stops no alert. Events are reported by the part where they happen. Checks find lasting conditions.
-// Invariant: a kind has one active alert for each subject, and at most `maxSubjects` beside that for all others.
+// Invariant: a kind has one active alert for each subject, within the limits of AlertSlots.ts, and one for all others.
 import { randomBytes } from "node:crypto"
-import { getOrInsert, increment } from "../base/std/collections.ts"
+import { getOrInsert } from "../base/std/collections.ts"
 import { Signal } from "../base/std/hooks.ts"
+import { Shares } from "../base/std/Shares.ts"
 import { clientKeyOf, shownClient } from "../config/sessionIds.ts"
 import { type AlertKind, fiveMinutes } from "./AlertKind.ts"
 import type { AlertRow } from "./AlertRow.ts"
+import { AlertSlots, otherSubjects, type Subject, tenantOfAlert } from "./AlertSlots.ts"
 
 /** The subject of an alert about the node itself. */
 export const thisNode = ""
-/** The subject of the alert that counts for all subjects above the limit. No client id has a null character. */
-export const otherSubjects = "\0"
 
-export const maxSubjects = 100
 export const maxEnded = 1_000
 /** An alert that returns within this time goes on, so a flapping condition is one entry of the history. */
 export const flappingMillis = 10 * 60_000
@@ -73,12 +72,12 @@ export class Alerts {
   readonly announced = new Signal<[AlertRow]>()
   /** Alerts have come or gone without a start or an end. */
   readonly moved = new Signal()
-  private readonly byKind = new Map<AlertKind, Map<string, Alert>>()
+  private readonly byKind = new Map<AlertKind, AlertSlots<Alert>>()
   /** By kind and subject, to find an alert that returns. */
   private readonly lastEnded = new Map<string, Alert>()
-  /** In the order of their ends. */
-  private readonly history = new Set<Alert>()
-  private readonly endedCounts = new Map<AlertKind, number>()
+  /** In the order of their ends, each with the share of its tenant and kind. */
+  private readonly history = new Map<Alert, Shares>()
+  private readonly endedCounts = new Shares()
   private readonly clock: () => number
 
   constructor(clock: () => number) {
@@ -91,13 +90,14 @@ export class Alerts {
 
   /** The oldest comes first. */
   get ended(): ReadonlyArray<Alert> {
-    return [...this.history]
+    return [...this.history.keys()]
   }
 
   /** Counts an event. A full queue calls this for each dropped message, so a repeat has to be cheap. */
-  report(kind: AlertKind, subject: string, detail: string, count = 1): Alert {
-    const known = this.find(kind, subject)
-    const alert = known ?? this.begin(kind, subject, this.clock())
+  report(kind: AlertKind, subject: string, detail: string, count = 1, clientId?: string): Alert {
+    const known = this.find(kind, subject, clientId)
+    const alert = known ?? this.begin(kind, { subject, clientId }, this.clock())
+    if (clientId !== undefined) alert.clientId = shortened(clientId)
     alert.count += count
     if (known !== undefined && isLoss(known)) this.grown.emit(known)
     return this.seen(alert, detail, known === undefined)
@@ -105,20 +105,24 @@ export class Alerts {
 
   /** Like `report`, for an event whose subject is a client. */
   reportOfClient(kind: AlertKind, sessionId: string, detail: string, count = 1): void {
-    this.report(kind, shownClient(sessionId), detail, count).clientId = shortened(clientKeyOf(sessionId))
+    this.report(kind, shownClient(sessionId), detail, count, clientKeyOf(sessionId))
   }
 
   /** Takes the result of a check. The alerts of `kinds` that it has not found end. */
   update(kinds: ReadonlyArray<AlertKind>, findings: Iterable<Finding>): void {
     const rest = new Set(kinds.flatMap((kind) => [...this.byKind.get(kind)?.values() ?? []]))
-    for (const { clientId, count = 1, kind, message, since, subject } of findings) {
-      const known = this.find(kind, subject)
-      const alert = known ?? this.begin(kind, subject, since ?? this.clock())
-      alert.count = known === undefined || rest.delete(alert) ? count : alert.count + count
+    const all = [...findings]
+    // Ends come first, so that no new alert displaces another while a slot is about to be free.
+    const found = new Set(all.map(({ kind, subject }) => this.byKind.get(kind)?.get(shortened(subject))))
+    for (const alert of rest) if (!found.has(alert) && alert.subject !== otherSubjects) this.end(alert)
+    for (const { clientId, count = 1, kind, message, since, subject } of all) {
+      const known = this.find(kind, subject, clientId)
+      const alert = known ?? this.begin(kind, { subject, clientId }, since ?? this.clock())
+      alert.count = rest.delete(alert) || known === undefined ? count : alert.count + count
       alert.clientId = clientId && shortened(clientId)
       this.seen(alert, message, known === undefined)
     }
-    for (const alert of rest) this.end(alert)
+    for (const alert of rest) if (alert.endedAt === undefined) this.end(alert)
   }
 
   /** Ends the alerts whose events have stopped. */
@@ -145,17 +149,17 @@ export class Alerts {
     if (unseen === 0) return
     const { clientId, detail, kind, lastAt, restored, startedAt, subject } = alert
     const rest = { clientId, count: unseen, detail, lastAt, restored }
-    this.changed.emit(Object.assign(this.begin(kind, subject, startedAt), rest))
+    this.changed.emit(Object.assign(this.begin(kind, { subject, clientId }, startedAt), rest))
   }
 
   /** Takes an alert from the store or from a member that leaves. Two active alerts of one subject become the older one. */
   take(alert: Alert): void {
     if (alert.endedAt !== undefined) this.remember(alert)
     else {
-      const ofKind = getOrInsert(this.byKind, alert.kind, () => new Map())
-      const known = ofKind.get(alert.subject) ?? (isFull(ofKind) ? ofKind.get(otherSubjects) : undefined)
-      const subject = known?.subject ?? (isFull(ofKind) ? otherSubjects : alert.subject)
-      ofKind.set(subject, known === undefined ? { ...alert, subject } : merged(known, { ...alert, subject }))
+      const slots = this.slotsOf(alert.kind)
+      const subject = slots.has(alert.subject) || slots.hasRoomFor(alert) ? alert.subject : otherSubjects
+      const known = slots.get(subject)
+      this.activate(known === undefined ? { ...alert, subject } : merged(known, { ...alert, subject }))
     }
     this.moved.emit()
   }
@@ -169,14 +173,20 @@ export class Alerts {
     this.moved.emit()
   }
 
-  private find(kind: AlertKind, subject: string): Alert | undefined {
-    const ofKind = this.byKind.get(kind)
-    return ofKind?.get(shortened(subject)) ?? (isFull(ofKind) ? ofKind?.get(otherSubjects) : undefined)
+  private slotsOf(kind: AlertKind): AlertSlots<Alert> {
+    return getOrInsert(this.byKind, kind, () => new AlertSlots())
   }
 
-  private begin(kind: AlertKind, given: string, startedAt: number): Alert {
-    const ofKind = getOrInsert(this.byKind, kind, () => new Map())
-    const subject = isFull(ofKind) ? otherSubjects : shortened(given)
+  private find(kind: AlertKind, subject: string, clientId: string | undefined): Alert | undefined {
+    const slots = this.byKind.get(kind)
+    const short = shortened(subject)
+    return slots?.get(short) ??
+      (slots?.hasRoomFor({ subject: short, clientId }) ? undefined : slots?.get(otherSubjects))
+  }
+
+  private begin(kind: AlertKind, given: Subject, startedAt: number): Alert {
+    const wanted = { subject: shortened(given.subject), clientId: given.clientId && shortened(given.clientId) }
+    const subject = this.slotsOf(kind).hasRoomFor(wanted) ? wanted.subject : otherSubjects
     const alert = this.reopen(kind, subject) ?? {
       id: newId(),
       kind,
@@ -189,13 +199,22 @@ export class Alerts {
       clientId: undefined,
       acknowledgedBy: undefined
     }
-    ofKind.set(subject, alert)
+    alert.clientId = wanted.clientId
+    this.activate(alert)
     return alert
+  }
+
+  /** The losses of a displaced alert still need an acknowledgement, so the alert for all others takes them. */
+  private activate(alert: Alert): void {
+    const displaced = this.slotsOf(alert.kind).put(alert)
+    if (displaced === undefined) return
+    this.end(displaced)
+    if (isLoss(displaced)) this.report(displaced.kind, otherSubjects, displaced.detail, displaced.count)
   }
 
   private reopen(kind: AlertKind, subject: string): Alert | undefined {
     const alert = this.lastEnded.get(keyOf(kind, subject))
-    if (alert === undefined || alert.acknowledgedBy !== undefined) return undefined
+    if (alert === undefined || alert.acknowledgedBy !== undefined || isLoss(alert)) return undefined
     if (this.clock() - (alert.endedAt ?? 0) > flappingMillis) return undefined
     this.forget(alert)
     alert.endedAt = undefined
@@ -216,18 +235,21 @@ export class Alerts {
     this.changed.emit(alert)
   }
 
-  /** The kind with the most entries gives way, so that strangers cannot displace the record of a loss. */
+  /** The largest kind of the largest tenant gives way, so that strangers cannot displace the record of a loss. */
   private remember(alert: Alert): void {
-    this.history.add(alert)
-    increment(this.endedCounts, alert.kind)
+    const share = this.endedCounts.child(tenantOfAlert(alert)).child(alert.kind.name)
+    share.add(1)
+    this.history.get(alert)?.add(-1)
+    this.history.set(alert, share)
     if (alert.node === undefined) this.lastEnded.set(keyOf(alert.kind, alert.subject), alert)
     if (this.history.size <= maxEnded) return
-    const most = Math.max(...this.endedCounts.values())
-    for (const oldest of this.history) if (this.endedCounts.get(oldest.kind) === most) return this.forget(oldest)
+    const { largest } = this.endedCounts
+    for (const [oldest, own] of this.history) if (own === largest) return this.forget(oldest)
   }
 
   private forget(alert: Alert): void {
-    if (this.history.delete(alert)) increment(this.endedCounts, alert.kind, -1)
+    this.history.get(alert)?.add(-1)
+    this.history.delete(alert)
     const key = keyOf(alert.kind, alert.subject)
     if (this.lastEnded.get(key) === alert) this.lastEnded.delete(key)
   }
@@ -255,9 +277,6 @@ const merged = (known: Alert, taken: Alert): Alert => {
 }
 
 const keyOf = (kind: AlertKind, subject: string): string => `${kind.name} ${subject}`
-
-const isFull = (ofKind: ReadonlyMap<string, Alert> | undefined): boolean =>
-  ofKind !== undefined && ofKind.size - Number(ofKind.has(otherSubjects)) >= maxSubjects
 
 /** A slice would keep the whole text in memory, so this makes a copy. */
 const shortened = (subject: string): string =>

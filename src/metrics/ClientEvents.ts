@@ -2,9 +2,11 @@
 // log also records it here, so log and events never differ. An event keeps plain values; describeEvent.ts makes the
 // sentences when somebody reads the events. Events of sockets that have sent no client id are kept by address.
 // Events of bridges and message rules only go to a live trace. So the methods that record take the id of a session.
-// Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the oldest events
-// are dropped first.
-import { clientKeyOf, isOfClient, sessionIdOf } from "../config/sessionIds.ts"
+// Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the largest
+// tenant loses its oldest events first.
+import { getOrInsert } from "../base/std/collections.ts"
+import { type ShareOwner, Shares } from "../base/std/Shares.ts"
+import { clientKeyOf, isOfClient, sessionIdOf, tenantOfSession } from "../config/sessionIds.ts"
 import type { Blame, RefusalCause } from "../mqtt/ReasonCode.ts"
 
 export const eventNames = [
@@ -110,9 +112,18 @@ const isSame = (one: EventInfo, other: EventInfo): boolean =>
   one.userName === other.userName && one.cause === other.cause && one.advice === other.advice &&
   !unmerged.has(one.event)
 
-/** The events of one subject, linked to the subjects whose last event is older or newer. */
+/** The subjects of one tenant, or all without a tenant. */
+interface Chain {
+  readonly count: Shares
+  readonly bytes: Shares
+  oldest: Events | undefined
+  newest: Events | undefined
+}
+
+/** The events of one subject, linked to the subjects of its tenant whose last event is older or newer. */
 interface Events {
   readonly subject: string
+  readonly chain: Chain
   readonly list: Array<RecordedEvent>
   bytes: number
   older: Events | undefined
@@ -125,10 +136,10 @@ interface Events {
  */
 class Subjects {
   private readonly subjects = new Map<string, Events>()
-  private oldest: Events | undefined = undefined
-  private newest: Events | undefined = undefined
+  private readonly chains = new Map<ShareOwner, Chain>()
   private readonly limits: HistoryLimits
-  private bytes = 0
+  private readonly counts = new Shares()
+  private readonly bytes = new Shares()
 
   constructor(limits: HistoryLimits) {
     this.limits = limits
@@ -141,7 +152,7 @@ class Subjects {
   add(subject: string, info: EventInfo, now: number, times: number): RecordedEvent | undefined {
     if (this.limits.clients === 0) return undefined
     const events = this.subjects.get(subject) ?? this.begin(subject)
-    if (events !== this.newest) {
+    if (events !== events.chain.newest) {
       this.unlink(events)
       this.append(events)
     }
@@ -163,17 +174,26 @@ class Subjects {
         this.grow(events, -eventBytes - textBytes(oldest.info))
       }
     }
-    if (this.subjects.size > this.limits.clients || this.bytes > this.limits.maxMemoryBytes) this.makeRoom()
+    if (this.subjects.size > this.limits.clients || this.bytes.amount > this.limits.maxMemoryBytes) this.makeRoom()
     return recorded
   }
 
   private grow(events: Events, bytes: number): void {
     events.bytes += bytes
-    this.bytes += bytes
+    events.chain.bytes.add(bytes)
   }
 
+  private readonly newChain = (tenant: ShareOwner): Chain => ({
+    count: this.counts.child(tenant),
+    bytes: this.bytes.child(tenant),
+    oldest: undefined,
+    newest: undefined
+  })
+
   private begin(subject: string): Events {
-    const events = { subject, list: [], bytes: 0, older: undefined, newer: undefined }
+    const chain = getOrInsert(this.chains, tenantOfSession(subject), this.newChain)
+    chain.count.add(1)
+    const events = { subject, chain, list: [], bytes: 0, older: undefined, newer: undefined }
     this.subjects.set(subject, events)
     this.grow(events, subjectBytes + 2 * subject.length)
     this.append(events)
@@ -181,28 +201,31 @@ class Subjects {
   }
 
   private append(events: Events): void {
-    events.older = this.newest
-    if (this.newest === undefined) this.oldest = events
-    else this.newest.newer = events
-    this.newest = events
+    events.older = events.chain.newest
+    if (events.chain.newest === undefined) events.chain.oldest = events
+    else events.chain.newest.newer = events
+    events.chain.newest = events
   }
 
   private unlink(events: Events): void {
     const { newer, older } = events
-    if (older === undefined) this.oldest = newer
+    if (older === undefined) events.chain.oldest = newer
     else older.newer = newer
-    if (newer === undefined) this.newest = older
+    if (newer === undefined) events.chain.newest = older
     else newer.older = older
     events.older = events.newer = undefined
   }
 
   private makeRoom(): void {
-    while (this.subjects.size > this.limits.clients || this.bytes > this.limits.maxMemoryBytes) {
-      const { oldest } = this
+    while (this.subjects.size > this.limits.clients || this.bytes.amount > this.limits.maxMemoryBytes) {
+      const { owner } = (this.subjects.size > this.limits.clients ? this.counts : this.bytes).largest
+      const oldest = this.chains.get(owner)?.oldest
       if (oldest === undefined) return
       this.unlink(oldest)
       this.subjects.delete(oldest.subject)
-      this.bytes -= oldest.bytes
+      this.grow(oldest, -oldest.bytes)
+      oldest.chain.count.add(-1)
+      if (oldest.chain.oldest === undefined) this.chains.delete(owner)
       for (const event of oldest.list) event.isKept = false
     }
   }

@@ -201,8 +201,8 @@ export class EventLog {
       ? shownClient(sessionId)
       : String(fields[subjectField] ?? thisNode)
     const detail = isOwnSubject ? withFields(message, fields) : reason === undefined ? message : `${message}: ${reason}`
-    const alert = this.alerts.report(kind, subject, detail, typeof messages === "number" ? messages : 1)
-    if (typeof sessionId === "string") alert.clientId = String(shortened(clientKeyOf(sessionId)))
+    const clientId = typeof sessionId === "string" ? clientKeyOf(sessionId) : undefined
+    this.alerts.report(kind, subject, detail, typeof messages === "number" ? messages : 1, clientId)
   }
 
   private allConditions(): ReadonlyArray<Condition> {

@@ -82,13 +82,13 @@ it("a full tree counts what it leaves out, and starts anew after ten minutes", (
   const { pass, publish, watch } = setUp(65_536)
   const traffic = watch.look()
   for (const topic of ["x".repeat(2_000), "/".repeat(40)]) publish(topic)
-  assert.strictEqual(traffic.leftOut, 2)
+  assert.strictEqual(traffic.memory.leftOut(), 2)
   for (let number = 0; number < 1_000; number++) publish(`t/${number}`, "x".repeat(5_000))
-  assert.strictEqual(watch.look().topics.size + traffic.leftOut, 1_002)
+  assert.strictEqual(watch.look().topics.size + traffic.memory.leftOut(), 1_002)
   assert.isBelow(traffic.topics.size, 150)
   assert.isBelow([...traffic.topics.values()].reduce((sum, { last }) => sum + last.start.length, 0), 32_768)
   pass(601)
-  assert.isFalse(watch.look().isFull)
+  assert.isFalse(watch.look().memory.isFull)
 })
 
 it("the history has the load of one hour", () => {

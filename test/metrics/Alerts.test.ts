@@ -1,7 +1,8 @@
 // The active alerts of a node and their history: bounds, flapping and acknowledgements.
 import { assert, it } from "@effect/vitest"
 import type { AlertKind } from "../../src/metrics/AlertKind.ts"
-import { Alerts, flappingMillis, maxEnded, maxSubjects, otherSubjects } from "../../src/metrics/Alerts.ts"
+import { Alerts, flappingMillis, maxEnded } from "../../src/metrics/Alerts.ts"
+import { maxSubjects, otherSubjects } from "../../src/metrics/AlertSlots.ts"
 import { defect } from "../../src/metrics/generalAlerts.ts"
 import { sumOf } from "../../src/base/std/collections.ts"
 

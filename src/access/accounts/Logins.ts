@@ -6,8 +6,8 @@
 import { Schema } from "effect"
 import { createHmac, randomBytes, randomInt } from "node:crypto"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
-import { increment } from "../../base/std/collections.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
+import { surplusOf } from "../../base/std/Shares.ts"
 import { tenantNameIn } from "../../config/tenantNames.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type NamedRecords, type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
@@ -127,10 +127,8 @@ export const chooseSlot = (
   const chosen = free[randomInt(free.length || 1)]
   if (chosen !== undefined) return chosen
   const taken = slots.map((slot) => ({ slot, name: "", time: 0, ...loginIn(slot) }))
-  const counts = new Map([[newcomer, 1]])
-  for (const { name } of taken) increment(counts, name)
-  const countOf = ({ name }: { readonly name: string }): number => counts.get(name) ?? 0
-  return taken.reduce((one, other) => (countOf(other) - countOf(one) || one.time - other.time) > 0 ? other : one).slot
+    .sort((one, other) => one.time - other.time)
+  return surplusOf([...taken, { slot: "", name: newcomer }], ({ name }) => name, 1)[0]?.slot ?? ""
 }
 
 interface Holders {

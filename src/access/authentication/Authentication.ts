@@ -104,6 +104,10 @@ const shortestExtensionMillis = 10
 
 /** Remembers allowed clients by their `credentialsKey`, so one that soon connects again needs no hash or request. */
 export class VerifiedCache extends TtlCache<Verdict> {
+  constructor(capacity: number, ttlMillis: number) {
+    super(capacity, ttlMillis, (_, { value }) => value._tag === "Allow" ? value.tenant : undefined)
+  }
+
   /** `now` is a time of the broker's clock, but the expiry of a verdict is a time of the system clock. */
   put(key: string, verdict: Verdict, now: number, systemTime = Date.now()): void {
     if (verdict._tag === "Allow") this.set(key, verdict, now, (verdict.expiresAt ?? Infinity) - systemTime)
@@ -112,6 +116,10 @@ export class VerifiedCache extends TtlCache<Verdict> {
 
 /** Most keys of refusals are never asked for again, so each new one frees those that have expired. */
 export class RefusalCache extends TtlCache<Verdict> {
+  constructor(capacity: number, ttlMillis: number) {
+    super(capacity, ttlMillis, { unshared: "a refused client has proved no tenant" })
+  }
+
   put(key: string, verdict: Verdict, now: number): void {
     this.expire(now)
     this.set(key, verdict, now)

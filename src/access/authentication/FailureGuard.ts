@@ -3,7 +3,7 @@
 // while. The guard outlives reloads. Only different guesses count, so a device that repeats an old password does not
 // block other clients of its network. Both tables are bounded, and the oldest entry goes first.
 import { networkKey } from "../../base/platform/addresses.ts"
-import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { evictOldest } from "../../base/std/collections.ts"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import { hasToken } from "../tokens/hasToken.ts"
 import type { Credentials } from "./Authenticator.ts"

@@ -1,8 +1,9 @@
 // The bans of this node. They are checked when a socket is accepted and at CONNECT. The administrator and the detection
 // of flapping change them, and the store keeps them. Invariants: each change of the active bans is also given to the
 // store. Their number is bounded. `onBanned` disconnects the clients that a new ban covers, and no others.
-import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { Signal } from "../../base/std/hooks.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { BansSettings } from "../../config/Settings.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -216,19 +217,20 @@ const timeText = (until: number): string => until === Infinity ? "for ever" : ne
 
 type FlappingLimits = Pick<BansSettings, "flappingDisconnects" | "flappingWindowMillis" | "flappingTracked">
 
-/** Counts how often client ids have disconnected lately. The client id with the oldest window is evicted first. */
+/** Counts how often client ids have disconnected lately. The largest tenant loses its oldest window first. */
 export class Flapping {
   private limits: FlappingLimits
-  private readonly counts = new Map<string, { since: number; count: number }>()
+  private readonly counts: BoundedMap<string, { since: number; count: number }>
 
   constructor(limits: FlappingLimits) {
+    this.counts = new BoundedMap(limits.flappingTracked, tenantOfSession)
     this.limits = limits
   }
 
   change(limits: FlappingLimits): void {
     this.limits = limits
     if (limits.flappingDisconnects === 0) this.counts.clear()
-    evictOldest(this.counts, this.limits.flappingTracked)
+    this.counts.resize(limits.flappingTracked)
   }
 
   /** Counts a disconnect. Returns true if there were too many, and starts again from 0. */
@@ -241,7 +243,6 @@ export class Flapping {
       this.counts.delete(clientId)
       if (disconnects === 1) return true
       this.counts.set(clientId, { since: now, count: 1 })
-      evictOldest(this.counts, this.limits.flappingTracked)
       return false
     }
     known.count++

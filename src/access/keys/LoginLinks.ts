@@ -2,7 +2,7 @@
 // Invariant: a link works once. Links end by themselves, their number is limited, and the broker keeps only hashes of
 // them. A restart ends them all.
 import { createHash } from "node:crypto"
-import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { evictOldest } from "../../base/std/collections.ts"
 import { makeSecret } from "./ApiKey.ts"
 
 /** A short time is enough, because people open a link at once. */

@@ -1,6 +1,7 @@
 // The marker of a user that was removed with its data. Each node deletes that data once, when it gets the marker.
 import { Schema } from "effect"
 import { Signal } from "../../base/std/hooks.ts"
+import { surplusOf } from "../../base/std/Shares.ts"
 import { isTenantKey, tenantNameIn } from "../../config/tenantNames.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
@@ -57,18 +58,17 @@ export class UserRemovals extends NamedRecords<UserRemoval> {
 
   add(marker: UserRemoval, by: "operator" | "tenant"): void {
     if (this.find(marker.name) === undefined && (by === "tenant" || this.isFull)) {
-      const byTenant = Map.groupBy(this.all(), ({ tenant }) => tenant)
-      const own = byTenant.get(marker.tenant) ?? []
-      if (by === "tenant" && own.length >= maxOfTenant) this.removeOldest(own)
-      else if (this.isFull) {
-        this.removeOldest([...byTenant.values()].reduce((one, other) => one.length >= other.length ? one : other))
-      }
+      const all = [...this.all()]
+      const own = all.filter(({ tenant }) => tenant === marker.tenant)
+      if (by === "tenant" && own.length >= maxOfTenant) this.removeOneOf(own)
+      else if (this.isFull) this.removeOneOf(all)
     }
     this.put(marker)
   }
 
-  private removeOldest(markers: ReadonlyArray<UserRemoval>): void {
-    this.remove(markers.reduce((one, other) => one.removed_at <= other.removed_at ? one : other).name)
+  private removeOneOf(markers: ReadonlyArray<UserRemoval>): void {
+    const oldestFirst = markers.toSorted((one, other) => one.removed_at - other.removed_at)
+    for (const { name } of surplusOf(oldestFirst, ({ tenant }) => tenant, 1)) this.remove(name)
   }
 
   protected override write(name: string, marker: UserRemoval): number {

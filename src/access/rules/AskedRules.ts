@@ -2,7 +2,7 @@
 // kept for a while. This object belongs to the Permissions object of a connection.
 // Invariants: an expired result is never used. The number of kept results is bounded. A result that the connection
 // waits for is kept until it was used, whatever the limit.
-import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { evictOldest } from "../../base/std/collections.ts"
 import type { Action, Decision, Subject } from "./Rule.ts"
 
 export interface RuleQuestion {

@@ -1,7 +1,6 @@
 // Gives the text of the built-in access rule behind a decision, for events, traces, the log and `emqttd acl test`.
 // A look-up costs the same for any number of rules, because clients can cause one with each packet.
-import { evictOldest } from "../../base/std/BoundedMap.ts"
-import { getOrInsert } from "../../base/std/collections.ts"
+import { evictOldest, getOrInsert } from "../../base/std/collections.ts"
 import { describeRule } from "./describeRule.ts"
 
 interface Numbered {

@@ -69,7 +69,7 @@ export class ClientTrust {
   private readonly lists: ReadonlyArray<IndexedList> | undefined
   private readonly isRequired: boolean
   /** By the fingerprints of the issuer and of the CAs that were shown. */
-  private readonly chains = new BoundedMap<string, PeerChain>(maxChains)
+  private readonly chains = new BoundedMap<string, PeerChain>(maxChains, { unshared: "a missing chain is built again" })
   private readonly standings = new WeakMap<PeerChain, Standing>()
   /** No trusted certificate expires before both the system's clock and the monotonic one have passed these. */
   private due = { system: Infinity, monotonic: Infinity }

@@ -175,7 +175,7 @@ interface Shown {
 /** No real client sends more. The limit bounds the work that one client can cause. */
 const maxShownCas = 6
 
-const parsedCas = new BoundedMap<string, X509Certificate>(256)
+const parsedCas = new BoundedMap<string, X509Certificate>(256, { unshared: "a missing CA is parsed again" })
 
 /** The CAs that the client has sent, in any order. Bun and Deno add those of the listener. */
 const casShownWith = (certificate: Shown): ReadonlyArray<X509Certificate> => {

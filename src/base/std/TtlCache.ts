@@ -1,14 +1,19 @@
-// A cache whose entries have a time to live. Reading does not prolong an entry, and the oldest one is evicted first.
-import { BoundedMap } from "./BoundedMap.ts"
+// A cache whose entries have a time to live. Reading does not prolong an entry, and `BoundedMap` decides on eviction.
+import { BoundedMap, type Share } from "./BoundedMap.ts"
+
+interface Entry<Value> {
+  readonly value: Value
+  readonly until: number
+}
 
 export class TtlCache<Value> {
   readonly isOff: boolean
   private readonly ttlMillis: number
-  private readonly entries: BoundedMap<string, { readonly value: Value; readonly until: number }>
+  private readonly entries: BoundedMap<string, Entry<Value>>
 
-  constructor(capacity: number, ttlMillis: number) {
+  constructor(capacity: number, ttlMillis: number, share: Share<string, Entry<Value>>) {
     this.isOff = capacity === 0 || ttlMillis === 0
-    this.entries = new BoundedMap(capacity)
+    this.entries = new BoundedMap<string, Entry<Value>>(capacity, share)
     this.ttlMillis = ttlMillis
   }
 

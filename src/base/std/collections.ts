@@ -30,3 +30,12 @@ export const forNext = <A>(rest: Iterator<A> | null, count: number, each: (one: 
   }
   return rest
 }
+
+/** Deletes the oldest keys until at most `capacity` are left. A table that tenants share needs a `BoundedMap`. */
+export const evictOldest = <K>(entries: Map<K, unknown> | Set<K>, capacity: number): void => {
+  if (entries.size <= capacity) return
+  for (const oldest of entries.keys()) {
+    entries.delete(oldest)
+    if (entries.size <= capacity) return
+  }
+}

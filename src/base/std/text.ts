@@ -40,3 +40,6 @@ export const fitsGlob = (parts: ReadonlyArray<string>, text: string): boolean =>
   }
   return at <= text.length - last.length
 }
+
+/** For a short part of a long text. A slice would keep the whole text in memory. */
+export const copyText = (part: string): string => part.split("").join("")

@@ -2,8 +2,7 @@
 // clock reports the time and the delay of the event loop. This load shedding does not affect connected clients.
 // The log gets one line when a limit is reached and one when the overload ends, however many clients are refused.
 import { networkKey } from "../../base/platform/addresses.ts"
-import { evictOldest } from "../../base/std/BoundedMap.ts"
-import { increment } from "../../base/std/collections.ts"
+import { evictOldest, increment } from "../../base/std/collections.ts"
 import { TokenBucket } from "../../base/std/TokenBucket.ts"
 import type { LimitsSettings, Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"

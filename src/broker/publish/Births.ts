@@ -1,9 +1,8 @@
 // Remembers the last birth of each node and device of Sparkplug B. A birth is read only when somebody needs its names.
 // Invariant: the estimated memory stays within the limit. The largest publisher of the largest owner pays, with the
 // birth that was not used for the longest time (LRU).
-import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import { invariant } from "../../base/std/invariant.ts"
+import { Shares } from "../../base/std/Shares.ts"
 import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
 import type { Tally } from "../../metrics/ledger/Tally.ts"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
@@ -40,7 +39,7 @@ export interface KeptBirth {
 interface Kept extends KeptBirth {
   readonly content: Uint8Array | MetricNames
   readonly bytes: number
-  readonly usage: UsageTree
+  readonly usage: Shares
 }
 
 /** It includes the records of a publisher. */
@@ -49,9 +48,9 @@ const nobody: Payer = { owner: noOwner, publisher: "" }
 
 export class Births {
   private readonly kept = new Map<string, Kept>()
-  private readonly owners = new UsageTree()
+  private readonly owners = new Shares()
   /** The births of each publisher, in the order of their last use. */
-  private readonly byPublisher = new Map<UsageTree, Set<Kept>>()
+  private readonly byPublisher = new Map<Shares, Set<Kept>>()
   private readonly options: BirthsOptions
 
   constructor(options: BirthsOptions) {
@@ -104,7 +103,7 @@ export class Births {
     getOrInsert(this.byPublisher, usage, () => new Set()).add(kept)
     usage.add(bytes)
     tally?.add(owner, bytes)
-    while (this.owners.bytes > maxBytes()) {
+    while (this.owners.amount > maxBytes()) {
       const [unused = kept] = this.byPublisher.get(this.owners.largest) ?? []
       this.remove(unused)
       onForgotten(unused.topic, unused.payer)
@@ -116,55 +115,7 @@ export class Births {
     this.kept.delete(topic)
     usage.add(-bytes)
     this.options.tally?.add(payer.owner, -bytes)
-    if (usage.bytes === 0) this.byPublisher.delete(usage)
+    if (usage.amount === 0) this.byPublisher.delete(usage)
     else this.byPublisher.get(usage)?.delete(kept)
-  }
-}
-
-let made = 0
-
-/**
- * A tree of those who hold memory, such as owners and their publishers. Each level knows its largest child.
- * Invariant: a node has the sum of the bytes below it, and exists only while it has bytes.
- */
-export class UsageTree {
-  bytes = 0
-  private readonly name: string
-  private readonly parent: UsageTree | undefined
-  private readonly serial = made++
-  private byName: Map<string, UsageTree> | undefined
-  /** A binary heap, because a fleet has too many publishers for a search at each birth. */
-  private bySize: BinaryHeap<UsageTree> | undefined
-
-  constructor(name = "", parent?: UsageTree) {
-    this.name = name
-    this.parent = parent
-  }
-
-  /** Follows the largest child of each level to the lowest level. Of equal ones it takes the oldest. */
-  get largest(): UsageTree {
-    return this.bySize?.first?.largest ?? this
-  }
-
-  /** The caller must add bytes to a new child, or to one below it. */
-  child(name: string): UsageTree {
-    this.bySize ??= new BinaryHeap(UsageTree.precedes)
-    return getOrInsert(this.byName ??= new Map<string, UsageTree>(), name, () => new UsageTree(name, this))
-  }
-
-  /** A negative amount releases. */
-  add(bytes: number): void {
-    const { parent } = this
-    this.bytes += bytes
-    invariant(this.bytes >= 0, "a publisher releases only the memory that it holds")
-    if (this.bytes === 0) {
-      parent?.bySize?.delete(this)
-      parent?.byName?.delete(this.name)
-    } else parent?.bySize?.update(this)
-    parent?.add(bytes)
-  }
-
-  private static precedes(one: UsageTree, other: UsageTree): boolean {
-    return (one.bytes - other.bytes || other.serial - one.serial) > 0
   }
 }

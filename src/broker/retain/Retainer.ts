@@ -5,7 +5,7 @@
 import { MailboxActor } from "../../base/otp/MailboxActor.ts"
 import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { Timed, TimerWheel } from "../../base/otp/TimerWheel.ts"
-import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { evictOldest } from "../../base/std/collections.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
 import type { RetainSettings } from "../../config/Settings.ts"
 import { Ledger } from "../../metrics/ledger/Ledger.ts"

@@ -6,6 +6,7 @@
 import { Deferred, Effect, Option } from "effect"
 import { inTimeSlices, type Steps } from "../../base/otp/inSlices.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
+import type { ShareOwner } from "../../base/std/Shares.ts"
 import { firstWhere } from "../../base/std/SortedMap.ts"
 import { storeTrouble } from "../../store/alerts.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
@@ -17,6 +18,7 @@ import { keptAt, type Span, type StreamLog } from "./log/StreamLog.ts"
 import type { Sources } from "./reading/Sources.ts"
 import { StreamMessage } from "./reading/StreamMessage.ts"
 import type { Stream, StreamParts } from "./Stream.ts"
+import { commonLevel, tenantOfLevel, TreeMemory } from "./TreeMemory.ts"
 
 /** Each topic keeps this much of its last payload. */
 export const shortValueBytes = 80
@@ -133,16 +135,13 @@ class Tree {
   readonly root = new KeptTopic("", undefined)
   readonly logs = new Map<StreamLog, ReadLog>()
   readonly madeAt: number
-  /** Messages whose topic is not in the tree. */
-  leftOut = 0
+  readonly memory: TreeMemory<KeptTopic>
   wasFull = false
-  private bytes = 0
-  private readonly maxBytes: number
   private readonly isRemoved: Parts["isRemoved"]
 
   constructor(maxBytes: number, madeAt: number, isRemoved: Parts["isRemoved"]) {
     this.isRemoved = isRemoved
-    this.maxBytes = maxBytes
+    this.memory = new TreeMemory(maxBytes, (node, tenant) => this.remove(node, tenant))
     this.madeAt = madeAt
   }
 
@@ -168,9 +167,9 @@ class Tree {
       const value = isGone ? undefined : this.valueOf(of, topic, time, run)
       run = 0
       if (value === undefined || value.offset > offset) continue
-      this.bytes -= value.start.length
-      value.start = payload.toString("latin1", 0, shortValueBytes)
-      this.bytes += value.start.length
+      const start = payload.toString("latin1", 0, shortValueBytes)
+      this.memory.charge(tenantOfLevel(topic), start.length - value.start.length)
+      value.start = start
       value.bytes = payload.length
       value.offset = offset
       value.block = block
@@ -181,17 +180,35 @@ class Tree {
 
   /** Finds or adds the value of a topic. Returns undefined if a limit keeps it and its `messages` out. */
   private valueOf(of: ReadLog, topic: string, time: number, messages: number): KeptValue | undefined {
-    const isFull = this.bytes >= this.maxBytes
-    const node = this.nodeOf(topic, isFull)
+    const { memory } = this
+    const { isFull } = memory
+    let node = this.nodeOf(topic, isFull)
     let value = valueIn(node?.values, of)
     if (node === undefined || value === undefined) {
+      const tenant = tenantOfLevel(topic)
       this.wasFull ||= isFull
-      if (isFull || node === undefined) return void (this.leftOut += messages)
+      if (isFull) node = this.makeRoom(topic, tenant) ? this.nodeOf(topic, false) : undefined
+      if (node === undefined) return void memory.leaveOut(tenant, messages)
       value = node.values = { of, offset: -1, block: 0, at: time, start: "", bytes: 0, next: node.values }
-      this.bytes += valueBytes
+      memory.charge(tenant, valueBytes)
     }
     for (let up: KeptTopic | undefined = node; up !== undefined && up.lastAt < time; up = up.parent) up.lastAt = time
     return value
+  }
+
+  private makeRoom(topic: string, tenant: ShareOwner): boolean {
+    return this.memory.hasDonor(tenant, valueBytes) && !isTooLarge(topic) &&
+      this.memory.makeRoom(tenant, valueBytes + shortValueBytes + sumOf(topic.split("/"), bytesOfLevel))
+  }
+
+  /** Removes a level without children. The tree has only the last message of each log, so only that counts as left out. */
+  private remove({ level, parent, values }: KeptTopic, tenant: ShareOwner): void {
+    parent?.remove(level)
+    this.memory.charge(tenant, -bytesOfLevel(level))
+    for (let value = values; value !== undefined; value = value.next) {
+      this.memory.charge(tenant, -valueBytes - value.start.length)
+      this.memory.leaveOut(tenant, 1)
+    }
   }
 
   private nodeOf(topic: string, isFull: boolean): KeptTopic | undefined {
@@ -199,12 +216,14 @@ class Tree {
     for (let start = 0, end = 0; start <= topic.length; start = end + 1) {
       end = topic.indexOf("/", start)
       if (end < 0) end = topic.length
-      const child = node.childIn(topic, start, end)
+      let child = node.childIn(topic, start, end)
       if (child === undefined) {
-        if (isFull || topic.length > longestName || hasTooManyLevels(topic)) return undefined
-        this.bytes += levelBytes + 2 * (end - start)
+        if (isFull || isTooLarge(topic)) return undefined
+        child = node.add(topic.slice(start, end))
+        if (this.isCommon(child)) this.memory.charge(undefined, bytesOfLevel(child.level))
+        else this.memory.charge(tenantOfLevel(topic), bytesOfLevel(child.level), child)
       }
-      node = child ?? node.add(topic.slice(start, end))
+      node = child
     }
     return node
   }
@@ -235,41 +254,48 @@ class Tree {
       oldest.offset = oldest.at = Infinity
       if (stream.logs.get(log.id) !== log) this.logs.delete(log)
     }
-    yield* this.sweepBelow(this.root)
+    yield* this.sweepBelow(this.root, undefined)
+    this.memory.prune(isEmpty)
   }
 
-  private *sweepBelow(parent: KeptTopic): Steps<number> {
+  private isCommon({ level, parent }: KeptTopic): boolean {
+    return parent === this.root && level === commonLevel
+  }
+
+  private *sweepBelow(parent: KeptTopic, ofParent: ShareOwner): Steps<number> {
     let lastAt = 0
     for (const level of parent.levels()) {
       const node = parent.child(level)
       if (node === undefined) continue
-      const below = node.childCount === 0 ? 0 : yield* this.sweepBelow(node)
-      node.values = this.keptOf(node.values)
+      const tenant = this.isCommon(parent) ? level || undefined : ofParent
+      const below = node.childCount === 0 ? 0 : yield* this.sweepBelow(node, tenant)
+      node.values = this.keptOf(node.values, tenant)
       node.lastAt = Math.max(below, node.last?.at ?? 0)
       lastAt = Math.max(lastAt, node.lastAt)
-      if (node.values === undefined && node.childCount === 0) {
-        parent.remove(level)
-        this.bytes -= levelBytes + 2 * level.length
-      }
+      if (isEmpty(node)) this.remove(node, tenant)
       yield
     }
     return lastAt
   }
 
-  private keptOf(value: KeptValue | undefined): KeptValue | undefined {
+  private keptOf(value: KeptValue | undefined, tenant: ShareOwner): KeptValue | undefined {
     if (value === undefined) return undefined
-    value.next = this.keptOf(value.next)
+    value.next = this.keptOf(value.next, tenant)
     if (isKept(value.of, value)) {
       noteAge(value)
       return value
     }
-    this.bytes -= valueBytes + value.start.length
+    this.memory.charge(tenant, -valueBytes - value.start.length)
     return value.next
   }
 }
 
-const hasTooManyLevels = (topic: string): boolean =>
-  topic.length >= maxLevels && topic.split("/", maxLevels + 1).length > maxLevels
+const bytesOfLevel = (level: string): number => levelBytes + 2 * level.length
+
+const isEmpty = (node: KeptTopic): boolean => node.values === undefined && node.childCount === 0
+
+const isTooLarge = (topic: string): boolean =>
+  topic.length > longestName || (topic.length >= maxLevels && topic.split("/", maxLevels + 1).length > maxLevels)
 
 const valueIn = (value: KeptValue | undefined, of: ReadLog): KeptValue | undefined =>
   value === undefined || value.of === of ? value : valueIn(value.next, of)
@@ -326,8 +352,8 @@ export class KeptTopics {
     return this.tree?.root
   }
 
-  get leftOut(): number {
-    return this.tree?.leftOut ?? 0
+  leftOut(tenant?: string): number {
+    return this.tree?.memory.leftOut(tenant) ?? 0
   }
 
   /** Brings the tree up to date. Returns false if that takes longer than a request may wait, or fails. */

@@ -10,6 +10,7 @@ import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { tryOr } from "../../base/std/errors.ts"
 import type { MessageId } from "../../broker/router/RemoteRoutes.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
@@ -102,7 +103,7 @@ export class SessionGaps implements BusPart, MembersListener {
    * origins may have the same key, but each message comes from one origin.
    */
   private readonly clients = new Map<string, Set<string>>()
-  private readonly entered = new BoundedMap<string, Entered>(maxEntered)
+  private readonly entered = new BoundedMap<string, Entered>(maxEntered, tenantOfSession)
   /** For sessions that are leaving: what the next node will be told when the move has ended. */
   private readonly leaving = new Map<string, ReadonlyMap<string, ReadonlyArray<Stay>>>()
   /**

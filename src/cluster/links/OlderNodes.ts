@@ -50,7 +50,7 @@ const togetherMillis = 60_000
 export class OlderNodes implements MembersListener {
   /** This node begins to refuse clients. */
   readonly onClosed = new Signal<[reason: string]>()
-  private readonly nodes = new BoundedMap<string, OlderNode>(maxNodes)
+  private readonly nodes = new BoundedMap<string, OlderNode>(maxNodes, { unshared: "the entries are nodes" })
   private readonly stored = new Map<string, Obstacle>()
   /** By the name of the peer that reports. */
   private readonly reports = new Map<string, Obstacle>()

@@ -67,7 +67,9 @@ export class JoinGuard implements BusPart, LinkGuard {
     isOn: () => this.horizon !== undefined
   }
   private readonly peers = new Map<string, Standing>()
-  private readonly refusedNodes = new BoundedMap<string, JoinRefusal>(maxRefusals)
+  private readonly refusedNodes = new BoundedMap<string, JoinRefusal>(maxRefusals, {
+    unshared: "the entries are nodes"
+  })
 
   constructor(links: Links, members: RestrictionsOptions["members"], now: () => number, data: OwnData) {
     this.links = links

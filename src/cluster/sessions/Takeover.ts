@@ -2,9 +2,10 @@
 // of other nodes arrive in parts (Arrivals.ts), and sessions of this node leave on an order (Departures.ts). This code
 // runs in the cluster's turns, but the registry calls `mustResync`, `sessionEnded` and `post` in its own.
 // Invariant: a session leaves only when all of its parts have arrived here.
-import { evictOldest } from "../../base/std/BoundedMap.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { rendezvous } from "../../base/std/hash.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import { type BusPart, FrameKind, type Parts, type Peer } from "../Bus.ts"
 import { requestKind, shortFrames } from "../requests/RequestKind.ts"
 import type { SetVersion } from "../routes/routeRows.ts"
@@ -72,7 +73,7 @@ export class Takeover implements BusPart {
   /** The peers with an open round trip. They get no second one, so nobody waits twice for a silent peer. */
   private readonly asked = new Set<string>()
   /** Client ids whose sessions have left this node recently. */
-  private readonly movedOn = new Set<string>()
+  private readonly movedOn = new BoundedMap<string, true>(movedRemembered, tenantOfSession)
 
   constructor(options: TakeoverOptions, makeOwnership: (takeover: Takeover) => Ownership) {
     this.options = options
@@ -171,7 +172,7 @@ export class Takeover implements BusPart {
     this.onTransition?.(clientId, from, event)
     if (event === "failed" || phase === "relaying") this.options.reconciler.absences.unsettle()
     if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
-    if (event === "detached") evictOldest(this.movedOn.add(clientId), movedRemembered)
+    if (event === "detached") this.movedOn.set(clientId, true)
     if (phase !== "done" && phase !== "lingering") return
     this.departures.unblock(clientId)
     if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)

@@ -25,7 +25,7 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const { alertKinds, services } = yield* parts("alertKinds", "services")
   const { journal, log, log: { alerts }, scheduler: { clock }, settings: { node: { name } } } = services
   /** The counts of the alerts that have arrived, so that a repeated request adds only the difference. */
-  const arrived = new BoundedMap<string, number>(maxRemembered)
+  const arrived = new BoundedMap<string, number>(maxRemembered, { unshared: "only a member that leaves adds entries" })
   requests.serve(alertRecords, ({ move, records }) => {
     for (const record of records) {
       const key = `${move} ${record.id}`

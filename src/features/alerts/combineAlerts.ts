@@ -32,9 +32,9 @@ const joined = (one: ShownAlert, other: ShownAlert): ShownAlert => {
   return { ...first, also_on: [...first.also_on ?? [], later.node, ...later.also_on ?? []].sort() }
 }
 
-/** The kinds take turns, so that one with many subjects displaces no other. */
+/** The kinds and tenants take turns, so that one with many subjects displaces no other. */
 const bounded = (sorted: ReadonlyArray<ShownAlert>): ReadonlyArray<ShownAlert> =>
-  [...Map.groupBy(sorted, ({ kind }) => kind).values()]
+  [...Map.groupBy(sorted, ({ kind, tenant = "" }) => `${kind} ${tenant}`).values()]
     .flatMap((ofKind) => ofKind.map((alert, turn) => ({ alert, turn })))
     .sort((one, other) => one.turn - other.turn)
     .slice(0, maxListed)

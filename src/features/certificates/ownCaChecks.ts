@@ -7,7 +7,8 @@ import { counted } from "../../base/std/text.ts"
 import { clientCertificateExpiring, ownCaExpiring } from "../../broker/listener/alerts.ts"
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
-import { type Finding, maxSubjects } from "../../metrics/Alerts.ts"
+import type { Finding } from "../../metrics/Alerts.ts"
+import { maxSubjects } from "../../metrics/AlertSlots.ts"
 
 const dayMillis = 86_400_000
 /** Each device needs new files, and some are hard to reach. */

@@ -47,7 +47,7 @@ const timeFields = ["first_seen_at", "connected_at", "disconnected_at", "message
 export type TimeField = (typeof timeFields)[number]
 
 /** Owners are counted by a hash. A tally for each owner would cost 100 bytes for each device that has its own user. */
-export const ownerSlots = 256
+const ownerSlots = 256
 export const slotOfOwner = (owner: Owner): number => mixed(fnv1a(owner)) % ownerSlots
 
 /** Longer texts are cut, and longer client ids are not listed. */

@@ -7,11 +7,12 @@ import { networkKey } from "../../base/platform/addresses.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { SetOnce, Signal } from "../../base/std/hooks.ts"
+import { Shares } from "../../base/std/Shares.ts"
 import type { ConnectionObserver, DeviceConnection } from "../../broker/connection/ConnectionServices.ts"
 import { ownMemory } from "../../broker/session/memoryGuard.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
-import { clientKeyOf, isAssignedClientId, sessionIdOf, shownId } from "../../config/sessionIds.ts"
+import { clientKeyOf, isAssignedClientId, sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import type { NamedRecords } from "../../store/ReplicatedRecords.ts"
@@ -26,7 +27,6 @@ import {
   longestText,
   mayBeStored,
   neverSeen,
-  ownerSlots,
   pack,
   slotOf,
   unpack
@@ -79,6 +79,11 @@ export const isDeviceId = (clientKey: string): boolean => {
 const keyOf = ({ subject: { clientId, tenant } }: DeviceConnection): string =>
   tenant === undefined ? clientId : sessionIdOf(clientId, tenant)
 
+/** The key of a tenant, or else the hash of a user or an address. */
+const ownerOf = (clientId: string, packed: string): string => tenantOfSession(clientId) ?? String(slotOf(packed))
+
+const isTenant = (owner: string): boolean => owner.includes("@")
+
 export class Devices implements ConnectionObserver {
   readonly labels: NamedRecords<DeviceLabel>
   readonly watcher = new SetOnce<DeviceWatcher>()
@@ -90,9 +95,9 @@ export class Devices implements ConnectionObserver {
   private readonly node: DevicesNode
   /** The packed records, by client id. */
   private readonly entries = new Map<string, string>()
-  private readonly ownerCounts = new Uint32Array(ownerSlots)
-  /** By owner slot: the ids that were not established when they came, oldest first. */
-  private readonly newcomers = new Map<number, Array<string>>()
+  private readonly ownerCounts = new Shares()
+  /** By owner: the ids that were not established when they came, oldest first. */
+  private readonly newcomers = new Map<string, Array<string>>()
   /** The connections of removed devices, whose ends must not bring them back. */
   private readonly forgotten = new WeakSet<DeviceConnection>()
   private readonly defaultLimit: number
@@ -247,7 +252,7 @@ export class Devices implements ConnectionObserver {
     const packed = this.entries.get(clientId)
     if (packed === undefined) return
     this.entries.delete(clientId)
-    this.count(packed, -1)
+    this.ownerCounts.child(ownerOf(clientId, packed)).add(-1)
     if (mayBeStored(packed)) this.unsaved?.add(clientId)
   }
 
@@ -272,7 +277,7 @@ export class Devices implements ConnectionObserver {
       if (isOver || this.isOrphan(clientId, packed)) this.drop(clientId)
       yield 1
     }
-    for (const slot of [...this.newcomers.keys()]) yield this.compact(slot)
+    for (const owner of [...this.newcomers.keys()]) yield this.compact(owner)
   }
 
   private get now(): number {
@@ -308,7 +313,7 @@ export class Devices implements ConnectionObserver {
     const isWanted = this.isWanted(new Device(clientId, packed, undefined))
     // Even without room: the store may have got it while it was connected.
     if (isWanted || mayBeStored(packed)) this.unsaved?.add(clientId)
-    if (former === undefined && this.labels.find(clientId) === undefined && !this.makeRoom(record.owner_slot)) {
+    if (former === undefined && this.labels.find(clientId) === undefined && !this.makeRoom(ownerOf(clientId, packed))) {
       return this.reportFull(clientId, record)
     }
     this.set(clientId, isWanted && !mayBeStored(packed) ? pack(record, true) : packed)
@@ -321,46 +326,44 @@ export class Devices implements ConnectionObserver {
 
   private set(clientId: string, packed: string): void {
     const former = this.entries.get(clientId)
-    if (former !== undefined) this.count(former, -1)
+    const owner = ownerOf(clientId, packed)
     this.entries.set(clientId, packed)
-    const count = this.count(packed, 1)
-    if (former !== undefined || isEstablished(packed)) return
-    const slot = slotOf(packed)
-    if (getOrInsert(this.newcomers, slot, () => []).push(clientId) > 2 * count + 16) this.compact(slot)
-  }
-
-  private count(packed: string, change: number): number {
-    const slot = slotOf(packed)
-    return this.ownerCounts[slot] = (this.ownerCounts[slot] ?? 0) + change
+    this.ownerCounts.child(owner).add(1)
+    if (former !== undefined) return this.ownerCounts.child(ownerOf(clientId, former)).add(-1)
+    if (isEstablished(packed)) return
+    const count = this.ownerCounts.amountOf(owner)
+    if (getOrInsert(this.newcomers, owner, () => []).push(clientId) > 2 * count + 16) this.compact(owner)
   }
 
   /** Removes the ids that are no newcomers any more. Returns how many it has looked at. */
-  private compact(slot: number): number {
-    const ids = this.newcomers.get(slot) ?? []
+  private compact(owner: string): number {
+    const ids = this.newcomers.get(owner) ?? []
     const left = [...new Set(ids)].filter((clientId) => {
       const packed = this.entries.get(clientId)
       return packed !== undefined && !isEstablished(packed)
     })
-    if (left.length === 0) this.newcomers.delete(slot)
-    else this.newcomers.set(slot, left)
+    if (left.length === 0) this.newcomers.delete(owner)
+    else this.newcomers.set(owner, left)
     return ids.length
   }
 
-  /** An owner at its limit loses its own newcomers. In a full list, the owner with the most newcomers does. */
-  private makeRoom(slot: number): boolean {
+  /**
+   * An owner at its limit loses its own newcomers. In a full list, the owner with the most newcomers does, but no tenant
+   * gives way to a larger owner. Established devices never give way, so a tenant leaves as much room free as it takes.
+   */
+  private makeRoom(owner: string): boolean {
     const limit = this.node.live.current.devices.maxDevices || this.defaultLimit
-    if ((this.ownerCounts[slot] ?? 0) >= limit / 2) return this.displace(slot)
-    if (this.entries.size < limit) return true
-    while (this.newcomers.size > 0) {
-      const [largest] = [...this.newcomers].reduce((most, one) => one[1].length > most[1].length ? one : most)
-      if (this.displace(largest)) return true
-    }
-    return false
+    const own = this.ownerCounts.amountOf(owner)
+    if (own >= limit / 2) return this.displace(owner)
+    if (this.entries.size + (isTenant(owner) ? own : 0) < limit) return true
+    return [...this.newcomers].filter(([other]) => !isTenant(other) || this.ownerCounts.amountOf(other) >= own)
+      .sort(([, one], [, other]) => other.length - one.length)
+      .some(([other]) => this.displace(other))
   }
 
   /** Drops the oldest newcomers of an owner, several at once so that a flood costs little. False if it has none. */
-  private displace(slot: number): boolean {
-    const ids = this.newcomers.get(slot) ?? []
+  private displace(owner: string): boolean {
+    const ids = this.newcomers.get(owner) ?? []
     const before = this.entries.size
     while (ids.length > 0 && this.entries.size === before) {
       for (const clientId of ids.splice(0, Math.min(500, 1 + (ids.length >> 6)))) {
@@ -369,7 +372,7 @@ export class Devices implements ConnectionObserver {
         if (this.mayGo(new Device(clientId, packed, undefined))) this.drop(clientId)
       }
     }
-    if (ids.length === 0) this.newcomers.delete(slot)
+    if (ids.length === 0) this.newcomers.delete(owner)
     this.node.services.counters.devices_displaced_total += before - this.entries.size
     return this.entries.size < before
   }

@@ -16,7 +16,7 @@ export const refreshMillis = 30_000
 /** Home Assistant shows an entity as unavailable after this many seconds without a state. */
 const expire_after = 3 * refreshMillis / 1000
 
-const keys = new BoundedMap<string, string>(2 * maxSensors)
+const keys = new BoundedMap<string, string>(2 * maxSensors, { unshared: "a missing key is computed again" })
 
 const keyOf = (clientId: string): string =>
   getOrInsert(keys, clientId, () => createHash("sha256").update(clientId).digest("hex").slice(0, 24))

@@ -4,6 +4,7 @@ import { createHash, randomBytes } from "node:crypto"
 import { atOnce, type Work } from "../../base/otp/inSlices.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { RateMeter } from "../../base/std/RateMeter.ts"
+import { copyText } from "../../base/std/text.ts"
 import { notificationPublisher } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { type Envelope, labelOf, remember, sealed } from "./Envelope.ts"
@@ -106,7 +107,10 @@ export class RunningRule {
   /** The last failure of the sink. It stays when the sink works again. `at` is in ms since 1970. */
   lastError: { readonly at: number; readonly reason: string } | undefined
   /** By topic: the last result, and when it came. */
-  private readonly last = new BoundedMap<string, { readonly at: number; readonly json: string }>(rememberedTopics)
+  private readonly last = new BoundedMap<
+    string,
+    { readonly at: number; readonly json: string; readonly tenant: string }
+  >(rememberedTopics, (_, { tenant }) => tenant || undefined)
   /** The placeholders of the rule's templates. */
   private paths: Template["paths"] = []
   private keep: Keep | undefined
@@ -234,7 +238,7 @@ export class RunningRule {
     const last = this.last.get(topic)
     const json = onChange ? digestOf(jsonOf(results)) : ""
     if (last !== undefined && (now - last.at < everyMillis || (onChange && last.json === json))) return false
-    this.last.set(topic, { at: now, json })
+    this.last.set(topic, { at: now, json, tenant: label.tenant && copyText(label.tenant) })
     return true
   }
 }

@@ -21,7 +21,7 @@ export class RecheckLeases {
 
   constructor(now: () => number, capacity: number) {
     this.now = now
-    this.leases = new BoundedMap(capacity)
+    this.leases = new BoundedMap(capacity, { unshared: "the slots of the logins have shares" })
   }
 
   respond({ isOver, version }: LeaseRequest): LeaseState {

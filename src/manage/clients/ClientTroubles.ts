@@ -1,7 +1,10 @@
 // Follows the events of clients for the checks in checks.ts: who is refused, who is denied, and who keeps reconnecting.
 // Invariant: all parts are bounded, and refusals cannot displace the lost connections.
 import { withoutPort } from "../../base/platform/hostPort.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import { copyText } from "../../base/std/text.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
 import { Denials } from "./Denials.ts"
 import type { KnownDevices } from "./KnownDevices.ts"
@@ -49,25 +52,27 @@ export interface RecentEvent {
   /** "" for an accepted client. */
   readonly address: string
   readonly info: EventInfo
+  readonly tenant: string | undefined
 }
 
 const capacity = 1_000
 const longestClientId = 256
 const recentMillis = 5 * 60_000
 
-/** A ring buffer. It stores no long client id. */
+/** Keeps the latest events. It stores no long client id. */
 export class RecentEvents {
-  private readonly ring: Array<RecentEvent> = []
+  private readonly events = new BoundedMap<number, RecentEvent>(capacity, (_, { tenant }) => tenant)
   private next = 0
 
   add(clientId: string, address: string, info: EventInfo, at: number): void {
-    this.ring[this.next] = { at, clientId: clientId.length > longestClientId ? "" : clientId, address, info }
-    this.next = (this.next + 1) % capacity
+    const kept = clientId.length > longestClientId ? "" : clientId
+    const tenant = tenantOfSession(clientId)
+    this.events.set(this.next++, { at, clientId: kept, address, info, tenant: tenant && copyText(tenant) })
   }
 
   /** The oldest comes first. */
   get all(): ReadonlyArray<RecentEvent> {
-    return [...this.ring.slice(this.next), ...this.ring.slice(0, this.next)]
+    return [...this.events.values()]
   }
 
   /** Returns those of the last five minutes. */

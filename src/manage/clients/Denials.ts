@@ -3,6 +3,7 @@
 import { isStranger } from "../../access/isStranger.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import { crowd, maxRefused } from "./Lockouts.ts"
 
@@ -21,7 +22,7 @@ export interface Denied {
 }
 
 export class Denials {
-  private readonly denied = new BoundedMap<string, Denied>(maxRefused)
+  private readonly denied = new BoundedMap<string, Denied>(maxRefused, tenantOfSession)
   private readonly sessions: Pick<Sessions, "ofClient">
 
   constructor(sessions: Pick<Sessions, "ofClient">) {

@@ -6,6 +6,7 @@ import { withoutPort } from "../../base/platform/hostPort.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { ClientEvents, EventInfo } from "../../metrics/ClientEvents.ts"
 import type { KnownDevices } from "./KnownDevices.ts"
 
@@ -51,10 +52,12 @@ interface Network {
 const newNetwork = (): Network => ({ connected: 0, lastLoginAt: 0 })
 
 export class Lockouts {
-  private readonly refused = new BoundedMap<string, Refused>(maxRefused)
-  private readonly networks = new BoundedMap<string, Network>(maxNetworks)
+  private readonly refused = new BoundedMap<string, Refused>(maxRefused, (_, { clientId }) => tenantOfSession(clientId))
+  private readonly networks = new BoundedMap<string, Network>(maxNetworks, { unshared: "a network has no tenant" })
   /** When `lockedOut` has last found each client. */
-  private readonly found = new BoundedMap<string, number>(maxRefused)
+  private readonly found = new BoundedMap<string, number>(maxRefused, {
+    unshared: "each check fills it from the refused clients"
+  })
   private readonly history: Pick<ClientEvents, "ofClient">
   private readonly sessions: Pick<Sessions, "ofClient">
   private readonly devices: Pick<KnownDevices["Service"], "hasComeFrom"> | undefined

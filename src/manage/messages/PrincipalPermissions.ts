@@ -15,7 +15,7 @@ const keptAtMost = 1_000
  */
 export class PrincipalPermissions {
   private readonly services: Pick<SessionServices, "rules" | "settings">
-  private readonly idle = new BoundedMap<string, Permissions>(keptAtMost)
+  private readonly idle = new BoundedMap<string, Permissions>(keptAtMost, (_, { subject }) => subject.tenant)
 
   constructor(services: Pick<SessionServices, "rules" | "settings">) {
     this.services = services

@@ -1,6 +1,7 @@
 // Limits the rate at which each principal publishes over HTTP.
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { TokenBucket } from "../../base/std/TokenBucket.ts"
+import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -42,7 +43,10 @@ const ratesOf = ({ keyName, role }: Principal, { http, limits }: Pick<Settings, 
  */
 export class PrincipalRates {
   private readonly parts: RateParts
-  private readonly byPrincipal = new BoundedMap<string, Buckets>(rememberedAtMost)
+  private readonly byPrincipal = new BoundedMap<string, Buckets>(
+    rememberedAtMost,
+    (key) => tenantOfSession(key.slice(key.indexOf(" ") + 1))
+  )
 
   constructor(parts: RateParts) {
     this.parts = parts

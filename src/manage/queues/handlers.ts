@@ -53,7 +53,7 @@ interface NamedQueue extends Queue {
 type Deletions = BoundedMap<string, { readonly key: string; readonly messages: number }>
 
 export const handlers: Handlers<typeof QueuesApi, Needs> = (node) => {
-  const deletions: Deletions = new BoundedMap(100)
+  const deletions: Deletions = new BoundedMap(100, { unshared: "an evicted deletion only gets a second audit entry" })
   const ofSession = (clientId: string, query: QueueQuery) =>
     Effect.map(scopeOf(node, query), (scope) => sessionQueue(node, scope, scope.idOf(clientId)))
   const ofGroup = (group: string, query: QueueQuery, isDeletion = false) =>

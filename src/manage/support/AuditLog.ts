@@ -3,7 +3,7 @@
 import { Effect, Option, Record, Schema } from "effect"
 import { randomBytes } from "node:crypto"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
-import { increment } from "../../base/std/collections.ts"
+import { surplusOf } from "../../base/std/Shares.ts"
 import { tenantNameOf } from "../../config/tenantNames.ts"
 import { fieldsAsTexts, type LogFields, withShownId } from "../../metrics/EventLog.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
@@ -98,15 +98,9 @@ export class AuditLog {
   /** Tenants get at most half of a full log. The one with the most entries loses its oldest. */
   private trimTenants(): void {
     const ofTenants = [...this.entries].flatMap(([key, { tenant }]) => tenant === undefined ? [] : [{ key, tenant }])
-      .sort((one, other) => one.key < other.key ? 1 : -1)
+      .sort((one, other) => one.key < other.key ? -1 : 1)
     const excess = Math.min(this.entries.size - maxAuditEntries, ofTenants.length - maxAuditEntries / 2)
-    if (excess <= 0) return
-    const counts = new Map<string, number>()
-    const ranked = ofTenants.map(({ key, tenant }) => {
-      increment(counts, tenant)
-      return { key, rank: counts.get(tenant) ?? 0 }
-    })
-    this.remove(ranked.sort((one, other) => one.rank - other.rank).slice(-excess).map(({ key }) => key))
+    this.remove(surplusOf(ofTenants, ({ tenant }) => tenant, excess).map(({ key }) => key))
   }
 
   private trim(): void {

@@ -1,8 +1,12 @@
 // Counts published messages by topic and by publisher, and keeps the last value of each topic. `count` runs for every
 // message while somebody asks for these figures (TrafficWatch.ts).
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import type { ShareOwner } from "../../base/std/Shares.ts"
 import type { MessageCounter } from "../../broker/publish/MessageHooks.ts"
 import { longestName, maxLevels, shortValueBytes } from "../../broker/stream/KeptTopics.ts"
+import { commonLevel, tenantOfLevel, TreeMemory } from "../../broker/stream/TreeMemory.ts"
+import { shownTenant } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 
 const windowMillis = 5_000
@@ -79,31 +83,28 @@ const openedMillis = 30_000
 const exactPerSecond = 20_000
 const sampleWeight = 32
 
-/** Values that are longer than `shortValueBytes` may take a quarter of the memory. */
+const bytesOfLevel = (topic: string): number => nodeBytes + 2 * topic.length
+const bytesOfPublisher = (clientId: string): number => publisherBytes + 2 * clientId.length
+
+/** Values that are longer than `shortValueBytes` may take a quarter of the memory. Smaller tenants may exceed that. */
 const extraBytes = (sample: Sample | undefined): number => Math.max(0, (sample?.start.length ?? 0) - shortValueBytes)
 
 export class Traffic implements MessageCounter {
   readonly root = new TopicNode("", undefined)
   readonly topics = new Map<string, TopicNode>()
   readonly publishers = new Map<string, Publisher>()
-  /** Messages whose topic is not in the tree. */
-  leftOut = 0
-  maxBytes: number
-  private nameBytes = 0
+  /** Its entries are levels, and the ids of publishers. */
+  readonly memory: TreeMemory<TopicNode | string>
   private valueBytes = 0
   private unsettled: Array<TopicNode> = []
-  private readonly opened = new Map<string, TopicNode>()
+  private readonly opened = new BoundedMap<string, TopicNode>(maxOpened, tenantOfLevel)
   private secondEnd = 0
   private exactLeft = 0
   private readonly clock: { readonly now: number }
 
   constructor(clock: { readonly now: number }, maxBytes: number) {
     this.clock = clock
-    this.maxBytes = maxBytes
-  }
-
-  get isFull(): boolean {
-    return this.nameBytes + this.valueBytes >= this.maxBytes
+    this.memory = new TreeMemory(maxBytes, (entry, tenant) => this.evict(entry, tenant))
   }
 
   count(message: Message): void {
@@ -121,7 +122,7 @@ export class Traffic implements MessageCounter {
     publisher?.count(now, weight)
     const node = this.topics.get(message.topic) ?? this.add(message.topic)
     if (node === undefined) {
-      this.leftOut += weight
+      this.memory.leaveOut(tenantOfLevel(message.topic), weight)
       this.exactLeft--
       return
     }
@@ -143,10 +144,11 @@ export class Traffic implements MessageCounter {
   settle(): void {
     for (const node of this.unsettled) {
       if (node.unsettled === undefined) continue
-      this.valueBytes -= extraBytes(node.last)
-      const hasRoom = this.valueBytes < this.maxBytes / 4 && !this.isFull
-      node.last = sampleOf(node.unsettled, node.messages, hasRoom ? sampleBytes : shortValueBytes)
-      this.valueBytes += extraBytes(node.last)
+      this.chargeValue(node, -1)
+      const isWhole = node.unsettled.payloadLength <= shortValueBytes ||
+        this.makeRoomForValue(tenantOfLevel(node.topic))
+      node.last = sampleOf(node.unsettled, node.messages, isWhole ? sampleBytes : shortValueBytes)
+      this.chargeValue(node, 1)
       node.unsettled = undefined
     }
     this.unsettled = []
@@ -154,7 +156,11 @@ export class Traffic implements MessageCounter {
 
   /** Keeps samples of this topic for a while. If too many topics are open, this topic keeps only its last value. */
   open(node: TopicNode): void {
-    if (node.samples === undefined && this.opened.size >= maxOpened) return
+    if (node.samples === undefined && this.opened.size >= maxOpened) {
+      const victim = this.opened.victimFor(tenantOfLevel(node.topic))
+      if (victim === undefined) return
+      this.close(victim)
+    }
     node.samples ??= new Samples(node.last)
     node.samples.wantedUntil = this.clock.now + openedMillis
     this.opened.set(node.topic, node)
@@ -162,17 +168,17 @@ export class Traffic implements MessageCounter {
 
   closeUnwanted(): void {
     for (const node of this.opened.values()) {
-      if ((node.samples?.wantedUntil ?? 0) > this.clock.now) continue
-      node.samples = undefined
-      this.opened.delete(node.topic)
+      if ((node.samples?.wantedUntil ?? 0) <= this.clock.now) this.close(node.topic)
     }
   }
 
   /** Returns undefined if a limit keeps the topic out. */
   add(topic: string): TopicNode | undefined {
-    if (this.isFull || topic.length > longestName) return undefined
+    const { memory } = this
+    const tenant = tenantOfLevel(topic)
+    if (topic.length > longestName || (memory.isFull && !memory.hasDonor(tenant, nodeBytes))) return undefined
     const levels = topic.split("/")
-    if (levels.length > maxLevels) return undefined
+    if (levels.length > maxLevels || !memory.makeRoom(tenant, levels.length * bytesOfLevel(topic))) return undefined
     let node = this.root
     let end = -1
     for (const level of levels) {
@@ -182,7 +188,11 @@ export class Traffic implements MessageCounter {
         child = new TopicNode(topic.slice(0, end), node)
         node.children ??= new Map()
         node.children.set(level, child)
-        this.nameBytes += nodeBytes + 2 * end
+        memory.charge(
+          tenantOfLevel(child.topic),
+          bytesOfLevel(child.topic),
+          child.topic === commonLevel ? undefined : child
+        )
       }
       node = child
     }
@@ -191,11 +201,46 @@ export class Traffic implements MessageCounter {
   }
 
   private addPublisher(clientId: string): Publisher | undefined {
-    if (this.isFull) return undefined
+    const { tenant } = shownTenant(clientId)
+    if (!this.memory.makeRoom(tenant, bytesOfPublisher(clientId))) return undefined
     const publisher = new Publisher()
     this.publishers.set(clientId, publisher)
-    this.nameBytes += publisherBytes + 2 * clientId.length
+    this.memory.charge(tenant, bytesOfPublisher(clientId), clientId)
     return publisher
+  }
+
+  private makeRoomForValue(tenant: ShareOwner): boolean {
+    const { memory } = this
+    return (this.valueBytes < memory.maxBytes / 4 || memory.hasDonor(tenant, sampleBytes)) &&
+      memory.makeRoom(tenant, sampleBytes)
+  }
+
+  private chargeValue({ last, topic }: TopicNode, sign: 1 | -1): void {
+    const bytes = extraBytes(last)
+    if (bytes === 0) return
+    this.valueBytes += sign * bytes
+    this.memory.charge(tenantOfLevel(topic), sign * bytes)
+  }
+
+  private close(topic: string): void {
+    const node = this.opened.get(topic)
+    if (node !== undefined) node.samples = undefined
+    this.opened.delete(topic)
+  }
+
+  private evict(entry: TopicNode | string, tenant: ShareOwner): void {
+    if (typeof entry === "string") {
+      this.publishers.delete(entry)
+      return this.memory.charge(tenant, -bytesOfPublisher(entry))
+    }
+    const { messages, parent, topic } = entry
+    parent?.children?.delete(topic.slice(topic.lastIndexOf("/") + 1))
+    this.topics.delete(topic)
+    this.close(topic)
+    this.chargeValue(entry, -1)
+    entry.last = entry.unsettled = undefined
+    this.memory.charge(tenant, -bytesOfLevel(topic))
+    this.memory.leaveOut(tenant, messages)
   }
 }
 

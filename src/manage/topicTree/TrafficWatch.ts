@@ -9,7 +9,7 @@ import { type Meter, Traffic } from "./Traffic.ts"
 /** This is long enough to go to a terminal, publish something and come back. */
 const countMillis = 2 * 60_000
 const keepMillis = 60 * 60_000
-/** A full tree is cleared at this age, so that old topics do not keep new ones out. */
+/** A full tree is cleared at this age, so that old topics do not keep new ones out. Small tenants keep theirs. */
 const renewMillis = 10 * 60_000
 
 /** The cost of adding a topic (otp/inSlices.ts). */
@@ -41,13 +41,14 @@ export class TrafficWatch {
     const { publish: { hooks }, scheduler } = this.services
     const now = this.askedAt = scheduler.refresh()
     if (this.traffic === undefined) this.schedule()
-    if (this.traffic === undefined || (this.traffic.isFull && now - this.madeAt > renewMillis)) {
-      this.traffic = new Traffic(scheduler, this.maxBytes())
+    if (this.traffic === undefined || (this.traffic.memory.isFull && now - this.madeAt > renewMillis)) {
+      if (this.traffic?.memory.isShared) this.traffic.memory.clearLargest()
+      else this.traffic = new Traffic(scheduler, this.maxBytes())
       this.madeAt = now
     }
     if (hooks.counter !== this.traffic) this.countsSince = now
     hooks.counter = this.traffic
-    this.traffic.maxBytes = this.maxBytes()
+    this.traffic.memory.maxBytes = this.maxBytes()
     this.traffic.settle()
     return this.traffic
   }

@@ -12,7 +12,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { NotFound } from "../errors.ts"
 import { reservedTopics } from "../reservedTopics.ts"
-import { ownScope, type Scope } from "../Scope.ts"
+import { ownScope, type Scope, tenantField } from "../Scope.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
@@ -239,10 +239,11 @@ export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "
       const isHidden = reservedTopics(node, scope, "subscribe")
       const showsPayload: Matcher = ({ topic = "" }) => withPayloads && !isHidden(scope.topic(topic))
       const branches = yield* runInSlices(node, () => rowsOf(rows, showsPayload))
+      const { tenant } = tenantField(scope.tenant)
       return HttpServerResponse.jsonUnsafe({
         total,
         branches,
-        left_out: scope.isConfined ? 0 : watch.look().leftOut + streams.topics.leftOut,
+        left_out: watch.look().memory.leftOut(tenant) + streams.topics.leftOut(tenant),
         ...(!isCurrent && { streams_unread: true })
       })
     }),

@@ -13,6 +13,7 @@ import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import type { HttpRequest } from "../../broker/http/parseRequest.ts"
 import { type LimitedPrincipal, shareOf } from "../../broker/http/principalLimits.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { parseOwner, tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import { loginsInCookies } from "./loginCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
 
@@ -30,15 +31,18 @@ const maxUsers = 10_000
 const holderOf = (key: ApiKey | undefined): LimitedPrincipal | undefined =>
   key && shareOf({ ...key, name: `key ${key.name}` })
 
+const tenantOf = ({ name }: LimitedPrincipal) => tenantOfOwner(parseOwner(name))
+
 export class KnownPrincipals {
   private readonly parts: KnownPrincipalsParts
   private readonly secret = randomBytes(32)
   /** MQTT users whose password was right, by `userKeyOf`. */
   private readonly users = new BoundedMap<string, { readonly proof: string; readonly holder: LimitedPrincipal }>(
-    maxUsers
+    maxUsers,
+    (_, { holder }) => tenantOf(holder)
   )
   /** The holders of the provider's access tokens that were valid at their last request, by a digest of the token. */
-  private readonly bearers = new BoundedMap<string, LimitedPrincipal>(maxUsers)
+  private readonly bearers = new BoundedMap<string, LimitedPrincipal>(maxUsers, (_, holder) => tenantOf(holder))
   /** Counts the wrong secrets for one name from one network, in its table of client ids. */
   private readonly guesses: FailureGuard
 

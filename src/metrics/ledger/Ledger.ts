@@ -54,7 +54,9 @@ export class Ledger {
   private readonly tenantsWith = new Tally<Quota>()
   private exemptKeys = new Set<Owner>()
   private exemptNetworks: Networks = []
-  private readonly knownAddresses = new BoundedMap<Owner, boolean>(maxKnownAddresses)
+  private readonly knownAddresses = new BoundedMap<Owner, boolean>(maxKnownAddresses, {
+    unshared: "no address is charged for a tenant"
+  })
   private workers = 1
 
   constructor(settings = coreDefaults) {

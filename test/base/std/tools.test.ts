@@ -1,16 +1,16 @@
 import { assert, it } from "vitest"
 import { backoffMillis, withJitter } from "../../../src/base/std/backoff.ts"
-import { BoundedMap, evictOldest } from "../../../src/base/std/BoundedMap.ts"
-import { getOrInsert } from "../../../src/base/std/collections.ts"
+import { BoundedMap } from "../../../src/base/std/BoundedMap.ts"
+import { evictOldest, getOrInsert } from "../../../src/base/std/collections.ts"
 
 it("a bounded map evicts the entry that was set or touched longest ago", () => {
-  const map = new BoundedMap(3).set("a", 1).set("b", 2).set("c", 3).set("a", 4)
+  const map = new BoundedMap(3, () => undefined).set("a", 1).set("b", 2).set("c", 3).set("a", 4)
   assert.deepStrictEqual([map.touch("b"), map.get("c"), map.touch("unknown")], [2, 3, undefined])
   assert.deepStrictEqual([...map.set("d", 5)], [["a", 4], ["b", 2], ["d", 5]])
 })
 
 it("a bounded map without capacity stays empty", () => {
-  assert.strictEqual(new BoundedMap(0).set("a", 1).size, 0)
+  assert.strictEqual(new BoundedMap(0, () => undefined).set("a", 1).size, 0)
 })
 
 it("a lowered capacity evicts several entries at once", () => {

@@ -1,8 +1,9 @@
 // Who pays for the births of Sparkplug B, and which births a broker knows after a restart.
 import { describe, expect, it, onTestFinished } from "vitest"
+import { Shares } from "../../../src/base/std/Shares.ts"
 import { Tally } from "../../../src/metrics/ledger/Tally.ts"
 import { certificateOf } from "../../../src/mqtt/sparkplug/sparkplugTopic.ts"
-import { Births, UsageTree } from "../../../src/broker/publish/Births.ts"
+import { Births } from "../../../src/broker/publish/Births.ts"
 import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
@@ -53,14 +54,14 @@ describe("the memory for births", () => {
   it("finds the largest holder after each change (seed 7)", () => {
     let seed = 7
     const random = (below: number) => ((seed = Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 8) % below
-    const root = new UsageTree()
+    const root = new Shares()
     const held = Array<number>(40).fill(0)
     for (let step = 0; step < 2_000; step++) {
       const at = step % 3 === 0 ? held.indexOf(Math.max(...held)) : random(held.length)
       const bytes = random(3) === 0 ? 0 : random(1_000)
       root.child(`${at}`).add(bytes - held[at])
       held[at] = bytes
-      expect(root.largest.bytes).toBe(Math.max(...held))
+      expect(root.largest.amount).toBe(Math.max(...held))
     }
   })
 })

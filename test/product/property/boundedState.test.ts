@@ -218,13 +218,13 @@ describe("records for the operator", () => {
     const size = () => traffic.topics.size + traffic.publishers.size
     return (now) => {
       clock.now = now * 10
-      const [wasFull, before] = [traffic.isFull, size()]
+      const [wasFull, before] = [traffic.memory.isFull, size()]
       const topic = `t/${random.chance(2) ? 0 : random.below(30)}`
       const publisher = `client ${random.below(10)}`
       traffic.count({ topic, publisher, buffer: Buffer.alloc(1), end: 1, payloadLength: 1, receivedAt: now })
       rule(!wasFull || size() === before, "http.topic_tree_memory holds")
       same(
-        sum([...traffic.topics.values()], (one) => one.messages) + traffic.leftOut,
+        sum([...traffic.topics.values()], (one) => one.messages) + traffic.memory.leftOut(),
         now + 1,
         "the number of messages"
       )

@@ -84,7 +84,7 @@ export const runRecoveryBroker = Effect.fnUntraced(function* (
 const passOnLosses = (from: Broker, { services: { log: { alerts } } }: Broker): void => {
   for (const { clientId, count, detail, kind, subject } of from.services.log.alerts.active) {
     if (kind.ends !== "acknowledgement" && kind !== clusterTrouble) continue
-    alerts.report(kind, subject, detail, count).clientId = clientId
+    alerts.report(kind, subject, detail, count, clientId)
   }
 }
 

@@ -1,7 +1,7 @@
 // Gets the curve of one field: from a stream if one keeps its topic, and else from the values that arrive. These
 // components show nothing themselves. They report each new curve to the chart.
 import { useEffect, useRef } from "preact/hooks"
-import { evictOldest } from "../../../base/std/BoundedMap.ts"
+import { evictOldest } from "../../../base/std/collections.ts"
 import type { Chart } from "../../../manage/streams/api.ts"
 import { chartedNumber, chartedState } from "../../../manage/topicTree/chartedNumber.ts"
 import { ask, messageOf, withQuery } from "../../state/api.ts"

@@ -3,6 +3,7 @@
 // Invariant: an alert that the channel wants stays here until its begin and its end have been sent.
 import { getOrInsert, increment, sumOf } from "../../../base/std/collections.ts"
 import { type AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
+import { tenantOfAlert } from "../../../metrics/AlertSlots.ts"
 import type { Notification } from "./Channel.ts"
 import { holdMillis, type Sighting } from "./OwnAlerts.ts"
 import { afterSending, allowedAt, burst, refillMillis, type Urgency } from "./throttle.ts"
@@ -16,6 +17,8 @@ export const reminderMillis = 60 * 60_000
 const dayMillis = 24 * 60 * 60_000
 /** Further alerts of a kind count as one. */
 export const maxOfKind = 200
+/** A tracked alert cannot give way. So each tenant still gets this many, from a reserve of another `maxOfKind`. */
+const reservedForTenant = 5
 const maxTombstones = 1_000
 /** Another node may still list an alert whose end has just been sent. A new episode outlasts this time. */
 const echoMillis = holdMillis * 2 / 3
@@ -238,14 +241,17 @@ export class NotificationLog {
     const tracked = (key: string) => this.entries.get(key)?.open ?? this.untold.get(key)
     const isNews = ({ isRipe, row }: Sighting) => isRipe && !row.silenced && isWanted(row)
     const sizes = new Map<string, number>()
-    for (const { row } of [...this.open, ...this.untold.values()]) increment(sizes, row.kind)
+    const shareOf = ({ kind, subject, tenant }: AlertRow) => `${kind} ${tenant ?? tenantOfAlert({ subject }) ?? ""}`
+    const count = (row: AlertRow) => [row.kind, shareOf(row)].forEach((key) => increment(sizes, key))
+    for (const { row } of [...this.open, ...this.untold.values()]) count(row)
     const groups = new Map<string, { subject: string; sightings: Array<Sighting> }>()
     for (const sighting of sightings) {
       let { row } = sighting
       if (tracked(keyOf(row)) === undefined && !groups.has(keyOf(row))) {
         if (!isNews(sighting)) continue
-        if ((sizes.get(row.kind) ?? 0) >= maxOfKind) row = { ...row, subject: othersInRow }
-        increment(sizes, row.kind)
+        const limit = (sizes.get(shareOf(row)) ?? 0) < reservedForTenant ? 2 * maxOfKind : maxOfKind
+        if ((sizes.get(row.kind) ?? 0) >= limit) row = { ...row, subject: othersInRow }
+        else count(row)
       }
       getOrInsert(groups, keyOf(row), () => ({ subject: row.subject, sightings: [] })).sightings.push(sighting)
     }

@@ -4,6 +4,7 @@
 import { BoundedMap } from "../../../base/std/BoundedMap.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import type { Alert, Alerts } from "../../../metrics/Alerts.ts"
+import { tenantOfAlert } from "../../../metrics/AlertSlots.ts"
 
 /** The row of an alert whose end is held back has `ended_at`. */
 export interface Sighting {
@@ -44,7 +45,7 @@ const isRipe = ({ alert: { kind: { delayMillis = 0 } }, beganRipe, earlierMillis
 
 export class OwnAlerts {
   private readonly active = new Map<string, Episode>()
-  private readonly ended = new BoundedMap<string, Ended>(maxEnded)
+  private readonly ended = new BoundedMap<string, Ended>(maxEnded, (_, { alert }) => tenantOfAlert(alert))
   private readonly alerts: Pick<Alerts, "active">
   private readonly rowOf: (alert: Alert) => AlertRow
   private readonly startedAt: number

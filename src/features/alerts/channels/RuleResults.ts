@@ -51,7 +51,9 @@ export class RuleResults {
   /** On its way to the channel. */
   private sending: Batch | undefined
   /** The time of each source's last result. */
-  private readonly sources = new BoundedMap<string, number>(maxSources)
+  private readonly sources = new BoundedMap<string, number>(maxSources, {
+    unshared: "only the operator gets notifications"
+  })
   private sentAt = -Infinity
   private pauseMillis = shortestPauseMillis
 

@@ -1,10 +1,11 @@
 // The devices or topics that one scan has found late. All times are in ms on the broker's clock.
 // Invariant: what was late stays late until there is a later sign of life, also during a grace period.
 import { getOrInsert } from "../../../base/std/collections.ts"
-import { shownClient } from "../../../config/sessionIds.ts"
+import { isOfTenant, shownClient } from "../../../config/sessionIds.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { AlertKind } from "../../../metrics/AlertKind.ts"
-import { type Finding, maxSubjects, otherSubjects } from "../../../metrics/Alerts.ts"
+import type { Finding } from "../../../metrics/Alerts.ts"
+import { AlertSlots, otherSubjects, type Subject } from "../../../metrics/AlertSlots.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 
 export const timeText = ({ services }: Parts<"services">, at: number): string =>
@@ -24,16 +25,14 @@ export class Lateness {
   private readonly before: ReadonlyMap<string, number>
   private readonly kind: AlertKind
   /** Those that have their own alert keep it. */
-  private readonly alerted: ReadonlySet<string>
-  private readonly named: Array<Finding> = []
-  private room: number
+  private readonly slots = new AlertSlots<Subject>()
+  private readonly named = new Map<string, Finding>()
   private isAnyNew = false
 
-  constructor(kind: AlertKind, before: ReadonlyMap<string, number>, alerted: ReadonlySet<string>) {
+  constructor(kind: AlertKind, before: ReadonlyMap<string, number>, alerted: Iterable<Subject>) {
     this.kind = kind
     this.before = before
-    this.alerted = alerted
-    this.room = maxSubjects - alerted.size
+    for (const one of alerted) this.slots.put(one)
   }
 
   get hasChanged(): boolean {
@@ -60,13 +59,20 @@ export class Lateness {
     this.foundAt.set(name, this.before.get(name) ?? now)
     this.isAnyNew ||= !this.before.has(name)
     const subject = shownClient(name)
-    if (this.alerted.has(subject) || this.room-- > 0) this.named.push({ ...describe(), kind: this.kind, subject })
+    if (!this.slots.has(subject)) {
+      const one = { subject, clientId: isOfTenant(name) ? name : undefined }
+      if (!this.slots.hasRoomFor(one)) return
+      const displaced = this.slots.put(one)
+      if (displaced !== undefined) this.named.delete(displaced.subject)
+    }
+    this.named.set(subject, { ...describe(), kind: this.kind, subject })
   }
 
   /** One finding stands for all above the limit of alerts. */
   findings(describeOthers: (count: number) => string): ReadonlyArray<Finding> {
-    const count = this.foundAt.size - this.named.length
-    if (count === 0) return this.named
-    return [...this.named, { kind: this.kind, subject: otherSubjects, count, message: describeOthers(count) }]
+    const named = [...this.named.values()]
+    const count = this.foundAt.size - named.length
+    if (count === 0) return named
+    return [...named, { kind: this.kind, subject: otherSubjects, count, message: describeOthers(count) }]
   }
 }

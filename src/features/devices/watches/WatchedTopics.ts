@@ -1,12 +1,14 @@
 // The topics that watches cover, each with the time of its last message. Plain code. In a cluster, each node knows all
 // of them: nodes exchange a topic when it is new, forgotten or due, and the later event wins. A forgotten topic leaves
 // a tombstone, so that neither another node nor its retained message brings it back.
-// Invariant: each topic matches a watch, and `held` of a watch counts its topics without the tombstones.
+// Invariant: each topic matches a watch, and `held` of a watch has its topics without the tombstones.
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { sameMillis } from "../../../base/otp/SteadyClock.ts"
+import { BoundedMap } from "../../../base/std/BoundedMap.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import type { MessageCounter } from "../../../broker/publish/MessageHooks.ts"
 import type { Retainer } from "../../../broker/retain/Retainer.ts"
+import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 import { topicSelector } from "./selection.ts"
@@ -29,10 +31,14 @@ export interface WatchedTopic {
 interface TopicWatch {
   readonly settings: WatchSettings
   readonly selector: RegExp
-  held: number
+  readonly held: BoundedMap<string, true>
 }
 
 const longestTopic = 1_024
+/** A new topic looks at this many topics of a larger tenant. */
+const maxVictims = 16
+
+const isFull = ({ held, settings }: TopicWatch): boolean => held.size >= settings.maxTopics
 
 export class WatchedTopics implements MessageCounter {
   readonly all = new Map<string, WatchedTopic>()
@@ -40,21 +46,31 @@ export class WatchedTopics implements MessageCounter {
   /** What has changed since the last write: only times, or the topics too. */
   unsaved: "nothing" | "times" | "topics" = "nothing"
   /** The oldest comes first. */
-  private readonly tombstones = new Set<string>()
+  private readonly tombstones = this.newTable()
+  private readonly isTenant: (name: string) => boolean
   private readonly clock: { readonly now: number }
   private readonly onRefused: (watch: string, reason: string) => void
 
-  constructor(clock: { readonly now: number }, onRefused: (watch: string, reason: string) => void) {
+  constructor(
+    clock: { readonly now: number },
+    onRefused: (watch: string, reason: string) => void,
+    isTenant: (name: string) => boolean
+  ) {
+    this.isTenant = isTenant
     this.clock = clock
     this.onRefused = onRefused
   }
 
   configure(watches: ReadonlyArray<WatchSettings>): void {
     this.watches = watches.filter(({ topics }) => topics.length > 0)
-      .map((settings) => ({ settings, selector: topicSelector(settings.topics, settings.except), held: 0 }))
+      .map((settings) => ({
+        settings,
+        selector: topicSelector(settings.topics, settings.except),
+        held: this.newTable()
+      }))
     for (const { event, topic } of this.all.values()) {
       const covering = this.covering(topic)
-      if (event !== "forgotten") { for (const watch of covering) watch.held++ }
+      if (event !== "forgotten") { for (const watch of covering) watch.held.set(topic, true) }
       if (covering.length === 0) this.delete(topic)
     }
   }
@@ -107,13 +123,16 @@ export class WatchedTopics implements MessageCounter {
     const known = this.all.get(topic)
     const added = Number(event !== "forgotten") - Number(known !== undefined && known.event !== "forgotten")
     const isTooLong = topic.length > longestTopic
-    if (added > 0 && (isTooLong || covering.every(({ held, settings }) => held >= settings.maxTopics))) {
+    if (added > 0 && (isTooLong || (covering.every(isFull) && !covering.some((one) => this.makeRoom(one, topic))))) {
       const reason = isTooLong ? `a topic is longer than ${longestTopic} characters` : "it has reached max_topics"
       for (const { settings } of covering) this.onRefused(settings.name, reason)
       return
     }
     if (isTooLong) return
-    for (const watch of covering) watch.held += added
+    for (const { held } of covering) {
+      if (added > 0) held.set(topic, true)
+      else if (added < 0) held.delete(topic)
+    }
     if (known === undefined) this.all.set(topic, { topic, event, at, isNews })
     else Object.assign(known, { event, at, isNews: isNews || known.isNews })
     if (added !== 0) this.unsaved = "topics"
@@ -121,15 +140,38 @@ export class WatchedTopics implements MessageCounter {
     this.tombstones.delete(topic)
     if (event !== "forgotten") return
     const most = sumOf(this.watches, ({ settings }) => settings.maxTopics)
-    for (const oldest of this.tombstones) {
-      if (this.tombstones.size < most) break
-      this.delete(oldest)
+    this.tombstones.set(topic, true)
+    for (const oldest of this.tombstones.surplus(most)) this.delete(oldest)
+  }
+
+  /** A larger tenant gives up a topic, unless another watch has room for that topic. */
+  private makeRoom({ held, settings }: TopicWatch, topic: string): boolean {
+    for (let left = maxVictims; left > 0; left--) {
+      const victim = held.victimFor(this.tenantOf(topic))
+      if (victim === undefined) break
+      if (this.covering(victim).every(isFull)) {
+        this.delete(victim)
+        this.onRefused(settings.name, "it has reached max_topics")
+        return true
+      }
+      held.touch(victim)
     }
-    this.tombstones.add(topic)
+    return false
+  }
+
+  /** A made-up name gets no share, so that a stranger cannot displace a watched topic. */
+  private tenantOf(topic: string): string | undefined {
+    const name = tenantOfTopic(topic)
+    return name !== undefined && this.isTenant(name) ? name : undefined
+  }
+
+  private newTable(): BoundedMap<string, true> {
+    return new BoundedMap(Infinity, (topic) => this.tenantOf(topic))
   }
 
   private delete(topic: string): void {
     this.all.delete(topic)
+    for (const { held } of this.watches) held.delete(topic)
     this.tombstones.delete(topic)
     this.unsaved = "topics"
   }

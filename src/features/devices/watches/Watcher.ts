@@ -8,7 +8,7 @@ import { counted } from "../../../base/std/text.ts"
 import type { RequestKind } from "../../../cluster/requests/RequestKind.ts"
 import { nodeName, type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import type { AlertKind } from "../../../metrics/AlertKind.ts"
-import { type Finding, otherSubjects } from "../../../metrics/Alerts.ts"
+import type { Finding } from "../../../metrics/Alerts.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { Device } from "../Device.ts"
 import type { DeviceWatcher } from "../Devices.ts"
@@ -22,7 +22,7 @@ import { maxStored, StoredWatches } from "./StoredWatches.ts"
 import { Uptime } from "./Uptime.ts"
 import { type TopicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
 
-type Needs = Parts<"clusteredNode" | "currentSettings" | "engine" | "extensions" | "losses" | "services">
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "losses" | "services">
 
 /** The pause after a scan, for each of its steps. A million devices are scanned every few minutes. */
 const pausePerStep = 0.05
@@ -37,8 +37,8 @@ const patienceMillis = 60_000
 export class Watcher implements DeviceWatcher {
   readonly topics: WatchedTopics
   readonly devices: DeviceWatches
-  lateDevices = new Lateness(deviceMissing, new Map(), new Set())
-  lateTopics = new Lateness(topicSilent, new Map(), new Set())
+  lateDevices = new Lateness(deviceMissing, new Map(), [])
+  lateTopics = new Lateness(topicSilent, new Map(), [])
   /** What the other nodes have last reported: their devices by the name of the watch. */
   readonly coveredBy = new Map<string, ReadonlyMap<string, number>>()
   private readonly node: Needs
@@ -64,7 +64,7 @@ export class Watcher implements DeviceWatcher {
     this.topics = new WatchedTopics(scheduler, (watch, reason) => {
       counters.watched_topics_refused_total++
       log.alerts.report(watchFull, watch, `The watch ${watch} leaves out topics: ${reason}.`)
-    })
+    }, (name) => node.builtIn.tenants.keyOf(name) !== undefined)
     this.devices = new DeviceWatches(node)
     this.stored = new StoredWatches(journal, this.topics, scheduler.now)
     this.uptime = new Uptime([], startedAt, scheduler.now)
@@ -245,9 +245,8 @@ export class Watcher implements DeviceWatcher {
   }
 
   private next(kind: AlertKind): Lateness {
-    const alerted = this.node.services.log.alerts.active
-      .flatMap((alert) => alert.kind === kind && alert.subject !== otherSubjects ? [alert.subject] : [])
-    return new Lateness(kind, (kind === topicSilent ? this.lateTopics : this.lateDevices).foundAt, new Set(alerted))
+    const alerted = this.node.services.log.alerts.active.filter((alert) => alert.kind === kind)
+    return new Lateness(kind, (kind === topicSilent ? this.lateTopics : this.lateDevices).foundAt, alerted)
   }
 
   private followLinks(): void {

@@ -12,7 +12,16 @@ import { Watcher } from "./Watcher.ts"
 import { WatcherService } from "./WatcherService.ts"
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
-  const node = yield* parts("clusteredNode", "currentSettings", "engine", "extensions", "losses", "monitor", "services")
+  const node = yield* parts(
+    "builtIn",
+    "clusteredNode",
+    "currentSettings",
+    "engine",
+    "extensions",
+    "losses",
+    "monitor",
+    "services"
+  )
   const watcher = yield* Watcher.restore(
     node,
     (reason) => node.services.log.warning("the store does not say what the watches have seen", { reason }, storeTrouble)

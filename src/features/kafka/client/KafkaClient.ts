@@ -76,7 +76,9 @@ class Cluster {
   private readonly endpoints = new Map<string, Endpoint>()
   private readonly connections = new Set<KafkaConnection>()
   private nodes = new Map<number, KafkaNode>()
-  private readonly topics = new BoundedMap<string, TopicMetadata & { readonly readAt: number }>(mostCachedTopics)
+  private readonly topics = new BoundedMap<string, TopicMetadata & { readonly readAt: number }>(mostCachedTopics, {
+    unshared: "missing metadata is fetched again"
+  })
   private clusterId: string | undefined
 
   constructor(target: KafkaTarget) {

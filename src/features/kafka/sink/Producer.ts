@@ -94,7 +94,7 @@ export class Producer {
   /** The batches that Kafka has neither accepted nor refused, by their place. */
   private readonly unsettled = new Map<string, Batch>()
   /** The size of batches for the topics that have refused larger ones. */
-  private readonly limits = new TtlCache<number>(10_000, 600_000)
+  private readonly limits = new TtlCache<number>(10_000, 600_000, { unshared: "a missing limit is fetched again" })
   private isMetadataStale = false
 
   constructor(client: KafkaClient, access: TopicAccess, settings: Settings) {

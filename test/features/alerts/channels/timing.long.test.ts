@@ -264,6 +264,14 @@ describe("notifications about alerts", () => {
     assert.include(rig.failed.at(-1)?.began.map(({ subject }) => subject), "(others)")
   })
 
+  it("name the alert of a small tenant while others have filled the kind", () => {
+    const rig = new Rig()
+    for (let count = 0; count < 300; count++) rig.begin(down, `tenants/large${count % 3}/${count}`)
+    rig.begin(down, "tenants/small/freezer")
+    rig.pass(minute)
+    assert.includeMembers(rig.lines.join(" ").split(" "), ["+tenants/small/freezer", "+(others)"])
+  })
+
   it("are known to two nodes alike after one exchange, whatever their clocks show", () => {
     const [rig, other, unused] = [new Rig(), new NotificationLog(), new NotificationLog()]
     const { log } = rig.sender

@@ -44,7 +44,7 @@ it("gives the full time after a pause, but daily restarts do not hide a device f
 })
 
 it("names a hundred devices, keeps their alerts, and counts the others", () => {
-  const found = new Lateness(deviceMissing, new Map(), new Set(["d149"]))
+  const found = new Lateness(deviceMissing, new Map(), [{ subject: "d149" }])
   for (let index = 0; index < 150; index++) found.add(`d${index}`, 0, () => ({ message: "late" }))
   const findings = found.findings(String)
   expect(findings.slice(98).map(({ count, subject }) => count ?? subject)).toEqual(["d98", "d149", 50])
@@ -52,7 +52,7 @@ it("names a hundred devices, keeps their alerts, and counts the others", () => {
 
 it("bounds topics and tombstones, and lets the later event win", () => {
   const refused: Array<string> = []
-  const topics = new WatchedTopics({ now: 50_000 }, (watch) => refused.push(watch))
+  const topics = new WatchedTopics({ now: 50_000 }, (watch) => refused.push(watch), () => false)
   topics.configure([{ ...watchDefaults, name: "w", topics: ["#"], silentMillis: hour, maxTopics: 2 }])
   topics.merge("x".repeat(2_000), "message", 0)
   for (const topic of "abcde") {

@@ -1,0 +1,50 @@
+// Decides which subjects of one kind get an alert of their own. Each tenant has its own limit, because a displaced alert
+// ends although its cause lasts. The largest tenant gives way only when several have filled their shares.
+import { BoundedMap } from "../base/std/BoundedMap.ts"
+import type { ShareOwner } from "../base/std/Shares.ts"
+import { shownTenant } from "../config/sessionIds.ts"
+import { tenantOfTopic } from "../config/tenantNames.ts"
+import { parseSharedFilter } from "../mqtt/Topic.ts"
+
+/** The subject of the alert that counts for all subjects above the limits. No client id has a null character. */
+export const otherSubjects = "\0"
+
+/** The limit for each tenant, and for all subjects without a tenant. */
+export const maxSubjects = 100
+export const maxSubjectsOfAll = 500
+
+export interface Subject {
+  readonly subject: string
+  readonly clientId?: string | undefined
+}
+
+/** An alert belongs to the tenant of its client. Without a client, its subject may be a topic or a shared group. */
+export const tenantOfAlert = ({ clientId, subject }: Subject): ShareOwner =>
+  clientId === undefined ? tenantOfTopic(parseSharedFilter(subject)?.filter ?? "") : shownTenant(clientId).tenant
+
+/** The keys are the subjects. `otherSubjects` takes no slot. */
+export class AlertSlots<A extends Subject> extends BoundedMap<string, A> {
+  constructor() {
+    super(Infinity, (subject, one) => subject === otherSubjects ? otherSubjects : tenantOfAlert(one))
+  }
+
+  hasRoomFor(one: Subject): boolean {
+    const tenant = tenantOfAlert(one)
+    return this.countOf(tenant) < maxSubjects && (!this.isFull || this.victimFor(tenant) !== undefined)
+  }
+
+  /** The caller checks `hasRoomFor`. Returns the entry that has lost its slot. */
+  put(one: A): A | undefined {
+    const needsSlot = this.isFull && one.subject !== otherSubjects && !this.has(one.subject)
+    const victim = needsSlot ? this.victimFor(tenantOfAlert(one)) : undefined
+    this.set(one.subject, one)
+    if (victim === undefined) return undefined
+    const displaced = this.get(victim)
+    this.delete(victim)
+    return displaced
+  }
+
+  private get isFull(): boolean {
+    return this.size - Number(this.has(otherSubjects)) >= maxSubjectsOfAll
+  }
+}
