@@ -147,6 +147,16 @@ export const clientsRevoked: AlertKind = {
   subjectField: "listener"
 }
 
+export const stolenMessagesDropped: AlertKind = {
+  name: "stolen_messages_dropped",
+  severity: "warning",
+  title: "Delayed messages of a revoked or leaked credential were dropped",
+  advice: "The broker cannot tell the messages of a thief from those of the owner. Publish the rightful ones again.",
+  manual: "docs/reference/security.md#stolen-credentials",
+  ends: "acknowledgement",
+  concern: "dropped"
+}
+
 export const revokedOnPurpose: NoAlert = {
   because: "The operator has changed who may connect. A client that retries in vain raises an alert.",
   counters: ["connections_revoked_total"]

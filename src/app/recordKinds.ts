@@ -5,6 +5,7 @@ import { banKind } from "../access/bans/Bans.ts"
 import { certificateUseKind } from "../access/certificates/CertificateUses.ts"
 import { clientCertificateKind } from "../access/certificates/ClientCertificates.ts"
 import { keyKind } from "../access/keys/ApiKeys.ts"
+import { leakKind } from "../access/leaks/Leaks.ts"
 import { userRemovalKind } from "../access/removal/UserRemoval.ts"
 import { ruleKind } from "../access/rules/RuleDatabase.ts"
 import { scramKind } from "../access/scram/Scram.ts"
@@ -30,6 +31,7 @@ export const recordKinds: ReadonlyArray<RecordKind> = [
   uploadKind,
   clientCertificateKind,
   certificateUseKind,
+  leakKind,
   banKind,
   ruleKind,
   bridgeKind,

@@ -21,6 +21,7 @@ const ofCore = [
   resource(210, () => import("./bans/api.ts"), () => import("./bans/handlers.ts")),
   resource(240, () => import("./users/api.ts"), () => import("./users/handlers.ts")),
   resource(250, () => import("./removal/api.ts"), () => import("./removal/handlers.ts")),
+  resource(255, () => import("./leaks/api.ts"), () => import("./leaks/handlers.ts")),
   resource(270, () => import("./accessRules/api.ts"), () => import("./accessRules/handlers.ts")),
   resource(280, () => import("./activation/api.ts"), () => import("./activation/handlers.ts")),
   resource(290, () => import("./keys/api.ts"), () => import("./keys/handlers.ts")),

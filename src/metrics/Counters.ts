@@ -218,7 +218,7 @@ export class Counters {
   /** Each of these is later published, dropped, cancelled or handed over to another node. */
   messages_delayed_total = 0
   delayed_published_total = 0
-  /** Refused by a ban, an access rule or a plugin when they were due. */
+  /** Refused by a ban, an access rule or a plugin when they were due, or left by a stolen credential. */
   delayed_dropped_total = 0
   delayed_cancelled_total = 0
   delayed_handed_over_total = 0

@@ -116,7 +116,7 @@ describe("emqttd store", () => {
       // The former store cannot get its new name.
       fs.mkdirSync(path.join(folder.directory, "store.sqlite.replaced-now"))
       const settings = { ...defaultSettings, node: { ...defaultSettings.node, dataDir: folder.directory } }
-      yield* Effect.flip(restoreBackup(settings, copy, "now", () => {}))
+      yield* Effect.flip(restoreBackup(settings, copy, "now", () => {}, () => Effect.succeed(true)))
       assert.include((yield* Effect.flip(Effect.scoped(folder.open()))).message, "a restore was interrupted")
       assert.strictEqual((yield* storeInProcess(folder, "restore", copy)).code, 0)
       assert.strictEqual((yield* (yield* folder.open()).stats).deliveries, 2)

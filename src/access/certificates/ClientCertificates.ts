@@ -101,6 +101,15 @@ export class ClientCertificates extends ReplicatedRecords<ClientCertificate> {
     return found?.id === id ? found : undefined
   }
 
+  get hasRevocations(): boolean {
+    return this.revokedIds.size > 0
+  }
+
+  /** Unlike `isRevoked`, this ignores distrusted CAs, because a planned rotation ends with one too. */
+  hasRevocationOf(id: string): boolean {
+    return this.revokedIds.has(id)
+  }
+
   isRevoked(peer: { readonly id: string } | undefined): boolean {
     if (peer === undefined) return false
     return this.revokedIds.has(peer.id) ||

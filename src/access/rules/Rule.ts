@@ -115,6 +115,10 @@ export interface Subject {
   readonly rules?: RuleFile | undefined
   /** The authenticator that allowed the client. */
   readonly by?: string | undefined
+  /** The issuer and serial number of its certificate (platform/revocation.ts). */
+  readonly certificateId?: string | undefined
+  /** Set if it has logged in after a leak of its credential (leaks/Leaks.ts). */
+  readonly leakEpoch?: number | undefined
   /** Set if it has logged in with a token. */
   readonly signer?: Signer | undefined
   /** The owner, if the other fields do not show it (ledger/Owner.ts). */

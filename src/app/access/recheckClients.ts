@@ -2,11 +2,12 @@
 // for tokens change, and when a certificate expires or loses its trust, and when a tenant is suspended or removed.
 // Each session checks its own subscriptions in its own turn. Clients that are
 // still allowed notice nothing. The clients are checked in batches, with a pause after each, so a large broker keeps
-// serving.
+// serving. The wills and delayed messages of stolen credentials go at the same time.
 import { Effect, Queue } from "effect"
 import { clientsDistrusted, clientsRevoked, revokedOnPurpose } from "../../access/alerts.ts"
 import { type AuthenticationInForce, chainFor } from "../../access/authentication/Authentication.ts"
 import { distrustOf } from "../../access/certificates/distrustOf.ts"
+import { loginIn } from "../../access/leaks/Leaks.ts"
 import { offersScram } from "../../access/scram/Scram.ts"
 import { isMisplaced, misplaced } from "../../access/tenants/isMisplaced.ts"
 import { suspended } from "../../access/tenants/TenantGate.ts"
@@ -22,6 +23,7 @@ import { applyChangedRules } from "../../broker/session/access/applyRules.ts"
 import { isTlsType } from "../../config/listenerTypes.ts"
 import type { ListenerSettings, Settings } from "../../config/Settings.ts"
 import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
+import { stopStolen } from "../../manage/leaks/stopStolen.ts"
 import type { NodeParts } from "../../manage/server/NodeParts.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 
@@ -80,6 +82,19 @@ const tenantObjection = (
       ? { reasonCode: ReasonCode.NotAuthorized, reason: misplaced }
       : undefined)
 
+/** A withdrawn signing key and a revoked intermediate CA are known only while their client is connected. */
+const lostCredentialOf = (
+  { authentication }: ConnectionServices,
+  { trust }: Listener,
+  { socket, subject }: Connection
+): string | undefined => {
+  if (trust?.distrustOf(socket.peerCertificate, true)?.code === revoked.code) return "revoked chain"
+  const { address = "", by, listener = "", signer } = subject
+  if (signer === undefined || by === undefined) return undefined
+  const isTrusted = chainFor(authentication, listener).stillAllows(by, { ...subject, address, listener })
+  return isTrusted ? undefined : `issuer ${loginIn(subject).issuer}`
+}
+
 /** A check of certificates and tenants alone asks no authenticator and no source of access rules, so it may run often. */
 type Extent = "all" | "certificates"
 
@@ -90,10 +105,14 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
 ): Effect.fn.Return<void> {
   const { authentication } = settings
   const { builtIn, services, sessions } = broker
+  const { leaks } = services
   const objectionTo = (listener: Listener, connection: Connection) => {
     if (connection.hasEnded) return undefined
     const refusal = tenantObjection(services.authentication, settings, connection)
     if (refusal !== undefined) return { reason: refusal.reason, alert: revokedOnPurpose }
+    if (leaks.size > 0 && leaks.leakedNameOf(loginIn(connection.subject)) !== undefined) {
+      return { reason: "its credential has leaked", alert: revokedOnPurpose }
+    }
     if (authentication.whenRevoked === "keep") return undefined
     const distrust = distrustOf(connection.socket.peerCertificate, listener.trust, builtIn.clientCertificates, true)
     if (distrust !== undefined) {
@@ -102,6 +121,7 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
     const reason = extent === "all" ? reasonToDisconnect(broker, settings, listener, connection) : undefined
     return reason === undefined ? undefined : { reason, alert: revokedOnPurpose }
   }
+  let hasLostWills = false
   const check = (listener: Listener, connection: Connection): void => {
     // The client is not authenticated yet. The chain in force will authenticate it, or will check its result again
     // (ConnectAttempt.ts).
@@ -110,6 +130,12 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
     const objection = objectionTo(listener, connection)
     if (objection !== undefined) {
       const { alert, reason } = objection
+      const lost = lostCredentialOf(services, listener, connection)
+      const will = lost === undefined ? undefined : sessions.get(sessionId)?.lastWill
+      if (will?.subject === connection.subject) {
+        will.lostCredential = lost
+        hasLostWills = true
+      }
       services.counters.connections_revoked_total++
       services.log.warning("client disconnected: not allowed any more", {
         client_id: sessionId,
@@ -136,6 +162,8 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
       yield* Effect.sleep(0)
     }
   }
+  const hasLists = broker.listeners.open.some(({ trust }) => trust?.hasLists)
+  if (leaks.hasAny || hasLists || hasLostWills) yield* stopStolen(broker)
 })
 
 /** If the files are invalid, the change fails and the listener keeps its trust. */
@@ -197,7 +225,13 @@ export const clientRecheck = (broker: CheckedBroker, live: LiveSettings): ChildS
   broker.builtIn.users.onRestricted.listen(changed("all"))
   broker.builtIn.tokenKeys.onWithdrawn.listen(changed("all"))
   broker.builtIn.clientCertificates.onRevoked.listen(changed("certificates"))
-  const { tenants } = broker.builtIn
+  const { leaks, tenants } = broker.builtIn
+  leaks.onDeclared.listen(changed("certificates"))
+  leaks.isInCrl.set((name, id) =>
+    broker.listeners.open.some(({ settings, trust }) => settings.name === name && trust?.hasRevoked(id))
+  )
+  // The node may have learned of a leak during its start, or just before a crash.
+  if (leaks.hasAny) changed("certificates")()
   tenants.changed.listen(({ after, before }) => {
     // The first tenant puts up the fence for clients without a login.
     if (before === undefined && tenants.size <= 1) return changed("all")()

@@ -8,6 +8,7 @@ import { Bans } from "../../access/bans/Bans.ts"
 import { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import { rotationsIn } from "../../access/certificates/rotations.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import { Leaks } from "../../access/leaks/Leaks.ts"
 import { Removals } from "../../access/removal/Removals.ts"
 import { UserRemovals } from "../../access/removal/UserRemoval.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
@@ -120,6 +121,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const logins = new Logins(journal, { accounts, keys, allowsLocal }, scheduler.clock)
   const uploads = new Uploads(settings.node, journal, log)
   const clientCertificates = new ClientCertificates(journal)
+  const leaks = new Leaks(journal, { certificates: clientCertificates, userKey: () => inUse.auth_users.key })
   const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
   const isInMemory = settings.store.durability === "memory" || settings.store.engine === "memory"
   const own = [
@@ -135,6 +137,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     uploads,
     clientCertificates,
     clientCertificates.uses,
+    leaks,
     bans
   ]
   const records = new NodeRecords(journal, recordKinds.filter(({ state }) => state === undefined), () => inUse, own)
@@ -150,6 +153,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     rules,
     tenants,
     removals,
+    leaks,
     users,
     keys,
     accounts,

@@ -1,6 +1,7 @@
 // Lists what an older node would ignore (cluster/membership/Restrictions.ts). A feature declares its own restrictions.
 import { Context } from "effect"
 import { rotatedCas } from "../../access/certificates/rotatedCas.ts"
+import { declaredLeaks } from "../../access/leaks/Leaks.ts"
 import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
 import { bindingRules, claimRules } from "../../access/rules/ruleRestrictions.ts"
 import { byteRateQuotas } from "../../access/tenants/byteRateQuotas.ts"
@@ -23,6 +24,7 @@ export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>
     byteRateQuotas,
     bindingRules,
     claimRules,
+    declaredLeaks,
     largeUploads,
     ...features.flatMap(({ restrictions = [] }) => restrictions),
     restrictedUsers,

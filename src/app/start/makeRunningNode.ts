@@ -12,6 +12,7 @@ import { makeLoginLink } from "../../manage/dashboard/makeLoginLink.ts"
 import type { Refused } from "../../manage/errors.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { followHealth, type HealthListener } from "../../manage/health/nodeHealth.ts"
+import { serveStops } from "../../manage/leaks/stopStolen.ts"
 import { lazyApi } from "../../manage/server/lazyApi.ts"
 import type { NodeApi } from "../../manage/server/NodeApi.ts"
 import type { NodeParts, Parts } from "../../manage/server/NodeParts.ts"
@@ -49,6 +50,7 @@ export const makeRunningNode = Effect.fnUntraced(
     const nodeSettings = new NodeSettings(node, stored)
     followLogLevel(node)
     core.root.startChild(clientRecheck(node, live))
+    serveStops(node)
     const broker: RunningNode = withParts(node, {
       state,
       nodeSettings,

@@ -221,6 +221,7 @@ const makeServices = (
   const direct = makePublish({ ...made, journal: store.journal, counters, log })
   const delayed = new DelayedMessages({
     retainer: made.retainer,
+    leaks: builtIn.leaks,
     journal: store.journal,
     topics,
     counters,
@@ -241,6 +242,7 @@ const makeServices = (
     authentication: authentication.inForce,
     tenants: builtIn.tenants,
     removals: builtIn.removals,
+    leaks: builtIn.leaks,
     scram: builtIn.scram,
     clientCertificates: builtIn.clientCertificates,
     isStillSuperuser: superuserCheck(authentication.inForce, builtIn.scram, () => builtIn.settings().auth_users.key),

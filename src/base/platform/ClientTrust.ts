@@ -129,6 +129,15 @@ export class ClientTrust {
     return undefined
   }
 
+  get hasLists(): boolean {
+    return this.lists !== undefined
+  }
+
+  /** For a client that has gone, so that only the id of its certificate is known. */
+  hasRevoked(id: string): boolean {
+    return this.lists?.some((list) => id.startsWith(list.issuerId) && list.revokes(id)) === true
+  }
+
   /** True once if a certificate that `distrustOf` has trusted may have expired. Then ask it about all clients again. */
   takeExpiry(): boolean {
     const isDue = systemNow() > this.due.system && performance.now() > this.due.monotonic

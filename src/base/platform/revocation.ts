@@ -30,6 +30,8 @@ export const needsList = ({ issuer, subject }: X509Certificate): boolean =>
 export interface RevocationList {
   /** The name of its CA in messages. */
   readonly ca: string
+  /** The ids of its certificates begin with this. */
+  readonly issuerId: string
   /** The date of the next list in ms since 1970, or Infinity. -Infinity for a delta CRL, which is not complete. */
   readonly validUntil: number
   /** True if the issuer of the list has the name of this CA. */
@@ -56,6 +58,7 @@ const listOf = (block: string): RevocationList | undefined => {
   const signers = new WeakMap<X509Certificate, boolean>()
   return {
     ca: nameOf(der, issuer),
+    issuerId: issuerId(der, issuer),
     validUntil: isDelta ? -Infinity : validUntil,
     names: ({ raw }) => comparableName(raw, signedFields(raw)[4]) === issuerName,
     isSignedBy: (ca) => {

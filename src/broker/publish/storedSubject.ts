@@ -15,11 +15,13 @@ type Published = Pick<Will, "aclTopics" | "qos" | "retain" | "topic">
 const nodeField = 8
 const ownerField = 9
 const claimsField = 10
+const certificateField = 11
+const leakEpochField = 12
 
 /** "" means that only the client id is known. */
 export const subjectText = (subject: Subject | undefined, mountpoint: string, message: Published): string => {
   const { address, certificateName, listener, superuser, userName } = subject ?? nobodyKnown("")
-  const fields: Array<string | boolean | null> = [
+  const fields: Array<string | number | boolean | null> = [
     userName ?? null,
     listener ?? null,
     address ?? null,
@@ -38,6 +40,8 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
     fields[ownerField] = ownerOf(subject)
   }
   if (subject?.claims !== undefined) fields[claimsField] = subject.claims
+  if (subject?.certificateId !== undefined) fields[certificateField] = subject.certificateId
+  if (subject?.leakEpoch !== undefined) fields[leakEpochField] = subject.leakEpoch
   const says = own !== undefined || fields.some((field) => field !== null && field !== false && field !== "")
   return says ? JSON.stringify(fields) : ""
 }
@@ -76,7 +80,9 @@ export const storedSubject = (
     rules: typeof fields[6] === "boolean" ? decided(fields[6]) : undefined,
     by: at(7),
     ...(at(ownerField) === undefined ? {} : { owner: at(ownerField) }),
-    ...(at(claimsField) === undefined ? {} : { claims: at(claimsField) })
+    ...(at(claimsField) === undefined ? {} : { claims: at(claimsField) }),
+    ...(at(certificateField) === undefined ? {} : { certificateId: at(certificateField) }),
+    ...(typeof fields[leakEpochField] === "number" ? { leakEpoch: fields[leakEpochField] } : {})
   }
   return { subject, mountpoint: at(5) ?? "" }
 }

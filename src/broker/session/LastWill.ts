@@ -1,6 +1,7 @@
 // The Will Message of one session. It is kept while the client is connected. If the connection ends without a
 // DISCONNECT 0x00, it is published after the Will Delay Interval, or earlier if the session ends first. Plain state of
 // one Session. A will is published at most once, and never after it was cancelled.
+import { type Leaks, loginIn } from "../../access/leaks/Leaks.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, type Subject, unmountedTopic } from "../../access/rules/Rule.ts"
 import { lostByFailure, operatorForbids } from "../../metrics/generalAlerts.ts"
@@ -36,6 +37,9 @@ export class LastWill {
   dueAt = Infinity
   /** True while the connection reads no packets, because the backup node may not have this will yet. */
   awaitsCopy = false
+
+  /** The credential for whose loss the broker has disconnected the client, such as a withdrawn signing key. */
+  lostCredential: string | undefined = undefined
 
   private packet: Uint8Array | undefined
 
@@ -141,12 +145,27 @@ export class LastWill {
     else this.dueAt = now + delay
   }
 
+  stolenCredential(leaks: Leaks): string | undefined {
+    return (this.subject && leaks.stolenCredentialOf(loginIn(this.subject))) ?? this.lostCredential
+  }
+
+  /** Returns true, and reports it, if the caller has to drop the will. */
+  stopIfStolen(services: SessionServices, clientId: string, will = this.will): boolean {
+    const credential = this.stolenCredential(services.leaks)
+    if (will === undefined || credential === undefined) return false
+    services.leaks.countStopped(credential, "wills")
+    this.published(services, { publisher: clientId, topic: will.topic }, { by: "a revoked or leaked credential" })
+    return true
+  }
+
   publish(services: SessionServices, clientId: string): void {
     const will = this.will
     if (will === undefined) return
     this.will = undefined
     this.dueAt = Infinity
-    if (services.removals.endsClient(clientId, this.subject?.userName)) return
+    if (services.removals.endsClient(clientId, this.subject?.userName) || this.stopIfStolen(services, clientId, will)) {
+      return
+    }
     // The current access rules apply, not the rules at the time of CONNECT. The same applies to the rights of a
     // superuser.
     const before = this.subject ?? subjectOfSession(clientId)
@@ -175,13 +194,14 @@ export class LastWill {
       })
     const { reconciler } = services.cluster
     if (reconciler === null) publish()
-    else reconciler.passWill(message, this.origin, publish)
+    // A node that was away may learn of a leak while the will waits.
+    else reconciler.passWill(message, this.origin, () => this.stopIfStolen(services, clientId, will) || publish())
   }
 
   private published(
     { counters, log }: Pick<SessionServices, "counters" | "log">,
-    { publisher, topic }: Message,
-    denied: Decision | undefined
+    { publisher, topic }: Pick<Message, "publisher" | "topic">,
+    denied: Pick<Decision, "by"> | undefined
   ): void {
     const shown = unmountedTopic(this.mountpoint, topic)
     if (denied === undefined) {

@@ -1,6 +1,7 @@
 // The parts of the broker that sessions use. The app makes this record once; a zone with settings of its own gets a
 // copy. A module that needs only two of the parts takes `Pick<SessionServices, …>`. connection/ConnectionServices.ts
 // adds the parts that only connections use.
+import type { Leaks } from "../../access/leaks/Leaks.ts"
 import type { Removals } from "../../access/removal/Removals.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
@@ -37,6 +38,7 @@ export interface SessionServices {
   readonly rules: InForce
   readonly tenants: Tenants
   readonly removals: Removals
+  readonly leaks: Leaks
   /** Says whether a client that was a superuser at its CONNECT would be one now. */
   readonly isStillSuperuser: (subject: Subject) => boolean
   readonly clientHooks: { readonly subscribing: SubscribingHook | null }

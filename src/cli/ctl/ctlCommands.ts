@@ -12,6 +12,7 @@ import { eventsCommand } from "../../manage/events/ctl.ts"
 import type { Commands } from "../../manage/feature/Commands.ts"
 import { filesCommand } from "../../manage/files/ctl.ts"
 import { keysCommand } from "../../manage/keys/ctl.ts"
+import { leakedCommand } from "../../manage/leaks/ctl.ts"
 import { listenersCommand } from "../../manage/listeners/ctl.ts"
 import { publishCommand } from "../../manage/messages/ctl.ts"
 import { countersCommand, reloadCommand, statusCommand, treeCommand } from "../../manage/node/ctl.ts"
@@ -50,6 +51,7 @@ export const ctlCommands = (ofFeatures: ReadonlyArray<Commands>): ReadonlyArray<
   usersCommand,
   aclCommand,
   keysCommand,
+  leakedCommand,
   accountsCommand,
   filesCommand,
   publishCommand,

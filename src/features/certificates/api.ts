@@ -7,6 +7,7 @@ import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, Missing, missing } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
+import { StoppedMessages } from "../../manage/leaks/api.ts"
 import { pageFields, pageQuery, paging, tenantQuery } from "../../manage/pages.ts"
 import { caEndpoints } from "./caApi.ts"
 
@@ -88,7 +89,8 @@ const ClientCertificateIssued = Schema.Struct({
 const ClientCertificatesRevoked = Schema.Struct({
   revoked: Schema.Array(ListedClientCertificate),
   /** The nodes and workers that have not confirmed the revocation, so they may still accept the certificates. */
-  not_enforced: Schema.Array(Missing)
+  not_enforced: Schema.Array(Missing),
+  stopped: Schema.optional(StoppedMessages)
 })
 
 export type ListedClientCertificate = typeof ListedClientCertificate.Type
@@ -167,7 +169,7 @@ export const CertificatesApi = group("certificates", {
   }).pipe(declared({
     summary: "Revoke client certificates",
     description:
-      "Revokes the certificate with this serial, or all with this name, for ever. Their clients are disconnected and refused. not_enforced names the nodes that have not confirmed it.",
+      "Revokes the certificate with this serial, or all with this name, for ever. Their clients are disconnected and refused, and stopped counts their deleted wills and delayed messages. not_enforced names the nodes that have not confirmed it.",
     combining: alone
   })),
   ...caEndpoints

@@ -5,6 +5,7 @@ import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, mergedPages, Missing, missing } from "../../manage/combining.ts"
 import { declared } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
+import { StoppedMessages } from "../../manage/leaks/api.ts"
 import { nodeField, pageFields, pageQuery, paging, tenantOfRow } from "../../manage/pages.ts"
 import { joinCas } from "./joinCas.ts"
 
@@ -35,7 +36,9 @@ const CasChanged = Schema.Struct({
   /** All CAs of the purpose. */
   cas: Schema.Array(Ca),
   /** The nodes and workers that have not confirmed the change. */
-  not_enforced: Schema.Array(Missing)
+  not_enforced: Schema.Array(Missing),
+  /** Only for a leaked CA for clients. */
+  stopped: Schema.optional(StoppedMessages)
 })
 
 const OldConnectionsPage = Schema.Struct({
@@ -93,7 +96,7 @@ export const caEndpoints = [
   }).pipe(declared({
     summary: "Make a new CA",
     description:
-      "A new CA for clients signs at once, and listeners trust both. A new CA for servers waits for the switch. With leaked, all former CAs of the purpose are distrusted at once.",
+      "A new CA for clients signs at once, and listeners trust both. A new CA for servers waits for the switch. With leaked, all former CAs of the purpose are distrusted at once, and stopped counts the deleted wills and delayed messages of their clients.",
     combining: alone
   })),
   HttpApiEndpoint.post("switchCa", "/cas/switch", {

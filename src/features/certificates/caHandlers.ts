@@ -9,7 +9,9 @@ import {
   type Stage,
   stageStem
 } from "../../access/certificates/rotations.ts"
+import { credentialOfCa } from "../../access/leaks/Leaks.ts"
 import { caNames, type Upload } from "../../access/uploads/Upload.ts"
+import { certificateId } from "../../base/platform/revocation.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { counted } from "../../base/std/text.ts"
 import { asUpload } from "../../broker/listener/certificates/issueCertificate.ts"
@@ -17,6 +19,7 @@ import { listCas, type ListedCa } from "../../broker/listener/certificates/listC
 import { makeCa, makeCrl, newKey, revokedEntry } from "../../broker/listener/certificates/makeCertificate.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { Invalid, NotFound, refuse } from "../../manage/errors.ts"
+import { stopOnAllNodes } from "../../manage/leaks/stopStolen.ts"
 import { Scope } from "../../manage/Scope.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
 import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
@@ -27,7 +30,9 @@ import { casOfMembers, casOfNode, isOld, issuersAmong, usesOf } from "./caUse.ts
 import { storeUploads } from "./inUse.ts"
 import { joinCas } from "./joinCas.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
+type Needs = Parts<
+  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services" | "sessions"
+>
 
 type CaHandlers = Pick<
   ReturnType<Handlers<typeof CertificatesApi, unknown>>,
@@ -128,8 +133,13 @@ export const caHandlers = (node: Needs): CaHandlers => {
         const steps = former.filter(({ keyType }) => keyType === type).map((old) => step(stage, old, ca))
         return [asUpload(caNames[purpose], ca.certificate + key), ...steps]
       }))
+      const stolen = leaked && purpose === "client"
+        ? former.map(({ x509 }) => credentialOfCa(certificateId(x509.raw)))
+        : []
+      for (const credential of stolen) node.services.leaks.declare(credential, now)
       if (leaked) deleteKeys(former)
-      return yield* commit(leaked ? "CA replaced and distrusted" : "CA rotation begun", purpose, former)
+      const changed = yield* commit(leaked ? "CA replaced and distrusted" : "CA rotation begun", purpose, former)
+      return stolen.length === 0 ? changed : { ...changed, stopped: yield* stopOnAllNodes(node, stolen) }
     }),
 
     switchCa: Effect.fnUntraced(function* ({ payload: { back = false } }) {

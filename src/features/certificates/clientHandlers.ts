@@ -2,6 +2,7 @@
 import { Clock, Effect, Struct } from "effect"
 import { X509Certificate } from "node:crypto"
 import { type ClientCertificate, maxClientCertificates } from "../../access/certificates/ClientCertificates.ts"
+import { credentialOfCertificate } from "../../access/leaks/Leaks.ts"
 import { keyOfTenant } from "../../access/tenants/Tenant.ts"
 import { derOf } from "../../base/platform/pem.ts"
 import { certificateId } from "../../base/platform/revocation.ts"
@@ -13,6 +14,7 @@ import { keyTypes } from "../../config/sections/acme.ts"
 import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { Invalid, noTenant, NotFound, refuse } from "../../manage/errors.ts"
+import { stopOnAllNodes } from "../../manage/leaks/stopStolen.ts"
 import { commitChange, type Handlers, requireWritable } from "../../manage/server/Handlers.ts"
 import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { jsonOf, requestOf, whyRefused } from "../../manage/server/OtherNodes.ts"
@@ -22,7 +24,7 @@ import type { CertificatesApi, ClientCertificatesPage, ClientSelection, ListedCl
 import { isOld, issuersAmong, needsSuccessor } from "./caUse.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "services">
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "services" | "sessions">
 
 type ClientHandlers = Pick<
   ReturnType<Handlers<typeof CertificatesApi, unknown>>,
@@ -145,7 +147,8 @@ export const clientHandlers = (node: Needs): ClientHandlers => {
       const fields = { name: first.name, serial: revoked.length === 1 ? first.serial : `all ${revoked.length}` }
       yield* commitChange(node, "client certificate revoked", fields)
       const not_enforced = yield* Effect.promise(() => notEnforcing(node, payload, revoked.length))
-      return { revoked: revoked.map(listed), not_enforced }
+      const stopped = yield* stopOnAllNodes(node, revoked.map(({ id }) => credentialOfCertificate(id)))
+      return { revoked: revoked.map(listed), not_enforced, stopped }
     })
   }
 }

@@ -17,6 +17,7 @@ import { keyTypes } from "../../config/sections/acme.ts"
 import { parseName } from "../../config/tenantNames.ts"
 import { warnWithoutTenant } from "../../manage/activation/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, requireTenant, wrongUsage } from "../../manage/ctl/subcommand.ts"
+import { stoppedLines } from "../../manage/leaks/ctl.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"
 import { caCommand } from "./ctlCa.ts"
 
@@ -120,9 +121,10 @@ const list = Command.make(
     })
 ).pipe(Command.withDescription("List the client certificates that the broker has issued"))
 
-const revokedLines = ({ not_enforced, revoked }: ClientCertificatesRevoked): ReadonlyArray<string> =>
+const revokedLines = ({ not_enforced, revoked, stopped }: ClientCertificatesRevoked): ReadonlyArray<string> =>
   [
     ...revoked.map(({ name, serial }) => `revoked: ${name}, serial number ${serial}`),
+    ...stoppedLines(stopped),
     ...not_enforced.map(({ node, reason }) => `Warning: ${node} may still accept it: ${reason}`),
     ...not_enforced.length === 0 ? [] : [
       "A node gets the revocation when its link is back. A node of an earlier release enforces it only after its upgrade."

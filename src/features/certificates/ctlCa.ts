@@ -5,6 +5,7 @@ import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, numberFlag, optionalArgument, switchFlag } from "../../base/terminal/flags.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, print } from "../../manage/ctl/subcommand.ts"
+import { stoppedLines } from "../../manage/leaks/ctl.ts"
 import type { Ca, CasChanged } from "./caApi.ts"
 
 const purposes = ["client", "server"] as const
@@ -64,8 +65,9 @@ const afterDistrust = {
   server: ["Devices trust the old CA until they get this file:", `${ctl} ca export server > emqttd-ca.crt`]
 }
 
-const changedLines = (last?: ReadonlyArray<string>) => ({ cas, not_enforced }: CasChanged) => [
+const changedLines = (last?: ReadonlyArray<string>) => ({ cas, not_enforced, stopped }: CasChanged) => [
   ...table(cas),
+  ...stoppedLines(stopped),
   ...not_enforced.map(({ node, reason }) => plain(`Warning: ${node} has not confirmed the change: ${reason}`)),
   ...not_enforced.length === 0 ? [] : ["A node that is away gets the change when its link is back."],
   ...last ?? nextSteps(cas)

@@ -17,7 +17,9 @@ import { caHandlers } from "./caHandlers.ts"
 import { clientHandlers } from "./clientHandlers.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
+type Needs = Parts<
+  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services" | "sessions"
+>
 
 const casInUse = Effect.fnUntraced(function* (node: Parts<"builtIn" | "currentSettings">) {
   const all = yield* certificatesInUse(node)

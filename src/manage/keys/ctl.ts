@@ -6,6 +6,7 @@ import { isDotName } from "../../base/platform/isDotName.ts"
 import { listFlags, namedArgument, onlyTenant, readLifetime, tenantFlag, textFlag } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, askForPage, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
+import { declareIf, leakedFlag, stoppedLines } from "../leaks/ctl.ts"
 import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name, such as shop or acme/backend")
@@ -80,13 +81,17 @@ const add = Command.make("add", {
     ])
   )
 
-const remove = Command.make("delete", { name }, ({ name }) =>
+const remove = Command.make("delete", { name, leaked: leakedFlag }, ({ leaked, name }) =>
   Effect.gen(function* () {
     yield* ask((api) =>
       isDotName(name) ? api.keys.removeByQuery({ query: { name } }) : api.keys.remove({ params: { name } })
     )
-    yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
-  })).pipe(Command.withDescription("Delete a key"))
+    const stopped = yield* declareIf(leaked, "key", name)
+    yield* print({ deleted: name, stopped }, () => [`deleted: ${plain(name)}`, ...stoppedLines(stopped)])
+  })).pipe(
+    Command.withDescription("Delete a key. Its delayed messages stay, unless you add --leaked."),
+    Command.withShortDescription("Delete a key")
+  )
 
 const removeByCreator = Command.make("delete-created-by", {
   creator: namedArgument("creator", `A creator that the list shows, such as "person ann"`)

@@ -160,7 +160,7 @@ class Publishing implements Task {
   private publishAll(): boolean {
     const { request: { principal: { subject } }, messages, mount: { mountpoint }, parts: { permissions, services } } =
       this
-    this.permissions ??= permissions.take(subject)
+    this.permissions ??= permissions.take(services.leaks.withEpoch(subject))
     this.queue ??= new PublishQueue(
       services,
       { permissions: this.permissions, mountpoint, ackMode: AckMode.ReasonCode, isDurable: false, isLocal: false },
@@ -193,7 +193,7 @@ class Publishing implements Task {
     }
     this.results[index] = { reasonCode, receivers, message: explanations[reasonCode] ?? "" }
     if (--this.waiting > 0) return
-    if (this.permissions !== undefined) this.parts.permissions.giveBack(subject, this.permissions)
+    if (this.permissions !== undefined) this.parts.permissions.giveBack(this.permissions.subject, this.permissions)
     this.request.resolve({ results: this.results })
   }
 

@@ -9,6 +9,7 @@ import type { PasswordChecks } from "../../access/authentication/passwords/Passw
 import type { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
+import type { Leaks } from "../../access/leaks/Leaks.ts"
 import type { Removals } from "../../access/removal/Removals.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
 import type { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
@@ -53,6 +54,7 @@ export interface BuiltInAccess {
   readonly tenants: Tenants
   readonly users: UserDatabase
   readonly removals: Removals
+  readonly leaks: Leaks
   readonly scram: Scram
   /** The keys of identity providers. */
   readonly tokenKeys: KeptKeys

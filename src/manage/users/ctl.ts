@@ -13,6 +13,7 @@ import { aligned, plain } from "../../base/terminal/render.ts"
 import { parseName } from "../../config/tenantNames.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, requireTenant, wrongUsage } from "../ctl/subcommand.ts"
+import { declareIf, leakedFlag, stoppedLines } from "../leaks/ctl.ts"
 import { confirmRemoval, countRows, removalFlags } from "../removal/ctlConfirm.ts"
 import type { UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
@@ -126,21 +127,23 @@ const notKicked =
 
 const password = Command.make(
   "password",
-  { name, generate, kick },
-  ({ generate, kick, name }) =>
+  { name, generate, kick, leaked: leakedFlag },
+  ({ generate, kick, leaked, name }) =>
     Effect.gen(function* () {
       if (generate) {
         const user = yield* ask((api) => api.users.generatePassword({ params: { name } }))
         yield* printPasswords(user, [user])
+        for (const line of stoppedLines(yield* declareIf(leaked, "user", name))) printNotice(line)
         if (!kick) return
         return yield* Effect.tapError(ask((api) => api.users.kick({ params: { name } })), () =>
           Effect.sync(() => printNotice(notKicked)))
       }
       const password = yield* askSecret(name)
       yield* ask((api) =>
-        api.users.password({ params: { name }, payload: { password, kick } })
+        api.users.password({ params: { name }, payload: { password, kick: kick && !leaked } })
       )
-      yield* print({ changed: name }, () => [`password changed: ${plain(name)}`])
+      const stopped = yield* declareIf(leaked, "user", name)
+      yield* print({ changed: name, stopped }, () => [`password changed: ${plain(name)}`, ...stoppedLines(stopped)])
     })
 ).pipe(
   Command.withDescription(`Change the password of a user. ${passwordSource}.`),
@@ -192,8 +195,8 @@ const purge = switchFlag("purge", "Also delete its sessions, wills, retained and
 
 const remove = Command.make(
   "delete",
-  { name, kick, purge, ...removalFlags },
-  ({ kick, name, purge, ...flags }) =>
+  { name, kick, leaked: leakedFlag, purge, ...removalFlags },
+  ({ kick, leaked, name, purge, ...flags }) =>
     Effect.gen(function* () {
       if (purge) {
         return yield* confirmRemoval(
@@ -203,13 +206,15 @@ const remove = Command.make(
         )
       }
       if (flags.isDryRun) return yield* wrongUsage("--dry-run needs --purge")
-      const query = { kick: kick ? "true" : undefined } as const
+      // A kick would publish the wills before the leak is declared.
+      const query = { kick: kick && !leaked ? "true" : undefined } as const
       yield* ask((api) =>
         isDotName(name)
           ? api.users.removeByQuery({ query: { ...query, name } })
           : api.users.remove({ params: { name }, query })
       )
-      yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
+      const stopped = yield* declareIf(leaked, "user", name)
+      yield* print({ deleted: name, stopped }, () => [`deleted: ${plain(name)}`, ...stoppedLines(stopped)])
       // The search reads all sessions and retained messages, which a script must not pay for each user.
       if (hasPerson()) yield* reportLeftovers(name)
     })

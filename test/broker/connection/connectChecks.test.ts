@@ -123,6 +123,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const delayed = new DelayedMessages({
     ...parts,
     retainer: new Retainer({ scheduler, settings: settings.retain }),
+    leaks: { withEpoch: (subject: object) => subject },
     ledger: new Ledger()
   }, settings.delayed)
   const rewriter = new TopicRewriter(

@@ -212,6 +212,19 @@ describe("connected clients", () => {
     assert.strictEqual(await young.subscribe("a"), 0)
     assert.strictEqual(node.broker.counters.connections_revoked_total, 2)
   })
+
+  it("lose their wills with their key, and their delayed messages only with a leak", async () => {
+    const provider = await startProvider()
+    const node = await start(provider.toml(`jwks_refresh = "1s"`))
+    const will = { topic: "valve", payload: Buffer.from("open") }
+    const thief = await node.connect(5, { username: "x", password: Buffer.from(await provider.token()), will })
+    await thief.publish("$delayed/900/valve", "open", { qos: 1 })
+    provider.published = [await keyPair("ES256", "second")]
+    await eventually("the will is dropped", () => node.broker.counters.wills_denied_total === 1)
+    assert.strictEqual(node.broker.services.delayed.size, 1)
+    const { body } = await adminCall(node, "POST", "/api/v1/leaks", { kind: "issuer", name: provider.issuer })
+    assert.deepStrictEqual(body.stopped, { wills: 1, delayed_messages: 1, missing: [] })
+  })
 })
 
 describe("the test of a token", () => {

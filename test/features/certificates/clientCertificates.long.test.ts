@@ -22,7 +22,7 @@ describe("client certificates in a cluster", () => {
   const issue = async (name: string) => (await post(a, "/clients", { name })).body
   const connect = ({ broker }: ClusteredBroker, { certificate, key }: Record<"certificate" | "key", string>) => {
     const { port } = broker.addresses.find(({ name }) => name === "tls") ?? {}
-    const options = { ca: authority, cert: certificate, key, reconnectPeriod: 0 }
+    const options = { ca: authority, cert: certificate, key, reconnectPeriod: 0, will: { topic: "gone", payload: "" } }
     return mqtt.connectAsync(`mqtts://127.0.0.1:${port}`, options, false)
   }
 
@@ -57,8 +57,10 @@ describe("client certificates in a cluster", () => {
     const tls = { address: "127.0.0.1", port: 0, certificate, key, ca: lost.ca_file, client_certificate: "required" }
     assert.strictEqual((await adminCall(a, "PATCH", "/api/v1/config", { set: { "listeners.tls": tls } })).status, 200)
     const [leaves, stays] = await Promise.all([connect(b, lost), connect(b, next)])
+    for (const one of [leaves, stays]) await one.publishAsync("$delayed/900/valve", "open", { qos: 1 })
     const { body } = await post(a, "/clients/revoke", { serial: lost.serial.toLowerCase() })
     assert.deepStrictEqual([body.revoked.length, body.not_enforced], [1, []])
+    assert.deepStrictEqual(body.stopped, { wills: 1, delayed_messages: 1, missing: [] })
     assert.match(await connect(b, lost).then(String, String), /Not authorized/)
     await until("the disconnect", () => !leaves.connected)
     await stays.publishAsync("a", "b", { qos: 1 })
@@ -77,6 +79,7 @@ describe("client certificates in a cluster", () => {
     assert.deepStrictEqual(body.not_enforced.map(({ node }: { node: string }) => node), ["b@t"])
     await heal()
     await until("the disconnect", () => !client.connected)
+    assert.strictEqual(b.broker.counters.wills_published_total, 0)
   })
 
   it("need attention before they expire, unless they are revoked", async () => {
@@ -85,6 +88,18 @@ describe("client certificates in a cluster", () => {
     assert.match(await attention(), /client certificate soon.*expires within 3 days/)
     await post(a, "/clients/revoke", { name: "soon" })
     assert.notInclude(await attention(), "client certificate")
+  })
+
+  it("of a leaked CA lose their wills and delayed messages, also on a node that was cut off", async () => {
+    const issued = await issue("pump")
+    const clients = [await connect(a, issued), await connect(b, issued)]
+    for (const one of clients) await one.publishAsync("$delayed/900/valve", "open", { qos: 1 })
+    const heal = await cluster.part("a@t", "b@t")
+    const { body } = await post(a, "/cas/rotate", { purpose: "client", leaked: true })
+    assert.deepInclude(body.stopped, { wills: 1, delayed_messages: 1 })
+    await heal()
+    await until("all is gone", () => b.broker.services.delayed.size + b.broker.sessions.size === 0)
+    for (const { broker } of [a, b]) assert.strictEqual(broker.counters.wills_published_total, 0)
   })
 
   it("do not change the CA that the API shows: it is that of the certificates in use", async () => {

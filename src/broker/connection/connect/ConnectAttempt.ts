@@ -194,6 +194,7 @@ export class ConnectAttempt {
       isBridge: connect.bridge,
       rules: allowed?.rules,
       by: allowed?.by,
+      ...socket.peerCertificate && { certificateId: socket.peerCertificate.id },
       ...this.tenant && { tenant: this.tenant, tenantSource: this.tenantSource }
     }
     if (allowed?.claims !== undefined) return withToken(subject, allowed)

@@ -414,7 +414,7 @@ const requestSession = (connection: ConnectingClient, attempt: ConnectAttempt, s
   connection.phase = Phase.Opening
   connection.mountpoint = mountpoint
   if (mountpoint !== "") connection.translation = new MountTranslation(mount, services.topics)
-  connection.subject = services.ledger.withExemption(subject, attempt.listener.name)
+  connection.subject = services.ledger.withExemption(services.leaks.withEpoch(subject), attempt.listener.name)
   connection.receiveMaximum = connect.receiveMaximum
   connection.aliases = OutgoingAliases.within(connect.topicAliasMaximum, services.settings.connection)
   connectionLog.authenticated(connection, names.userName)

@@ -1,4 +1,5 @@
 // One message that waits for its time, and its record in the store. The record also carries it to another node.
+import { type Login, loginIn } from "../../../access/leaks/Leaks.ts"
 import { messageOwner, type Owner } from "../../../metrics/ledger/Owner.ts"
 import type { Crossed } from "../../../mqtt/kafkaPath.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -24,6 +25,16 @@ export interface DelayedContent {
   readonly crossed?: Crossed | undefined
 }
 
+let last: { readonly by: string; readonly publisher: string; readonly login: Login } | undefined
+
+/** A series of messages from one publisher shares one object. */
+const sharedLogin = (by: string, publisher: string): Login => {
+  if (last?.by !== by || last.publisher !== publisher) {
+    last = { by, publisher, login: loginIn(storedSubject(by, publisher).subject) }
+  }
+  return last.login
+}
+
 /** The entry of a message in memory. It has what the order, the limits and the lists need. */
 export class DelayedMessage {
   /** Unique in the cluster. Of two messages that are due at the same time, the one with the lower id came first. */
@@ -35,7 +46,8 @@ export class DelayedMessage {
   readonly retain: boolean
   readonly payloadLength: number
   readonly publisher: string
-  readonly userName: string | undefined
+  /** Undefined for a message rule or a plugin. */
+  readonly login: Login | undefined
   readonly owner: Owner
   /** The size that counts against the limits. */
   readonly bytes: number
@@ -59,9 +71,13 @@ export class DelayedMessage {
     this.retain = message.retain
     this.payloadLength = message.payloadLength
     this.publisher = message.publisher
-    this.userName = storedSubject(by ?? "", message.publisher).subject.userName
+    this.login = by === undefined ? undefined : sharedLogin(by, message.publisher)
     this.owner = messageOwner(message)
     this.bytes = storedSize(message) + (by?.length ?? 0)
+  }
+
+  get userName(): string | undefined {
+    return this.login?.userName
   }
 }
 

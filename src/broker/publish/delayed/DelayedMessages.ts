@@ -5,6 +5,8 @@
 // that were acknowledged before, here or on another node.
 import { Cause, Effect } from "effect"
 import { randomInt } from "node:crypto"
+import { stolenMessagesDropped } from "../../../access/alerts.ts"
+import type { Leaks } from "../../../access/leaks/Leaks.ts"
 import { BinaryHeap, type HeapIndexes } from "../../../base/std/BinaryHeap.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
@@ -47,6 +49,7 @@ export interface DelayedMessagesParts {
   readonly counters: Counters
   readonly retainer: Pick<Retainer, "limitForDelayed" | "promised">
   readonly ledger: Ledger
+  readonly leaks: Leaks
   readonly log: EventLog
 }
 
@@ -263,6 +266,16 @@ export class DelayedMessages {
     this.report("delayed message dropped", delayed, reason, alerting)
     log.history.droppedFrom(delayed.publisher, delayed.topic, `after its delay: ${reason}`)
     this.remove(delayed)
+  }
+
+  /** Returns true if it has dropped the message. */
+  stopIfStolen(delayed: DelayedMessage): boolean {
+    const { leaks } = this.parts
+    const credential = delayed.login && leaks.stolenCredentialOf(delayed.login)
+    if (credential === undefined || delayed.isLeaving || !this.has(delayed)) return false
+    leaks.countStopped(credential, "delayed_messages")
+    this.drop(delayed, "its credential was revoked or has leaked", stolenMessagesDropped)
+    return true
   }
 
   report(event: string, { publisher, topic, userName }: DelayedMessage, reason: string, alerting: Alerting): void {

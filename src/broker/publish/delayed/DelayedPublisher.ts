@@ -155,6 +155,7 @@ export class DelayedPublisher extends Actor implements Timed {
       this.current = next
       const attempt = line.attempt ?? this.attemptOf(next)
       if (this.isRemoved(next)) this.parts.delayed.cancel(next)
+      else this.parts.delayed.stopIfStolen(next)
       // An operator may have cancelled it meanwhile.
       const outcome = this.parts.delayed.has(next) ? this.publish(attempt) : "done"
       this.current = undefined

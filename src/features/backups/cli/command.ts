@@ -1,5 +1,6 @@
 // Defines `emqttd store backup` and `restore` with their help.
 import { Argument, Command } from "effect/cli"
+import { switchFlag } from "../../../base/terminal/flags.ts"
 import { placed, type PlacedCommand } from "../../../base/terminal/PlacedCommand.ts"
 import type { ReadSettings } from "../../../manage/feature/Commands.ts"
 import { jobRunner } from "../../../manage/store/jobRunner.ts"
@@ -25,8 +26,11 @@ export const storeCommands = (readSettings: ReadSettings): ReadonlyArray<PlacedC
 
   const restore = Command.make(
     "restore",
-    { file: file("A file that `backup` or `ctl cluster backup` created, or - for standard input") },
-    ({ file }) => run((jobs, settings) => jobs.restore(settings, file))
+    {
+      file: file("A file that `backup` or `ctl cluster backup` created, or - for standard input"),
+      isDryRun: switchFlag("dry-run", "Only show which removed tenants and credentials the backup would bring back")
+    },
+    ({ file, isDryRun }) => run((jobs, settings) => jobs.restore(settings, file, isDryRun))
   ).pipe(
     Command.withDescription(
       "Replace the SQLite databases of the node and its workers with a backup. Stop the broker first. The replaced databases stay next to the new ones."

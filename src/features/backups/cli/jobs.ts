@@ -2,6 +2,7 @@
 import { Console, Effect } from "effect"
 import * as fs from "node:fs"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
+import { plain } from "../../../base/terminal/render.ts"
 import { printError } from "../../../base/terminal/StandardOutput.ts"
 import { refuseTerminal, standardStream } from "../../../base/terminal/standardStreams.ts"
 import type { Settings } from "../../../config/Settings.ts"
@@ -33,13 +34,14 @@ export const backup = Effect.fnUntraced(function* (settings: Settings, file: str
   yield* Console.log(`${file}: ${summary(fs.statSync(file).size, stores)}`)
 })
 
-export const restore = Effect.fnUntraced(function* (settings: Settings, from: string) {
+export const restore = Effect.fnUntraced(function* (settings: Settings, from: string, isDryRun: boolean) {
   yield* onlySqlite(settings, "pg_restore")
   if (from === standardStream) yield* refuseTerminal(process.stdin, "emqttd store restore - < FILE")
   yield* prepared(settings)
+  const review = (lines: ReadonlyArray<string>) => Effect.as(Console.log(lines.map(plain).join("\n")), !isDryRun)
   const restored = yield* runJob(Effect.scoped(Effect.gen(function* () {
     const backup = from === standardStream ? yield* backupFromInput(settings.node.dataDir) : from
-    return yield* restoreBackup(settings, backup, yield* suffix, log)
+    return yield* restoreBackup(settings, backup, yield* suffix, log, review)
   })))
   for (const { file, isInBackup, kept } of restored) {
     const replaced = kept === undefined ? "" : `. The replaced database is now ${kept}`

@@ -20,6 +20,7 @@ import { peerStoreKind, readStoredMember, storedMemberRecord } from "../../../st
 import { possibleStores, workerStore } from "../../../store/workers/WorkerStore.ts"
 import { findStores } from "../../../store/workers/workerStores.ts"
 import { type Backup, openBackup, removeDatabase } from "./backupFile.ts"
+import { describeReturns } from "./describeReturns.ts"
 
 export interface RestoredStore {
   readonly file: string
@@ -29,9 +30,12 @@ export interface RestoredStore {
   readonly kept: string | undefined
 }
 
+/** Gets the lines that say what the backup brings back, before a store is replaced. False ends the restore. */
+type Review = (lines: ReadonlyArray<string>) => Effect.Effect<boolean>
+
 /** `suffix` becomes a part of the names of the replaced stores. */
 export const restoreBackup = Effect.fnUntraced(
-  function* (settings: Settings, from: string, suffix: string, log: LogSink) {
+  function* (settings: Settings, from: string, suffix: string, log: LogSink, review: Review) {
     const rescued = possibleStores(settings).find(({ file }) => isRescueOf(file, from))
     const backup = { ...yield* openBackup(from), ...rescued && { workers: [rescued.worker] } }
     const present = backup.isWholeNode ? (yield* findStores(settings)).map(({ worker }) => worker) : []
@@ -42,6 +46,9 @@ export const restoreBackup = Effect.fnUntraced(
     }))
     for (const { file } of stores) yield* lock(file)
     for (const { file, isInBackup, worker } of stores) if (isInBackup) yield* prepare(backup, worker, file, log)
+    // All workers have the same access records.
+    const [first] = stores
+    if (first && !(yield* review(yield* describeReturns(preparedFor(first.file), first.file)))) return []
     for (const { file } of stores) yield* attempt(file, () => markRestore(file))
     const restored = yield* Effect.forEach(stores, (store) => attempt(store.file, () => replace(store, suffix)))
     // An interrupted restore of another backup may have marked more stores.

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { connect } from "node:tls"
 import { onTestFinished } from "vitest"
-import { clientsDistrusted, clientsRevoked } from "../../../../src/access/alerts.ts"
+import { clientsDistrusted, clientsRevoked, stolenMessagesDropped } from "../../../../src/access/alerts.ts"
 import { defaultListener } from "../../../../src/config/Settings.ts"
 import { TestClient } from "../../../support/TestClient.ts"
 import { certify, crlOf } from "../../../support/TestPki.ts"
@@ -30,7 +30,8 @@ const replacing = (file: "ca" | "crl", text: string, message: RegExp): Cause["ca
   const socket = connect({ ...address, ca: ca.cert, cert: pump.cert, key: pump.key })
   onTestFinished(() => void socket.destroy())
   await new Promise((resolve, reject) => socket.once("secureConnect", resolve).once("error", reject))
-  await (await TestClient.over((events) => socketWire(socket, events), 5)).connect({ clientId: "pump" })
+  const client = await (await TestClient.over((events) => socketWire(socket, events), 5)).connect({ clientId: "pump" })
+  await client.publish("$delayed/90000/valve", "open", { qos: 1 })
   write(file, text)
   await Effect.runPromise(broker.listeners.reloadCertificates)
   return { subject: "tls", message, count: 1 }
@@ -38,5 +39,12 @@ const replacing = (file: "ca" | "crl", text: string, message: RegExp): Cause["ca
 
 export const causes: ReadonlyArray<Cause> = [
   { kind: clientsDistrusted, cause: replacing("ca", certify("other CA").cert, /does not trust the CA/) },
-  { kind: clientsRevoked, cause: replacing("crl", crlOf(ca, [pump]), /the client certificate was revoked/) }
+  { kind: clientsRevoked, cause: replacing("crl", crlOf(ca, [pump]), /the client certificate was revoked/) },
+  {
+    kind: stolenMessagesDropped,
+    cause: async (scene) => ({
+      ...await replacing("crl", crlOf(ca, [pump]), /revoked or has leaked/)(scene),
+      subject: undefined
+    })
+  }
 ]

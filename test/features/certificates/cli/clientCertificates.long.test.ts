@@ -128,7 +128,10 @@ describe.skipIf(mosquittoMissing ?? opensslMissing)("client certificates", () =>
     await ctl("config", "set", "listeners.tls.connect_timeout=2m")
     const early = await handshake("-cert meter.crt -key meter.key")
 
-    assert.match(await ctl("certificates", "revoke", "meter"), /^revoked: meter, serial number \w+\n$/)
+    assert.match(
+      await ctl("certificates", "revoke", "meter"),
+      /^revoked: meter, serial number \w+\nstopped: 0 wills, 0 delayed messages\n$/
+    )
     assert.strictEqual(await early(), 5)
     await eventually("all are disconnected", () => reasons.length === meters.length)
     assert.deepStrictEqual([...new Set(reasons)], [0x87])
