@@ -59,6 +59,8 @@ export interface BrokerSettings {
     readonly login_administrators_file?: string | undefined
     /** The people who are viewers, in the same form. A person in neither list gets no role. */
     readonly login_viewers?: ReadonlyArray<string> | undefined
+    /** Whether everybody whom the proxy names may see all tenants. Once there has been a tenant, "*" in the lists above gives a role only with ["(operator)"] here. */
+    readonly login_allowed_tenants?: ReadonlyArray<string> | undefined
     /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */
     readonly certificate?: string | undefined
     /** The key of the certificate, a PEM file. */
@@ -140,6 +142,8 @@ export interface BrokerSettings {
     readonly login_administrators_file?: string | undefined
     /** The people who are viewers, in the same form. A person in neither list gets no role. */
     readonly login_viewers?: ReadonlyArray<string> | undefined
+    /** Whether everybody whom the proxy names may see all tenants. Once there has been a tenant, "*" in the lists above gives a role only with ["(operator)"] here. */
+    readonly login_allowed_tenants?: ReadonlyArray<string> | undefined
     /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */
     readonly certificate?: string | undefined
     /** The key of the certificate, a PEM file. */
@@ -224,6 +228,8 @@ export interface BrokerSettings {
     readonly certificate_as?: "none" | "user_name_cn" | "user_name_dn" | "user_name_san" | "client_id_cn" | "client_id_dn" | "client_id_san" | undefined
     /** Takes the client's tenant from the subject of its certificate: "o" (organization) or "ou" (organizational unit). A certificate with none or several of them is rejected. "none" = they are not used. */
     readonly certificate_tenant?: "none" | "o" | "ou" | undefined
+    /** The tenants that the certificates of each CA may name, as in "acme=Acme CA". A CA is its common name or its SHA-256 fingerprint, and an entry without one holds for all. "*" = any tenant. A certificate without a tenant reaches all tenants with "(operator)", and none with "(none)". The broker's own CAs need no entry. */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The accepted TLS versions: "1.2" and "1.3". */
     readonly tls_versions?: ReadonlyArray<string> | undefined
     /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
@@ -753,7 +759,7 @@ export interface BrokerSettings {
     readonly claim_user_name?: string | undefined
     /** The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no tenant or with several is rejected. */
     readonly claim_tenant?: string | undefined
-    /** The tenants that the tokens of this issuer may name. "*" = all. Empty = all, which is an error if several issuers name tenants. */
+    /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The tenant of all clients of this issuer. It replaces claim_tenant. "" = none. */
     readonly tenant?: string | undefined
@@ -810,7 +816,7 @@ export interface BrokerSettings {
     readonly claim_user_name?: string | undefined
     /** The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no tenant or with several is rejected. */
     readonly claim_tenant?: string | undefined
-    /** The tenants that the tokens of this issuer may name. "*" = all. Empty = all, which is an error if several issuers name tenants. */
+    /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The tenant of all clients of this issuer. It replaces claim_tenant. "" = none. */
     readonly tenant?: string | undefined
@@ -833,6 +839,8 @@ export interface BrokerSettings {
     readonly auth_req_params?: string | undefined
     /** The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the response names no tenant or several. */
     readonly tenant_field?: string | undefined
+    /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request. */
     readonly super_req?: string | undefined
     /** How the superuser request is sent: as in auth_req_method. */
@@ -936,6 +944,8 @@ export interface BrokerSettings {
     readonly password_hash?: string | undefined
     /** The column of the password query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
     readonly tenant_column?: string | undefined
+    /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
     /** The query for the access rules of a client. For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
@@ -979,6 +989,8 @@ export interface BrokerSettings {
     readonly password_hash?: string | undefined
     /** The column of the password query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
     readonly tenant_column?: string | undefined
+    /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
     /** The query for the access rules of a client. For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
@@ -1022,6 +1034,8 @@ export interface BrokerSettings {
     readonly password_hash?: string | undefined
     /** The command for the client's tenant. For example "HGET mqtt_user:%u tenant"; "" = none. A client is rejected if the response names no tenant or several. */
     readonly tenant_cmd?: string | undefined
+    /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a superuser. "" = no request. */
     readonly super_cmd?: string | undefined
     /** The command for the access rules of a client. For { type = "redis" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both). */
@@ -1071,6 +1085,8 @@ export interface BrokerSettings {
     readonly user_name_attribute?: string | undefined
     /** The attribute of the user's entry with its tenant, such as "o"; "" = none. A client is rejected if it has no value or several. Choose one that users cannot change. */
     readonly tenant_attribute?: string | undefined
+    /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The entry of a group (member, uniqueMember) whose members are superusers. "" = none. */
     readonly super_group?: string | undefined
   } | undefined
@@ -1086,9 +1102,11 @@ export interface BrokerSettings {
     readonly ca?: string | undefined
     /** The groups or roles whose members are administrators. Somebody who is in no list cannot log in. */
     readonly administrators?: ReadonlyArray<string> | undefined
-    /** The groups or roles whose members are viewers. */
+    /** The groups or roles whose members are viewers. Once there has been a tenant, each also needs an entry in allowed_tenants. */
     readonly viewers?: ReadonlyArray<string> | undefined
-    /** The groups or roles whose members manage one tenant. Write each as "TENANT=GROUP". Only sso.administrators takes precedence. Somebody who is in the groups of several tenants cannot log in. */
+    /** The groups or roles of sso.viewers whose members may see all tenants. Write each as "(operator)=GROUP". Never name one that customers have. */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
+    /** The groups or roles whose members manage one tenant. Write each as "TENANT=GROUP". sso.administrators and sso.allowed_tenants take precedence. Somebody who is in the groups of several tenants cannot log in. */
     readonly tenant_administrators?: ReadonlyArray<string> | undefined
     /** The groups or roles whose members are viewers of one tenant. Write each as "TENANT=GROUP". */
     readonly tenant_viewers?: ReadonlyArray<string> | undefined
@@ -1424,6 +1442,10 @@ export interface BrokerSettings {
     readonly max_record_bytes?: string | number | undefined
     /** The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for which no plugin names one is refused. */
     readonly from_plugins?: ReadonlyArray<string> | undefined
+    /** The tenants that plugins may name. "*" = any. */
+    readonly allowed_for_plugins?: ReadonlyArray<string> | undefined
+    /** The tenants that the library's authenticate may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". */
+    readonly allowed_for_library?: ReadonlyArray<string> | undefined
   } | undefined
   /** The daily usage of tenants, for billing: `emqttd ctl usage` (docs/reference/tenants.md). */
   readonly usage?: {

@@ -172,6 +172,17 @@ export const tenantsCreated: AlertKind = {
   concern: "settings"
 }
 
+export const grantMissing: AlertKind = {
+  name: "grant_missing",
+  severity: "warning",
+  title: "A source of logins has no access to tenants",
+  advice:
+    "Decide whether it needs the access, and set the line in the message. See all with: emqttd ctl tenants access",
+  manual: "docs/reference/tenants.md#access-across-tenants",
+  ends: "check",
+  concern: "settings"
+}
+
 export const tenantNotCreated: AlertKind = {
   name: "tenant_not_created",
   severity: "warning",

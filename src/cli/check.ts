@@ -2,6 +2,7 @@
 // It prints the same messages as a start of the broker with these settings. Only a TLS set-up that locks out all
 // clients is an error here, and just an alert at a start.
 import { Console, Effect } from "effect"
+import { missingGrants } from "../app/access/missingGrants.ts"
 import { loadKeysFile } from "../app/http/loadKeysFile.ts"
 import { spaceWarnings } from "../app/store/spaceWarnings.ts"
 import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
@@ -43,7 +44,12 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   ]
   if (errors.length > 0) return yield* exitWith(ExitCode.Configuration, errors)
   const ofFeatures = yield* checkFeatures(settings, ({ advice }) => advice?.(settings, loaded.originOf))
-  const ofFiles = [...yield* fileWarnings(settings), ...ofFeatures, ...spaceWarnings(settings)]
+  const ofFiles = [
+    ...yield* fileWarnings(settings),
+    ...ofFeatures,
+    ...spaceWarnings(settings),
+    ...yield* missingGrants(settings)
+  ]
   for (const warning of [...webSocketWarnings(loaded), ...responseTopicWarnings(loaded), ...ofRules, ...ofFiles]) {
     yield* Console.error(`warning: ${warning}`)
   }

@@ -12,6 +12,7 @@ import {
 import { type AskedSource, awaited, type FetchedDecision, type RuleQuestion } from "../access/rules/AskedRules.ts"
 import type { Decision, Subject } from "../access/rules/Rule.ts"
 import { withTenant } from "../access/tenants/namedTenant.ts"
+import { byLibrary } from "../access/tenants/sourceGrants.ts"
 import { withOwnBytes } from "../features/plugins/batch.ts"
 import { type MessageInput, type Outcome, pass } from "../features/plugins/calls.ts"
 import { HookMessage } from "../features/plugins/HookMessage.ts"
@@ -30,7 +31,7 @@ export const functionAuthenticator = (
   authenticate: (credentials: Credentials) => unknown,
   calls: Calls
 ): Authenticator => ({
-  name: "authenticate",
+  name: byLibrary,
   cacheable: false,
   check: (claims) => {
     const result = calls.ask({

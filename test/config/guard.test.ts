@@ -27,12 +27,13 @@ const errorsOf = (stored: Values, fixed: Values = {}): Readonly<Record<string, s
 
 describe("each setting that can be stored and takes a free text", () => {
   /** The broker opens no file, runs no program and connects to no host because of these. */
-  const proxyLogin = " login_header login_groups_header login_proxies login_administrators login_viewers"
+  const proxyLogin =
+    " login_header login_groups_header login_proxies login_administrators login_viewers login_allowed_tenants"
   const issuerTenants = " claim_tenant allowed_tenants tenant"
   const onlyText: Readonly<Record<string, string>> = {
     http: "path allow deny tls_versions ciphers origins hosts users_of frame_ancestors" + proxyLogin,
     http_listeners: "path allow deny tls_versions ciphers" + proxyLogin,
-    listeners: "unix_mode allow deny mountpoint zone tls_versions ciphers path ws_allowed_origins",
+    listeners: "unix_mode allow deny mountpoint zone tls_versions ciphers path ws_allowed_origins allowed_tenants",
     acme: "domains email profile eab_key_id eab_key",
     message_rules: "sql sink notify template publish_topic publish_qos publish_retain",
     sinks: "password headers username oauth_client_id oauth_client_secret oauth_scope oauth_extensions topic" +
@@ -60,16 +61,17 @@ describe("each setting that can be stored and takes a free text", () => {
       issuerTenants,
     // Discovery has the limits of [outbound], wherever the issuer is set.
     jwt_issuers: "issuer audience claim_client_id claim_user_name claim_superuser claim_acl" + issuerTenants,
-    auth_http: "auth_req_params super_req_params acl_req_params headers tenant_field",
-    tenants: "from_plugins",
+    auth_http: "auth_req_params super_req_params acl_req_params headers tenant_field allowed_tenants",
+    tenants: "from_plugins allowed_for_plugins allowed_for_library",
     auth_certificate: "listeners common_name_regex",
-    auth_postgres: "password auth_query password_hash super_query acl_query tenant_column",
-    auth_mysql: "password auth_query password_hash super_query acl_query tenant_column",
-    auth_redis: "password auth_cmd password_hash super_cmd acl_cmd tenant_cmd",
-    auth_ldap: "password dn search_base search_filter bind_dn user_name_attribute super_group tenant_attribute",
+    auth_postgres: "password auth_query password_hash super_query acl_query tenant_column allowed_tenants",
+    auth_mysql: "password auth_query password_hash super_query acl_query tenant_column allowed_tenants",
+    auth_redis: "password auth_cmd password_hash super_cmd acl_cmd tenant_cmd allowed_tenants",
+    auth_ldap:
+      "password dn search_base search_filter bind_dn user_name_attribute super_group tenant_attribute allowed_tenants",
     sso:
       "client_id client_secret administrators viewers claim_roles claim_name scopes audience ctl_client_id api_clients" +
-      " tenant_administrators tenant_viewers",
+      " tenant_administrators tenant_viewers allowed_tenants",
     connection: "server_reference response_information"
   }
 

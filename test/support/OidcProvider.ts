@@ -10,6 +10,8 @@ import { fetchTrusting, type Trusting } from "../../src/base/platform/outbound/f
 import { freePort } from "./freePort.ts"
 
 export interface ProviderUser {
+  /** Only UserInfo has these claims. */
+  userInfo?: object
   /** In the ID token and in the access token. */
   groups: ReadonlyArray<string>
   /** In the access token, as `realm_access.roles`. */
@@ -179,7 +181,11 @@ export class OidcProvider {
     const user = this.users.get(name)
     if (user === undefined || user.isDisabled) return undefined
     const both = { preferred_username: name, email: `${name}@example.org`, groups: user.groups, ...user.claims }
-    return { id: { sub, ...both }, access: { ...both, realm_access: { roles: user.roles ?? [] } } }
+    return {
+      userInfo: user.userInfo,
+      id: { sub, ...both },
+      access: { ...both, realm_access: { roles: user.roles ?? [] } }
+    }
   }
 
   /** The login page has the field "User" and the button "Sign in". Consent needs no page. */
@@ -228,7 +234,13 @@ export class OidcProvider {
       findAccount: (_: unknown, accountId: string) => {
         const claims = this.claimsOf(accountId)
         return claims &&
-          { accountId, claims: (use: string) => hasBareIdTokens && use === "id_token" ? { sub: accountId } : claims.id }
+          {
+            accountId,
+            claims: (use: string) =>
+              hasBareIdTokens && use === "id_token"
+                ? { sub: accountId }
+                : { ...claims.id, ...use === "userinfo" && claims.userInfo }
+          }
       },
       extraTokenClaims: (_: unknown, token: { accountId: string }) => this.claimsOf(token.accountId)?.access,
       loadExistingGrant: async ({ oidc: { client, session } }) => {

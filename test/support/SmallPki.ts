@@ -25,7 +25,9 @@ export class SmallPki {
       if (keyOf !== undefined) this.join(`${name}.key`, `${keyOf}.key`)
       else this.openssl(`genpkey -algorithm ec -pkeyopt ec_paramgen_curve:P-256 -out ${name}.key`)
       this.openssl(
-        `req -x509 -config /dev/null -key ${name}.key -out ${name}.crt -subj /CN=${subject} -days ${days}`,
+        `req -x509 -config /dev/null -key ${name}.key -out ${name}.crt -subj /CN=${
+          subject.replaceAll(" ", "\\ ")
+        } -days ${days}`,
         `-addext basicConstraints=CA:${isCa}`,
         ...isCa ? [] : ["-addext subjectAltName=DNS:localhost"],
         ...by === undefined ? [] : [`-CA ${by}.crt -CAkey ${by}.key`],
@@ -63,7 +65,10 @@ export class SmallPki {
   }
 
   private openssl(...words: ReadonlyArray<string>): void {
-    const { status, stderr } = spawnSync("openssl", words.join(" ").split(" "), { cwd: this.folder, encoding: "utf8" })
+    const { status, stderr } = spawnSync("openssl", words.join(" ").split(/(?<!\\) /), {
+      cwd: this.folder,
+      encoding: "utf8"
+    })
     if (status !== 0) throw new Error(`openssl ${words.join(" ")}: ${stderr}`)
   }
 }

@@ -192,6 +192,10 @@ export class Authentication {
       authenticator.tenantSource === named?.tenantSource
   }
 
+  has(by: string): boolean {
+    return this.successorOf(by) !== undefined
+  }
+
   private successorOf(by: string): Authenticator | undefined {
     const type = typeOf(by)
     return this.authenticators.find(({ name }) => typeOf(name) === type)

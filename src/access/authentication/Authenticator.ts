@@ -44,6 +44,8 @@ export interface Allow {
   readonly tenantKey?: TenantKey | undefined
   /** That of the authenticator. */
   readonly tenantSource?: string | undefined
+  /** The table of a token's issuer. */
+  readonly source?: string | undefined
   /** Replaces the client id. Undefined keeps the one that the client gave. */
   readonly clientId?: string | undefined
   /** Access rules for this client alone, from claims of a JWT. They are asked before all other sources. */

@@ -89,8 +89,8 @@ export interface InForce {
   authorization: Authorization
   /** Denies the stored wills while the store lacks security records. All other publishers are refused or wait. */
   lock?: Decision | undefined
-  /** True once there may be tenants (tenants/fence.ts). `authorization` is replaced when this changes. */
-  hasFence?: boolean
+  /** Set once there may be tenants (tenants/fence.ts). `authorization` is replaced when its results change. */
+  whyFenced?: (subject: Subject) => string | undefined
 }
 
 export const superuser: Decision = { allowed: true, file: undefined, line: 0, by: "superuser" }

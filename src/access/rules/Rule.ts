@@ -119,6 +119,8 @@ export interface Subject {
   readonly certificateId?: string | undefined
   /** Set if it has logged in after a leak of its credential (leaks/Leaks.ts). */
   readonly leakEpoch?: number | undefined
+  /** The table of its token's issuer, or its foreign CAs (tenants/ClientCas.ts). Its grant follows from this and `by`. */
+  readonly source?: string | undefined
   /** Set if it has logged in with a token. */
   readonly signer?: Signer | undefined
   /** The owner, if the other fields do not show it (ledger/Owner.ts). */

@@ -22,8 +22,12 @@ export const withClaims = <A extends object>(subject: A, claims: Claims | undefi
 
 export const withToken = <A extends object>(
   subject: A,
-  { claims, signer }: { readonly claims?: Claims | undefined; readonly signer?: Signer | undefined }
-) => withClaims({ ...subject, signer }, claims)
+  { claims, signer, source }: {
+    readonly source?: string | undefined
+    readonly claims?: Claims | undefined
+    readonly signer?: Signer | undefined
+  }
+) => withClaims({ ...subject, signer, ...source !== undefined && { source } }, claims)
 
 /** Returns why an access rule cannot name this claim. */
 export const claimNameError = (name: string): string | undefined => {

@@ -1,7 +1,8 @@
 // Turns the result of a login into the client's tenant and user name, for MQTT and HTTP alike. It follows the chain of
 // authenticators, so it also holds for cached results.
-// Invariant: a client whose tenant is in doubt is refused. Without a tenant it would have the operator's view.
-import type { PeerNames } from "../../base/platform/Tcp.ts"
+// Invariant: a client whose tenant is in doubt is refused. So is one whose source may not name its tenant.
+import type { PeerCertificate } from "../../base/platform/Tcp.ts"
+import { mayName, operator, outsideTenants } from "../../config/grants.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isTenantName, qualifiedUserName, type TenantKey, tenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -11,22 +12,25 @@ import type { Allow } from "../authentication/Authenticator.ts"
 import type { Subject } from "../rules/Rule.ts"
 import { isStoredLogin } from "../users/User.ts"
 import type { UserDatabase } from "../users/UserDatabase.ts"
+import type { ClientCas } from "./ClientCas.ts"
 import { hasLoggedIn } from "./fence.ts"
 import { listenersAmongTenants, mountRefusal } from "./sharedMounts.ts"
+import { grantOf, pluginsGrant, type SourceGrant, trustsCertificates } from "./sourceGrants.ts"
 import type { Tenants } from "./Tenants.ts"
 import { namesTenants } from "./usedTenants.ts"
 
 export type Identity = Pick<Subject, "tenant" | "tenantSource" | "userName">
 
-export interface Login extends Pick<Allow, "tenant" | "tenantKey" | "tenantSource"> {
+export interface Login extends Pick<Allow, "source" | "tenant" | "tenantKey" | "tenantSource"> {
   readonly by: string
   /** The checked name, as its source spells it. */
   readonly userName: string | undefined
   readonly listener: string
-  readonly certificate: PeerNames | undefined
+  readonly certificate: PeerCertificate | undefined
 }
 
 interface GateParts {
+  readonly cas: ClientCas
   readonly tenants: Tenants
   readonly users: Pick<UserDatabase, "find">
   readonly settings: () => Settings
@@ -56,6 +60,9 @@ const refuse = (reason: string, reasonCode: number = ReasonCode.NotAuthorized): 
 
 const removed: MqttRefusal = { ...refuse("its tenant was removed"), blame: "nobody" }
 
+const unlessGranted = ({ grant, key }: SourceGrant, name: string): MqttRefusal | undefined =>
+  mayName(grant, name) ? undefined : refuse(`${key} does not allow it the tenant ${JSON.stringify(name.slice(0, 100))}`)
+
 const pluginSource = "plugin"
 
 export class TenantGate {
@@ -78,16 +85,25 @@ export class TenantGate {
     if (name === undefined && certificate?.tenantGeneration === undefined && !this.isInUse) return { userName }
     const certified = this.tenantOfCertificate(listener, certificate)
     if (certified !== undefined && "reasonCode" in certified) return certified
+    if (certificate !== undefined && certified !== undefined && this.isCaInDoubt(listener, certificate)) {
+      return refuse(`several CAs name tenants, so listeners.${listener}.allowed_tenants has to give each its own`)
+    }
     if (name !== undefined) {
       return certified !== undefined && certified.name !== name
         ? refuse(`its certificate names another tenant than ${by}`)
-        : this.enter({ name, key: key ?? certified?.key }, userName, tenantSource)
+        : unlessGranted(grantOf(this.parts.settings(), login), name) ??
+          this.enter({ name, key: key ?? certified?.key }, userName, tenantSource)
     }
     if (certified !== undefined) return this.move(login, certified, "its certificate")
     if (this.fieldOf(listener) !== "none") {
       return refuse(`it has no certificate, which listeners.${listener}.certificate_tenant needs`)
     }
     return this.refusalOfName(login) ?? { userName }
+  }
+
+  /** Returns `Subject.source` for a client whose only login is its certificate. */
+  sourceOf(by: string | undefined, { chain }: PeerCertificate): string | undefined {
+    return trustsCertificates(by) ? this.parts.cas.sourceOf(chain) : undefined
   }
 
   /** True if the plugins have to name the tenant of this client. */
@@ -101,7 +117,8 @@ export class TenantGate {
     if (this.needsPlugin(subject)) {
       if (name === undefined) return refuse("no plugin has named its tenant (tenants.from_plugins)")
       if (!hasLoggedIn(subject)) return refuse("a plugin has named a tenant, but the client has not logged in")
-      return this.move({ by, userName }, { name }, "a plugin", pluginSource)
+      return unlessGranted(pluginsGrant(this.parts.settings()), name) ??
+        this.move({ by, userName }, { name }, "a plugin", pluginSource)
     }
     if (name === undefined || (tenant !== undefined && tenantNameOf(tenant) === name)) return subject
     return refuse(
@@ -119,9 +136,13 @@ export class TenantGate {
     return tenants.find(tenantNameOf(tenant))?.isSuspended === true ? suspended : undefined
   }
 
-  /** Also refuses a client without a tenant whose mount point would lead to the topics of one. */
+  /** Also refuses a client without a tenant whose source has to name one, or whose mount point would lead into one. */
   refusalAt(subject: Subject, mountpoint: string): MqttRefusal | undefined {
     if (subject.tenant !== undefined) return this.refusalOf(subject.tenant)
+    const { grant, key } = grantOf(this.parts.settings(), subject)
+    if (!mayName(grant, operator) && !mayName(grant, outsideTenants)) {
+      return refuse(`it has no tenant, and ${key} has neither "${operator}" nor "${outsideTenants}"`)
+    }
     return mountpoint === "" ? undefined : mountRefusal(this.parts.tenants, this.parts.settings(), subject, mountpoint)
   }
 
@@ -129,8 +150,12 @@ export class TenantGate {
    * Says whether these settings would give a connected client another tenant by its certificate or by a plugin.
    * `Authentication.keepsTenant` says that for its authenticator.
    */
-  isMisplaced(subject: Subject, certificate: PeerNames | undefined, settings = this.parts.settings()): boolean {
+  isMisplaced(subject: Subject, certificate: PeerCertificate | undefined, settings = this.parts.settings()): boolean {
     const { listener = "", tenant, tenantSource } = subject
+    if (tenant !== undefined && tenantSource !== certificateSource) {
+      const { grant } = tenantSource === pluginSource ? pluginsGrant(settings) : grantOf(settings, subject)
+      if (!mayName(grant, tenantNameOf(tenant))) return true
+    }
     const asksPlugins = settings.tenants.fromPlugins.includes(listener)
     if (tenantSource === pluginSource) return !asksPlugins || this.fieldOf(listener, settings) !== "none"
     const certified = this.tenantOfCertificate(listener, certificate, settings)
@@ -143,23 +168,38 @@ export class TenantGate {
     return listeners.find(({ name }) => name === listener)?.certificateTenant ?? "none"
   }
 
+  /** Only a login asks this. So a further CA in the file of a listener disconnects nobody. */
+  private isCaInDoubt(listener: string, { chain }: PeerCertificate): boolean {
+    const { cas } = this.parts
+    const settings = this.parts.settings()
+    return settings.listeners.find(({ name }) => name === listener)?.allowedTenants.length === 0 &&
+      cas.sourceOf(chain) !== undefined && cas.areSeveral(settings)
+  }
+
   /** A certificate that the broker has issued for a tenant names it on every listener. */
   private tenantOfCertificate(
     listener: string,
-    certificate: PeerNames | undefined,
+    certificate: PeerCertificate | undefined,
     settings = this.parts.settings()
   ): Named | MqttRefusal | undefined {
     if (certificate === undefined) return undefined
-    const { organization, tenantGeneration, unit } = certificate
+    const { chain, organization, tenantGeneration: mark, unit } = certificate
+    const source = this.parts.cas.sourceOf(chain)
+    const tenantGeneration = source === undefined ? mark : undefined
     const field = tenantGeneration === undefined ? this.fieldOf(listener, settings) : "o"
-    if (field === "none") return undefined
+    if (field === "none") {
+      return mark === undefined
+        ? undefined
+        : refuse("its certificate has the mark of a tenant, but no CA of this broker has issued it")
+    }
     const name = field === "o" ? organization : unit
     if (typeof name !== "string") {
       return refuse(
         `its certificate has ${name === null ? "more than one" : "no"} ${field.toUpperCase()} for the tenant`
       )
     }
-    return { name, key: tenantGeneration === undefined ? undefined : tenantKey(name, tenantGeneration) }
+    return unlessGranted(grantOf(settings, { listener, source }), name) ??
+      { name, key: tenantGeneration === undefined ? undefined : tenantKey(name, tenantGeneration) }
   }
 
   /** The authenticator has named no tenant, but `source` does. */

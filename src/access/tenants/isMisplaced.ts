@@ -1,5 +1,5 @@
 // Says whether the settings that gave a client its tenant, or none, have changed since its login.
-import type { PeerNames } from "../../base/platform/Tcp.ts"
+import type { PeerCertificate } from "../../base/platform/Tcp.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type AuthenticationInForce, chainFor } from "../authentication/Authentication.ts"
 import type { Subject } from "../rules/Rule.ts"
@@ -10,7 +10,7 @@ export const misplaced = "the settings that name its tenant have changed"
 export const isMisplaced = (
   authentication: AuthenticationInForce,
   subject: Subject,
-  certificate: PeerNames | undefined,
+  certificate: PeerCertificate | undefined,
   settings?: Settings
 ): boolean =>
   authentication.tenantGate?.isMisplaced(subject, certificate, settings) === true ||

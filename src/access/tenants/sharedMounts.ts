@@ -5,7 +5,7 @@ import { tenantMountpoint, tenantOfTopic, tenantsRoot } from "../../config/tenan
 import { TopicTemplate } from "../../config/TopicTemplate.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Subject } from "../rules/Rule.ts"
-import { hasLoggedIn } from "./fence.ts"
+import { whyFenced } from "./sourceGrants.ts"
 import type { Tenants } from "./Tenants.ts"
 
 const hasPlaceholder = (mountpoint: string): boolean => new TopicTemplate(mountpoint, "anywhere").parts.length > 1
@@ -22,16 +22,16 @@ export const listenersAmongTenants = ({ listeners }: Settings, name: string): Re
 /** `mountpoint` is that of a client without a tenant. */
 export const mountRefusal = (
   tenants: Tenants,
-  { listeners }: Settings,
+  settings: Settings,
   subject: Subject,
   mountpoint: string
 ): MqttRefusal | undefined => {
   if (!tenants.wereUsed || !(mountpoint.startsWith(tenantsRoot) || tenantsRoot.startsWith(mountpoint))) return undefined
   const name = tenantOfTopic(mountpoint)
-  const template = listeners.find((one) => one.name === subject.listener)?.mountpoint ?? ""
+  const template = settings.listeners.find((one) => one.name === subject.listener)?.mountpoint ?? ""
   // A fixed "tenants/" is meant for the operator's services. With "%c/", a client could choose it.
   const isShared = name === undefined
-    ? !hasLoggedIn(subject) || hasPlaceholder(template)
+    ? whyFenced(settings, subject) !== undefined || hasPlaceholder(template)
     : tenants.find(name) !== undefined
   if (!isShared) return undefined
   return {

@@ -107,6 +107,9 @@ export const uploadOf = (name: string, value: Uint8Array): Upload | undefined =>
 /** The names of the uploads that have a CA of this broker begin with these. */
 export const caNames = { server: "emqttd-authority", client: "emqttd-client-authority" } as const
 
+/** This upload has the certificates of the CAs for clients, without their keys. Listeners name it in `ca`. */
+export const trustedName = "emqttd-client-ca"
+
 export const isCaName = (name: string): boolean => Object.values(caNames).some((stem) => name.startsWith(`${stem}-`))
 
 /** The name of an ACME account key has this prefix, and then 12 digits that identify the ACME directory. */

@@ -15,6 +15,8 @@ import type { InForce } from "../../access/rules/Authorization.ts"
 import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
 import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { Scram } from "../../access/scram/Scram.ts"
+import { ClientCas } from "../../access/tenants/ClientCas.ts"
+import { whyFenced } from "../../access/tenants/sourceGrants.ts"
 import { tenantKind } from "../../access/tenants/Tenant.ts"
 import { TenantGate } from "../../access/tenants/TenantGate.ts"
 import { Tenants } from "../../access/tenants/Tenants.ts"
@@ -73,18 +75,24 @@ export const startAccess = Effect.fn("startAccess")(function* (
   const parts = { log, counters, now, onOverload, tokenKeys, users, claimedTenant, sharesClientIds }
   const authentication = yield* startAuthentication(settings, parts)
   const systemTime = () => foundation.scheduler.clock.toSystemTime(now())
-  authentication.inForce.tenantGate = new TenantGate({ tenants, users, settings: builtIn.settings, log, systemTime })
-  // A first login may publish at once, so its fence has to stand before it.
-  rules.inForce.hasFence = tenants.wereUsed || settings.tenants.createsAtLogin
+  authentication.inForce.tenantGate = new TenantGate({
+    cas: builtIn.clientCas,
+    tenants,
+    users,
+    settings: builtIn.settings,
+    log,
+    systemTime
+  })
   if (tenants.size > 0) bans.guardTenants(true)
-  const raiseFence = () => {
-    if (rules.inForce.hasFence === true) return
-    rules.inForce.hasFence = true
+  const renewFence = () => {
+    rules.inForce.whyFenced = (subject) => whyFenced(builtIn.settings(), subject)
     rules.inForce.authorization = rules.inForce.authorization.replacing(builtIn.rules.set)
   }
+  // A first login may publish at once, so its fence has to stand before it.
+  if (tenants.wereUsed || settings.tenants.createsAtLogin) renewFence()
   tenants.changed.listen(({ after, before }) => {
     if (tenants.size === 0 || (before === undefined && after !== undefined)) bans.guardTenants(tenants.size > 0)
-    raiseFence()
+    if (rules.inForce.whyFenced === undefined) renewFence()
   })
   builtIn.users.onChange.listen(authentication.forget)
   authentication.inForce.refusalOfUser = (client) => builtIn.users.refusalOf(client, builtIn.settings().auth_users.key)
@@ -92,9 +100,9 @@ export const startAccess = Effect.fn("startAccess")(function* (
   const replaceRules = (next: Settings) =>
     Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
   live.beforeChange(Effect.fnUntraced(function* ({ next, refuse }) {
-    if (next.tenants.createsAtLogin) raiseFence()
     yield* Effect.catch(replaceRules(next), ({ errors }) => refuse("access rules", errors))
     builtIn.change(next)
+    if (tenants.wereUsed || next.tenants.createsAtLogin) renewFence()
     yield* Effect.catch(authentication.reload(next), ({ errors }) => refuse("authentication", errors))
   }))
   live.onChange((_, { next }) => bans.change(next.bans))
@@ -148,6 +156,8 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const applyDistrust = () => clientCertificates.distrust(rotationsIn(uploads.all()))
   applyDistrust()
   uploads.follow(applyDistrust)
+  const clientCas = new ClientCas(() => uploads.all())
+  uploads.follow(() => clientCas.forget())
   inForce.authorization = inForce.authorization.replacing(rules.set)
   return {
     rules,
@@ -159,6 +169,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     accounts,
     logins,
     uploads,
+    clientCas,
     clientCertificates,
     scram,
     tokenKeys: new KeptKeys(isInMemory ? undefined : settings.node.dataDir, log),

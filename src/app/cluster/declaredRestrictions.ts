@@ -5,6 +5,7 @@ import { declaredLeaks } from "../../access/leaks/Leaks.ts"
 import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
 import { bindingRules, claimRules } from "../../access/rules/ruleRestrictions.ts"
 import { byteRateQuotas } from "../../access/tenants/byteRateQuotas.ts"
+import { limitedSources } from "../../access/tenants/sourceGrants.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { largeUploads } from "../../access/uploads/Uploads.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
@@ -26,6 +27,7 @@ export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>
     claimRules,
     declaredLeaks,
     largeUploads,
+    limitedSources,
     ...features.flatMap(({ restrictions = [] }) => restrictions),
     restrictedUsers,
     removalOfUsers,

@@ -6,6 +6,7 @@ import { settingsBy } from "../../config/Catalog.ts"
 import type { KeyError } from "../../config/guard/tablesOf.ts"
 import { type LoadedSettings, type LoadOptions, SettingsInvalid } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { SettingsSource } from "../../config/SettingsSource.ts"
 import { type Change, changeValues } from "../../config/stored/changeValues.ts"
 import { sectionOf, tableOf } from "../../config/stored/keys.ts"
@@ -31,13 +32,19 @@ export const latestOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
   const { admin, node, store } = settings
   if (admin.storedSettings !== "on" || keepsNothing(settings)) return noRevision
   if (store.engine === "postgres" && (yield* readApplied(node.dataDir)) === undefined) return noRevision
-  const first = yield* memberStore(node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
-  if (store.engine === "sqlite" && isMissing(first.file)) return noRevision
-  const reader = yield* openReader(first)
+  const reader = yield* openIfStored(settings)
+  if (reader === undefined) return noRevision
   const latest = yield* readLatestRevision(reader)
   for (const row of reader.damaged) yield* Console.warn(`warning: ${reader.description}: damaged row: ${row}`)
   return latest
 }, Effect.scoped)
+
+/** Opens the store of the node, or of its first worker, for reading. Returns undefined if there is none. */
+export const openIfStored = Effect.fnUntraced(function* (settings: Settings) {
+  if (keepsNothing(settings)) return undefined
+  const first = yield* memberStore(settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
+  return settings.store.engine === "sqlite" && isMissing(first.file) ? undefined : yield* openReader(first)
+})
 
 /** False if this user may not look into the data directory. Opening the store then says so. */
 const isMissing = (file: string): boolean =>

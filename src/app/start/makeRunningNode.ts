@@ -49,6 +49,8 @@ export const makeRunningNode = Effect.fnUntraced(
     const node = withListeners(joined, listeners)
     const nodeSettings = new NodeSettings(node, stored)
     followLogLevel(node)
+    node.builtIn.clientCas.listedBy = (name) =>
+      [...node.listeners.open].find((one) => one.settings.name === name)?.trust?.cas
     core.root.startChild(clientRecheck(node, live))
     serveStops(node)
     const broker: RunningNode = withParts(node, {

@@ -63,7 +63,7 @@ const maxChains = 1_024
 const systemNow = (): number => Date.now()
 
 export class ClientTrust {
-  private readonly cas: ReadonlyArray<X509Certificate>
+  readonly cas: ReadonlyArray<X509Certificate>
   private readonly fingerprints: ReadonlySet<string>
   /** Undefined without the setting `crl`. */
   private readonly lists: ReadonlyArray<IndexedList> | undefined

@@ -20,7 +20,7 @@ export interface PeerNames {
   /** The O and the OU of the subject. Null if it has several. */
   readonly organization?: string | null
   readonly unit?: string | null
-  /** Set if the broker has issued the certificate for the tenant that `organization` names. */
+  /** The mark of the broker's certificates for the tenant that `organization` names. Any CA can copy it. */
   readonly tenantGeneration?: number
   /** Issuer and serial number, see revocation.ts. */
   readonly id: string

@@ -22,7 +22,7 @@ export interface HttpRemote {
   /** The prefix that the server has removed from the URL. It may be empty. */
   readonly prefix: string
   /** Returns the person whom a trusted proxy names in this request, by the settings in force at the call. */
-  readonly proxyLogin: () => ProxyLogin | undefined
+  readonly proxyLogin: (hasTenants: boolean) => ProxyLogin | undefined
 }
 
 /**
@@ -172,7 +172,8 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
 
   begin(head: HttpRequest, connection: HttpConnection): HttpError | undefined {
     const { address, proxyLogin } = this.remoteOf(head, connection.socket)
-    const login = head.headers.has("authorization") ? undefined : proxyLogin()
+    // The name only chooses a share of the limits here, and gives no right.
+    const login = head.headers.has("authorization") ? undefined : proxyLogin(false)
     const principal = login?._tag === "Person"
       ? { name: proxyPrincipalName(login.name), role: login.role }
       : this.options.recognize(head, address)
@@ -236,7 +237,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   private remoteOf(head: HttpRequest, { remoteAddress, remotePort }: TcpSocket): HttpRemote {
     const { isEncrypted } = this.options
     const { prefix } = this.rules
-    const proxyLogin = () => this.rules.proxyLogin?.(head.headers, remoteAddress)
+    const proxyLogin = (hasTenants: boolean) => this.rules.proxyLogin?.(head.headers, remoteAddress, hasTenants)
     const own = { address: remoteAddress, port: remotePort, isEncrypted, prefix, proxyLogin }
     if (this.rules.trustForwardedFor) {
       const client = forwardedFor(head) ?? unknownAddress

@@ -6,6 +6,7 @@ import type { AccountRole } from "../../access/accounts/accountRoles.ts"
 import type { HttpHeaders } from "../../base/platform/httpHead.ts"
 import { isWithin, networksOf } from "../../base/platform/network.ts"
 import { errorCode, tryOr } from "../../base/std/errors.ts"
+import { grantLine, mayName, operator } from "../../config/grants.ts"
 import type { HttpListenerSettings } from "../../config/Settings.ts"
 
 export type ProxyLogin =
@@ -14,7 +15,7 @@ export type ProxyLogin =
   | { readonly _tag: "Refused"; readonly reason: string; readonly isUnsafe?: true }
 
 /** Returns undefined if the request names nobody. */
-export type ReadProxyLogin = (headers: HttpHeaders, peer: string) => ProxyLogin | undefined
+export type ReadProxyLogin = (headers: HttpHeaders, peer: string, hasTenants: boolean) => ProxyLogin | undefined
 
 /** The name in the log, and for the shares of limits. */
 export const proxyPrincipalName = (name: string): string => `proxy ${name}`
@@ -27,7 +28,7 @@ export const proxyLoginOf = (listener: HttpListenerSettings, table: string): Rea
   const { loginAdministrators, loginGroupsHeader, loginHeader, loginProxies, loginViewers } = listener
   if (loginHeader === "") return undefined
   const proxies = networksOf(loginProxies)
-  return (headers, peer) => {
+  return (headers, peer, hasTenants) => {
     const valuesOf = (header: string) => headers.get(header.toLowerCase()) ?? []
     // A proxy may send an empty header for a path that needs no login.
     if (valuesOf(loginHeader).every((value) => value === "")) return undefined
@@ -49,9 +50,15 @@ export const proxyLoginOf = (listener: HttpListenerSettings, table: string): Rea
       )
     }
     const groups = list.split(",").map((group) => group.trim()).filter((group) => group !== "")
+    // The proxy may let customers in too.
+    const takesAll = !hasTenants || mayName(listener.loginAllowedTenants, operator)
     // A person who is called "group:ops" is not in that group.
     const matches = (entry: string) =>
-      entry.startsWith(groupPrefix) ? groups.includes(entry.slice(groupPrefix.length)) : entry === "*" || entry === name
+      entry.startsWith(groupPrefix)
+        ? groups.includes(entry.slice(groupPrefix.length))
+        : entry === "*"
+        ? takesAll
+        : entry === name
     if (loginAdministrators.some(matches)) return { _tag: "Person", name, role: "administrator" }
     const listed = namesIn(listener.loginAdministratorsFile)
     if (listed.names.includes(name)) return { _tag: "Person", name, role: "administrator" }
@@ -61,6 +68,10 @@ export const proxyLoginOf = (listener: HttpListenerSettings, table: string): Rea
         `The role of ${JSON.stringify(name)} cannot be checked, because ` +
           `${table}.login_administrators_file is unreadable (${listed.error}).`
       )
+    }
+    if ([...loginAdministrators, ...loginViewers].includes("*")) {
+      const line = grantLine(`${table}.login_allowed_tenants`, [operator])
+      return refused(`${JSON.stringify(name)} has no role. On a broker with tenants, "*" needs ${line}.`)
     }
     const ofGroups = loginGroupsHeader === "" ? "" : ` with the groups ${JSON.stringify(groups.slice(0, 20))}`
     return refused(

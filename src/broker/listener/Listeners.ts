@@ -401,7 +401,8 @@ const looseKeys: ReadonlySet<string> = new Set<keyof ListenerSettings>([
   "zone",
   "authentication",
   "certificateAs",
-  "certificateTenant"
+  "certificateTenant",
+  "allowedTenants"
 ])
 
 const tied = (settings: ListenerSettings): string =>

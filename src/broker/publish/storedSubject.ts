@@ -3,7 +3,6 @@
 // its token), only their decision on this message is stored. Attributes that are not in the text are unknown.
 import { anyQoS, nobodyKnown, type RuleFile, type Subject, unmountedTopic } from "../../access/rules/Rule.ts"
 import { RuleSet } from "../../access/rules/RuleSet.ts"
-import { hasLoggedIn } from "../../access/tenants/fence.ts"
 import { tryOr } from "../../base/std/errors.ts"
 import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { tenantsRoot } from "../../config/tenantNames.ts"
@@ -17,6 +16,7 @@ const ownerField = 9
 const claimsField = 10
 const certificateField = 11
 const leakEpochField = 12
+const sourceField = 13
 
 /** "" means that only the client id is known. */
 export const subjectText = (subject: Subject | undefined, mountpoint: string, message: Published): string => {
@@ -32,8 +32,8 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
   const own = subject === undefined ? undefined : ownDecision(subject, mountpoint, message)
   if (own !== undefined) fields.push(own)
   // When the message is published, the broker asks again whether the client is still a superuser.
-  // A client without a login must not reach a tenant that is added meanwhile.
-  const isFenced = subject !== undefined && !hasLoggedIn(subject) && message.topic.includes(tenantsRoot)
+  // A client without a login or a grant must not reach a tenant that is added meanwhile.
+  const isFenced = subject !== undefined && subject.tenant === undefined && message.topic.includes(tenantsRoot)
   if ((superuser || isFenced) && subject?.by !== undefined) fields.push(...own === undefined ? [null] : [], subject.by)
   // The other fields show neither an API key nor that a user name is unverified.
   if (subject?.owner !== undefined || (subject?.by === "anonymous" && userName !== undefined)) {
@@ -42,6 +42,7 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
   if (subject?.claims !== undefined) fields[claimsField] = subject.claims
   if (subject?.certificateId !== undefined) fields[certificateField] = subject.certificateId
   if (subject?.leakEpoch !== undefined) fields[leakEpochField] = subject.leakEpoch
+  if (isFenced && subject.source !== undefined) fields[sourceField] = subject.source
   const says = own !== undefined || fields.some((field) => field !== null && field !== false && field !== "")
   return says ? JSON.stringify(fields) : ""
 }
@@ -79,6 +80,7 @@ export const storedSubject = (
     superuser: fields[4] === true,
     rules: typeof fields[6] === "boolean" ? decided(fields[6]) : undefined,
     by: at(7),
+    ...(at(sourceField) === undefined ? {} : { source: at(sourceField) }),
     ...(at(ownerField) === undefined ? {} : { owner: at(ownerField) }),
     ...(at(claimsField) === undefined ? {} : { claims: at(claimsField) }),
     ...(at(certificateField) === undefined ? {} : { certificateId: at(certificateField) }),

@@ -2,6 +2,7 @@
 // This file has the type of such a declaration, and the settings that database and directory authenticators share.
 import type { Dialling } from "../../base/platform/outbound/addressGuard.ts"
 import type { DatabaseKind } from "../database/splitUrl.ts"
+import { allowedTenants } from "../grants.ts"
 import {
   addressWithoutPassword,
   choice,
@@ -102,6 +103,7 @@ export const sqlFields = (type: string) => ({
   tenantColumn: setting("tenant_column", "Column with the tenant", text("the name of a column"), "")`
     The column of the password query with the client's tenant; "" = none. A client is rejected if the column is missing
     or empty, or if the rows name several tenants.`,
+  allowedTenants,
   superQuery: setting("super_query", "Superuser query", template, superQuery)`
     The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if
     the first column is 1 or true, and no rule applies to it. "" = no query.`,

@@ -1,4 +1,5 @@
 // `[http]`: the HTTP API, its limits and its first listener. `[http_listeners.<name>]` adds more listeners.
+import { operator } from "../grants.ts"
 import {
   choice,
   cidrList,
@@ -63,6 +64,14 @@ const listenerFields = {
     program can keep it up to date. While it is missing or unreadable, it names nobody.`,
   loginViewers: setting("login_viewers", "Login by proxy: viewers", people, [])`
     The people who are viewers, in the same form. A person in neither list gets no role.`,
+  loginAllowedTenants: setting(
+    "login_allowed_tenants",
+    "Login by proxy: allowed tenants",
+    textList(`"${operator}"`, (name) => name === operator),
+    []
+  )`
+    Whether everybody whom the proxy names may see all tenants. Once there has been a tenant, "*" in the lists above
+    gives a role only with ["(operator)"] here.`,
   certificate: setting("certificate", "Certificate", pemFile, "")`
     With a certificate the API uses HTTPS. A PEM file, which is read again when it changes.`,
   key: setting("key", "Private key", pemFile, "")`

@@ -1,4 +1,5 @@
 // `[listeners.<name>]`: an address on which clients are accepted, its protocol, and which clients may connect.
+import { caGrantList } from "../grants.ts"
 import { listenerTypes, tlsTypes, usualPorts } from "../listenerTypes.ts"
 import {
   choice,
@@ -222,6 +223,10 @@ const fields = {
   certificateTenant: setting("certificate_tenant", "Tenant from the certificate", choice(["none", "o", "ou"]), "none")`
     Takes the client's tenant from the subject of its certificate: "o" (organization) or "ou" (organizational unit). A
     certificate with none or several of them is rejected. "none" = they are not used.`,
+  allowedTenants: setting("allowed_tenants", "Allowed tenants of each CA", caGrantList, [])`
+    The tenants that the certificates of each CA may name, as in "acme=Acme CA". A CA is its common name or its SHA-256
+    fingerprint, and an entry without one holds for all. "*" = any tenant. A certificate without a tenant reaches all
+    tenants with "(operator)", and none with "(none)". The broker's own CAs need no entry.`,
   tlsVersions: setting("tls_versions", "TLS versions", tlsVersions, ["1.2", "1.3"])`
     The accepted TLS versions: "1.2" and "1.3".`,
   ciphers: setting("ciphers", "Ciphers", anyText, "")`
@@ -268,7 +273,7 @@ export const listeners = namedSection({
   conditions: [
     onlyIf(fields.type, ["ws", "wss"], ...Object.values(webSocketFields)),
     onlyIf(fields.type, tlsTypes, fields.certificate, fields.key, fields.sniCertificates, fields.ca, fields.crl),
-    onlyIf(fields.type, tlsTypes, fields.clientCertificate, fields.certificateAs),
+    onlyIf(fields.type, tlsTypes, fields.clientCertificate, fields.certificateAs, fields.allowedTenants),
     onlyIf(fields.type, tlsTypes, fields.tlsVersions, fields.ciphers, fields.handshakeTimeoutMillis),
     onlyIf(fields.type, tlsTypes, fields.maxRecordSize)
   ],

@@ -1,4 +1,5 @@
 // `[tenants]`: how many tenants there may be, and whether a login creates one.
+import { anyTenant, grantList, operator } from "../grants.ts"
 import { integer, size, trueOrFalse, wordList } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
@@ -32,6 +33,14 @@ export const tenants = section({
       (docs/reference/tenants.md).`,
     fromPlugins: setting("from_plugins", "Listeners whose tenants plugins name", wordList("names of listeners"), [])`
       The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for
-      which no plugin names one is refused.`
+      which no plugin names one is refused.`,
+    allowedForPlugins: setting("allowed_for_plugins", "Allowed tenants of plugins", grantList, [anyTenant])`
+      The tenants that plugins may name. "*" = any.`,
+    allowedForLibrary: setting("allowed_for_library", "Allowed tenants of the library", grantList, [
+      anyTenant,
+      operator
+    ])`
+      The tenants that the library's authenticate may name. "*" = any. A login without a tenant reaches all tenants
+      with "(operator)", and none with "(none)".`
   }
 })

@@ -10,7 +10,7 @@ import { hashOf } from "../../access/keys/LoginLinks.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { tryOr } from "../../base/std/errors.ts"
 import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
-import { mappedGroups, type Person, rightsOf } from "./personOf.ts"
+import { grantedRole, mappedGroups, type Person, rightsOf } from "./personOf.ts"
 import { type PersonLogin, personLoginKind, type PersonRecords, slotsPerRole } from "./PersonRecords.ts"
 import { RecheckLeases } from "./RecheckLeases.ts"
 import type { SsoSettings } from "./settings/sso.ts"
@@ -108,10 +108,11 @@ export class PersonLogins {
   }
 
   /** The role follows from the mappings in force. If they give another tenant now, the login does not count. */
-  holderOf(secret: string): PersonHolder | undefined {
+  holderOf(secret: string, hasTenants: boolean): PersonHolder | undefined {
     const [, login] = this.entryOf(secret) ?? []
     if (login === undefined || !this.isConfirmed(login, rechecksUntilLapse)) return undefined
-    const { role, tenant: name } = rightsOf(this.settings(), login.groups)
+    const rights = rightsOf(this.settings(), login.groups)
+    const [role, name] = [grantedRole(rights, hasTenants), rights.tenant]
     const { tenant } = login
     if (role === undefined) return undefined
     if (tenant === undefined) return name === undefined ? { by: "person", name: login.name, role } : undefined

@@ -144,7 +144,10 @@ export class SsoClient {
     const isOwn = access?._tag === "Token" && access.claims["iss"] === settings.issuer &&
       (access.claims["sub"] ?? kept.sub) === kept.sub
     const inTokens = { ...id_token && { id_token }, ...isOwn && { access_token: access.claims } }
-    const hasRole = personOf(settings, ...Object.values(inTokens)).role !== undefined
+    const { lacksGrant, role } = personOf(settings, ...Object.values(inTokens))
+    const { allowedTenants, tenantAdministrators, tenantViewers } = settings
+    const hasRole = role !== undefined &&
+      !(lacksGrant && [allowedTenants, tenantAdministrators, tenantViewers].flat().length > 0)
     const tokens = {
       ...kept,
       refreshToken: unlessLonger(response.refresh_token ?? kept.refreshToken, maxRefreshTokenLength),

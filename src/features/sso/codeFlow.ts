@@ -15,6 +15,7 @@ import { errorResponse } from "../../manage/web/responses.ts"
 import type { SiteRequest, SiteServices } from "../../manage/web/SiteRequest.ts"
 import { harmlessLimit, setupProblem } from "../../metrics/generalAlerts.ts"
 import type { Tally } from "../../metrics/ledger/Tally.ts"
+import { grantedRole } from "./personOf.ts"
 import { hasDashboardClient } from "./settings/sso.ts"
 import { reportFailure } from "./ssoClientOf.ts"
 import { SsoFailed } from "./SsoFailed.ts"
@@ -95,7 +96,8 @@ export const finishLogin = (services: FlowServices, asked: SiteRequest): Promise
     }
     // The record names the provider in force.
     if (settings().sso.issuer !== atBegin.issuer) return refuse("the provider has just changed")
-    const { name, role, tenant: tenantName } = result.person
+    const { name, tenant: tenantName } = result.person
+    const role = grantedRole(result.person, node.builtIn.tenants.wereUsed)
     if (role === undefined) return refuse(noRoleReason(result), name)
     const tenant = tenantName === undefined ? undefined : node.builtIn.tenants.keyOf(tenantName)
     const closed = tenantName === undefined ? undefined : refusalOfTenant(node.builtIn.tenants, tenant)

@@ -5,6 +5,7 @@ import { management } from "./management.ts"
 import { personLoginKind, PersonRecords } from "./PersonRecords.ts"
 import { settings } from "./settings/index.ts"
 import { hasDashboardClient } from "./settings/sso.ts"
+import { ssoSources } from "./settings/ssoSources.ts"
 import { SsoService } from "./SsoService.ts"
 
 export const sso: Feature = {
@@ -23,6 +24,7 @@ export const sso: Feature = {
     makeRecords: (journal, clock) => new PersonRecords(journal, clock),
     isOffered: ({ sso }) => hasDashboardClient(sso),
     whyNoLocalLogins: ({ sso }) => sso.localLogins ? undefined : "Local logins are switched off (sso.local_logins).",
+    sources: ({ sso }) => ssoSources(sso),
     advice: ({ sso }) =>
       sso.issuer === "" || sso.ctlClientId === "" ? undefined : `People can log in with "emqttd ctl login --url URL".`
   },

@@ -6,12 +6,12 @@ import { bounded, settingsOf } from "../../manage/trials/dryRun.ts"
 import type { SsoDraft, SsoTrialApi } from "./api.ts"
 import { trySso } from "./trySso.ts"
 
-type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
+type Needs = Parts<"api" | "auditLog" | "builtIn" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
 
 const dryRunSso = Effect.fnUntraced(function* (node: Needs, draft: SsoDraft) {
   const settings = yield* settingsOf(node, draft)
   yield* logChange(node, "single sign-on tested")
-  return yield* trySso(settings, draft)
+  return yield* trySso(settings, draft, node.builtIn.tenants.wereUsed)
 })
 
 export const handlers: Handlers<typeof SsoTrialApi, Needs> = (node) => ({

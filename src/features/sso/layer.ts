@@ -23,7 +23,7 @@ export const layer = Layer.effect(
     clusteredNode?.requests.serve(recheckLease, (request) => people.leases.respond(request))
     builtIn.logins.provider.set({
       accessTokens,
-      holderOf: (secret) => people.holderOf(secret),
+      holderOf: (secret) => people.holderOf(secret, builtIn.tenants.wereUsed),
       end: (secret) => people.end(secret),
       recheck: recheckLogins(node, sso),
       prepareLogout: (secret) => {

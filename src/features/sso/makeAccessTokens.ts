@@ -8,17 +8,24 @@ import { bindingError, quoted } from "../../access/tokens/Token.ts"
 import { mismatch, type TokenVerifier } from "../../access/tokens/TokenVerifier.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { makeSsoVerifier } from "./makeSsoVerifier.ts"
-import { personOf, personPrincipalName, severalTenants } from "./personOf.ts"
+import { grantedRole, noGrant, personOf, personPrincipalName, severalTenants } from "./personOf.ts"
 import type { SsoSettings } from "./settings/sso.ts"
 
 /** The keys stay fresh until the scope ends. Fails with a line for the operator. */
-export const makeAccessTokens = Effect.fnUntraced(function* (settings: Settings, host: KeysHost) {
-  const verifier = yield* makeSsoVerifier(settings, "access", host)
-  yield* Effect.forkScoped(verifier.keepFresh)
-  return (token: string) => Effect.runPromise(check(verifier, settings.sso, token))
-})
+export const makeAccessTokens = Effect.fnUntraced(
+  function* (settings: Settings, host: KeysHost, hasTenants: () => boolean) {
+    const verifier = yield* makeSsoVerifier(settings, "access", host)
+    yield* Effect.forkScoped(verifier.keepFresh)
+    return (token: string) => Effect.runPromise(check(verifier, settings.sso, token, hasTenants))
+  }
+)
 
-const check = (verifier: TokenVerifier, sso: SsoSettings, token: string): Effect.Effect<TokenCheck> =>
+const check = (
+  verifier: TokenVerifier,
+  sso: SsoSettings,
+  token: string,
+  hasTenants: () => boolean
+): Effect.Effect<TokenCheck> =>
   Effect.match(verifier.verify(token), {
     onFailure: (failure) =>
       failure._tag === "TokenRefusal"
@@ -26,7 +33,7 @@ const check = (verifier: TokenVerifier, sso: SsoSettings, token: string): Effect
         : { _tag: "Unavailable", reason: failure.message },
     onSuccess: ({ claims }) => {
       const reason = claimsError(claims, sso, verifier.options.systemTime())
-      return reason === undefined ? personIn(claims, sso) : { _tag: "Invalid", reason }
+      return reason === undefined ? personIn(claims, sso, hasTenants()) : { _tag: "Invalid", reason }
     }
   })
 
@@ -51,10 +58,13 @@ const claimsError = (claims: Claims, { apiClients, ctlClientId }: SsoSettings, n
   return bindingError(claims, undefined)
 }
 
-const personIn = (claims: Claims, sso: SsoSettings): TokenCheck => {
-  const { groups, isAmbiguous, name, role, tenant } = personOf(sso, claims)
+const personIn = (claims: Claims, sso: SsoSettings, hasTenants: boolean): TokenCheck => {
+  const person = personOf(sso, claims)
+  const { groups, isAmbiguous, lacksGrant, name, tenant } = person
+  const role = grantedRole(person, hasTenants)
   if (name === "") return { _tag: "Invalid", reason: "it names nobody (claim sub)" }
   if (role !== undefined) return { _tag: "Person", name: personPrincipalName(name), role, ...tenant && { tenant } }
+  if (lacksGrant) return { _tag: "NoRole", reason: `${quoted(name)} has no role: ${noGrant}` }
   if (isAmbiguous) return { _tag: "NoRole", reason: `${quoted(name)} has no role: ${severalTenants}` }
   // Microsoft Entra does this above 200 groups.
   const advice = Predicate.hasProperty(claims["_claim_names"], "groups")

@@ -2,11 +2,18 @@
 import { Predicate } from "effect"
 import type { AccountRole } from "../../access/accounts/accountRoles.ts"
 import { claimAt, type Claims } from "../../access/tokens/claims.ts"
+import { grantTo, mayName, operator } from "../../config/grants.ts"
 import { type SsoSettings, tenantMapping } from "./settings/sso.ts"
 
 export type PersonMapping = Pick<
   SsoSettings,
-  "administrators" | "claimName" | "claimRoles" | "tenantAdministrators" | "tenantViewers" | "viewers"
+  | "administrators"
+  | "allowedTenants"
+  | "claimName"
+  | "claimRoles"
+  | "tenantAdministrators"
+  | "tenantViewers"
+  | "viewers"
 >
 
 export interface Rights {
@@ -16,6 +23,8 @@ export interface Rights {
   readonly tenant?: string
   /** The groups are those of several tenants, so the person has no role. */
   readonly isAmbiguous?: true
+  /** The role holds only on a broker that has never had a tenant. `grantedRole` applies that. */
+  readonly lacksGrant?: true
 }
 
 export interface Person extends Rights {
@@ -30,17 +39,24 @@ const maxNameLength = 128
 /** The name in the log, in the audit log, and for the shares of limits. */
 export const personPrincipalName = (name: string): string => `person ${name}`
 
-/** A tenant's group takes precedence over `sso.viewers`, which often names a role that everybody has. */
+/** `sso.viewers` often names a role that everybody has. The loss of a tenant's group must not open the other tenants. */
 export const rightsOf = (mapping: PersonMapping, groups: ReadonlyArray<string>): Rights => {
   if (mapping.administrators.some((one) => groups.includes(one))) return { role: "administrator" }
+  const viewing = mapping.viewers.filter((one) => groups.includes(one))
+  if (mayName(grantTo(mapping.allowedTenants, viewing), operator)) return { role: "viewer" }
   const tenantsIn = (list: ReadonlyArray<string>) =>
     list.map(tenantMapping).filter(({ group }) => groups.includes(group)).map(({ tenant }) => tenant)
   const managed = tenantsIn(mapping.tenantAdministrators)
   const [tenant, another] = new Set([...managed, ...tenantsIn(mapping.tenantViewers)])
   if (another !== undefined) return { role: undefined, isAmbiguous: true }
   if (tenant !== undefined) return { role: managed.length > 0 ? "administrator" : "viewer", tenant }
-  return { role: mapping.viewers.some((one) => groups.includes(one)) ? "viewer" : undefined }
+  return viewing.length > 0 ? { role: "viewer", lacksGrant: true } : { role: undefined }
 }
+
+export const grantedRole = ({ lacksGrant, role }: Rights, hasTenants: boolean): AccountRole | undefined =>
+  lacksGrant && hasTenants ? undefined : role
+
+export const noGrant = "no group names a tenant, and a viewer of all tenants needs a group in sso.allowed_tenants"
 
 /** Returns only the groups that a mapping names. */
 export const mappedGroups = (mapping: PersonMapping, groups: ReadonlyArray<string>): ReadonlyArray<string> => {

@@ -2,7 +2,7 @@
 import { Predicate } from "effect"
 import { formatDuration } from "../../base/std/Quantity.ts"
 import { rechecksUntilLapse } from "./PersonLogins.ts"
-import { severalTenants } from "./personOf.ts"
+import { noGrant, severalTenants } from "./personOf.ts"
 import type { SsoSettings } from "./settings/sso.ts"
 import type { ProviderResponse } from "./SsoClient.ts"
 
@@ -18,9 +18,10 @@ export const withoutRefreshToken = ({ recheckMillis }: SsoSettings) => ({
 const shownGroups = 5
 
 export const noRoleReason = (
-  { claims: { id_token = {} }, person: { groups, isAmbiguous, name } }: ProviderResponse
+  { claims: { id_token = {} }, person: { groups, isAmbiguous, lacksGrant, name } }: ProviderResponse
 ): string => {
   const start = `${name} has no role on this broker`
+  if (lacksGrant) return `${start}: ${noGrant}`
   if (isAmbiguous) return `${start}: ${severalTenants}`
   // Microsoft Entra sends these in place of more than 200 groups.
   if (Predicate.hasProperty(id_token["_claim_names"], "groups") || id_token["hasgroups"] === true) {

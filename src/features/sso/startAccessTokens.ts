@@ -13,7 +13,7 @@ const isWanted = (settings: Settings): boolean =>
 
 /** Returns a function that gives the check in force, or undefined if the API accepts no such tokens. */
 export const startAccessTokens = Effect.fnUntraced(function* (node: Parts<"builtIn" | "live" | "services">) {
-  const { builtIn: { tokenKeys }, live, services: { counters, log } } = node
+  const { builtIn: { tenants, tokenKeys }, live, services: { counters, log } } = node
   // The first worker responds over HTTP for all.
   const hasHttp = node.services.settings.node.worker <= 1
   const outer = yield* Effect.scope
@@ -26,7 +26,7 @@ export const startAccessTokens = Effect.fnUntraced(function* (node: Parts<"built
   const make = Effect.fnUntraced(function* (settings: Settings) {
     const { makeAccessTokens } = yield* Effect.promise(() => import("./makeAccessTokens.ts"))
     scope = yield* Scope.fork(outer)
-    return yield* makeAccessTokens(settings, { counters, log, tokenKeys }).pipe(
+    return yield* makeAccessTokens(settings, { counters, log, tokenKeys }, () => tenants.wereUsed).pipe(
       Scope.provide(scope),
       Effect.provide(NodeFileSystem.layer),
       Effect.catch((reason) => Effect.sync(() => broken(reason)))

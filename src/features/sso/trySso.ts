@@ -7,6 +7,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { Invalid } from "../../manage/errors.ts"
 import type { DryRunStep } from "../../manage/trials/api.ts"
 import type { SsoDraft, SsoDryRun } from "./api.ts"
+import { grantedRole } from "./personOf.ts"
 import { hasDashboardClient, type SsoSettings } from "./settings/sso.ts"
 import type { ProviderResponse, SsoClient } from "./SsoClient.ts"
 import { SsoFailed } from "./SsoFailed.ts"
@@ -16,7 +17,7 @@ const passed = (step: string, text: string): DryRunStep => ({ step, ok: true, te
 const failed = (step: string, text: string): DryRunStep => ({ step, ok: false, text })
 const resultOf = (...steps: ReadonlyArray<DryRunStep>): SsoDryRun => ({ ok: steps.every(({ ok }) => ok), steps })
 
-export const trySso = Effect.fnUntraced(function* (settings: Settings, draft: SsoDraft) {
+export const trySso = Effect.fnUntraced(function* (settings: Settings, draft: SsoDraft, hasTenants: boolean) {
   const { redirect_uri: redirectUri, response, verifier = makeSecret() } = draft
   const { sso } = settings
   if (!isRedirectUri(redirectUri)) {
@@ -34,7 +35,8 @@ export const trySso = Effect.fnUntraced(function* (settings: Settings, draft: Ss
     if (response === undefined) return { ...resultOf(found), login: { url: await client.loginUrl(attempt), verifier } }
     const result = await client.redeem(attempt, response)
     if (result instanceof SsoFailed) return resultOf(found, failed("login", result.message))
-    const { name, role, tenant } = result.person
+    const { name, tenant } = result.person
+    const role = grantedRole(result.person, hasTenants)
     const steps = [
       found,
       passed("login", `the person is ${name}`),

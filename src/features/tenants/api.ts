@@ -31,6 +31,16 @@ export type TenantsPage = typeof TenantsPage.Type
 const QuotaChanges = Schema.Record(Schema.String, Schema.NullOr(Schema.Finite))
 export type QuotaChanges = typeof QuotaChanges.Type
 
+const TenantAccess = Schema.Struct({
+  sources: Schema.Array(Schema.Struct({
+    who: Schema.String,
+    reaches: Schema.Array(Schema.String),
+    why: Schema.String,
+    missing_line: Schema.optional(Schema.String)
+  }))
+})
+export type TenantAccess = typeof TenantAccess.Type
+
 const TenantsQuery = Schema.Struct({ ...pageQuery, sort: Schema.optional(Schema.Literals(["name", "created_at"])) })
 
 export const TenantsApi = group("tenants", {
@@ -55,6 +65,13 @@ export const TenantsApi = group("tenants", {
   }).pipe(declared({
     summary: "Add a tenant",
     description: "Its topics are below tenants/NAME/. warnings names other clients that can reach these topics.",
+    combining: alone
+  })),
+  // No name of a tenant begins with "_".
+  HttpApiEndpoint.get("access", "/_access", { success: TenantAccess }).pipe(declared({
+    summary: "List who can see across tenants",
+    description:
+      "It lists the sources of logins on this node, and the operator's accounts and keys. reaches has names of tenants, * for any one, or (operator) for all at once. missing_line is the setting that would grant a source its access.",
     combining: alone
   })),
   HttpApiEndpoint.get("show", "/:name", { params: changeByName.params, success: ShownTenant, error: NotFound })

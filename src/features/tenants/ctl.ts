@@ -74,6 +74,19 @@ const list = Command.make(
 const show = Command.make("show", { name }, (params) => askAndPrint((api) => api.tenants.show({ params }), tenantLines))
   .pipe(Command.withDescription("Show a tenant and its quotas"))
 
+const access = Command.make(
+  "access",
+  {},
+  () =>
+    askAndPrint((api) => api.tenants.access(), ({ sources }) =>
+      aligned([
+        ["WHO", "MAY NAME", "MISSING LINE", "WHY"],
+        ...sources.map((
+          row
+        ) => [plain(row.who), row.reaches.join(", ") || "(none)", plain(row.missing_line ?? "-"), plain(row.why)])
+      ]))
+).pipe(Command.withDescription("List who can see across tenants, and why. (operator) sees all"))
+
 const add = Command.make("add", { name, quota }, ({ name, quota }) =>
   Effect.gen(function* () {
     const payload = { name, quotas: yield* readQuotas(quota) }
@@ -127,6 +140,6 @@ const remove = Command.make("remove", { name, ...removalFlags }, ({ name, ...fla
 
 export const tenantsCommand = Command.make("tenants").pipe(
   Command.withDescription("Give each customer its own topics, client ids and users"),
-  Command.withSubcommands([list, show, add, set, suspend, resume, remove]),
+  Command.withSubcommands([list, show, access, add, set, suspend, resume, remove]),
   inHelp("Access", 3.5)
 )

@@ -28,5 +28,12 @@ export const tenants: Feature = {
     isNeeded: (_, { builtIn }) => builtIn.tenants.wereUsed,
     follow: ({ builtIn }, renew) => builtIn.tenants.changed.listen(renew),
     load: () => import("./usage/layer.ts")
+  }, {
+    noun: "grant",
+    phase: "listening",
+    isNeeded: ({ node, tenants }, { builtIn }) =>
+      node.worker <= 1 && (builtIn.tenants.wereUsed || tenants.createsAtLogin),
+    follow: ({ builtIn }, renew) => builtIn.tenants.changed.listen(renew),
+    load: () => import("./grants/layer.ts")
   }]
 }

@@ -1,6 +1,7 @@
 // Lists, adds, changes and suspends tenants.
 import { Effect } from "effect"
 import { byteRateQuotas, hasByteRate } from "../../access/tenants/byteRateQuotas.ts"
+import { missingGrantText } from "../../access/tenants/listSources.ts"
 import type { Tenant, TenantQuotas } from "../../access/tenants/Tenant.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { quotaNames } from "../../config/sections/quotas.ts"
@@ -10,10 +11,13 @@ import { commitChange, type Handlers, orNotFound, requireWritable } from "../../
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { atMost, pageResponse } from "../../manage/server/pageResponse.ts"
 import type { ListedTenant, QuotaChanges, TenantsApi } from "./api.ts"
+import { listAccess } from "./grants/listAccess.ts"
 import { isTenantQuota, unknownQuota } from "./quotaUnits.ts"
 import { sharingError, sharingWarnings } from "./sharing.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services">
+type Needs = Parts<
+  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "features" | "listeners" | "services"
+>
 
 export const handlers: Handlers<typeof TenantsApi, Needs> = (node) => ({
   list: ({ query }) => {
@@ -26,6 +30,7 @@ export const handlers: Handlers<typeof TenantsApi, Needs> = (node) => ({
     }))
   },
   add: ({ payload: { name, quotas = {} } }) => addTenant(node, name, quotas),
+  access: () => Effect.sync(() => ({ sources: listAccess(node) })),
   show: ({ params: { name } }) =>
     Effect.map(findTenant(node, name), (tenant) => ({ ...asListed(tenant), default_quotas: defaultQuotas(node) })),
   change: ({ params: { name }, payload: { quotas = {}, suspended } }) => changeTenant(node, name, quotas, suspended)
@@ -76,7 +81,8 @@ const addTenant = Effect.fnUntraced(function* (node: Needs, name: string, change
     node.clusteredNode?.guard?.restrictions.obstacleTo(usedTenants)
   if (error !== undefined) return yield* refuse(error)
   if (!tenants.hasRoomFor(name)) return yield* refuse("there are tenants.max_tenants tenants already")
-  const warnings = sharingWarnings(node, name)
+  const ungranted = tenants.wereUsed ? [] : listAccess(node).filter(({ missing_line }) => missing_line !== undefined)
+  const warnings = [...sharingWarnings(node, name), ...ungranted.map(missingGrantText)]
   const { clock } = node.services.scheduler
   const { batch, tenant } = tenants.add(name, clock.toSystemTime(clock.now()), quotas)
   yield* commitChange(node, "tenant added", { tenant: name, quotas: quotasInLog(changes) }, batch)

@@ -82,7 +82,12 @@ export const checks: ReadonlyArray<AlertCheck<Needs>> = [
 ]
 
 /** The settings that this release has added. Tests add their own. */
-export const newKeys: Array<RegExp> = [/^(?:tenant_)?quotas\.byte_rate$/, /^tenants\.max_record_bytes$/]
+export const newKeys: Array<RegExp> = [
+  /^(?!auth_jwt\.|jwt_issuers\.).*[._]allowed_tenants$/,
+  /^tenants\.allowed_for_/,
+  /^(?:tenant_)?quotas\.byte_rate$/,
+  /^tenants\.max_record_bytes$/
+]
 
 /**
  * Finds the stored keys that members of an earlier release do not know. Such a member applies no revision that has one.

@@ -1,5 +1,6 @@
 // A further way to log in to the dashboard and the API. These rules hold even while the feature's code is not loaded.
 // Its extension sets `logins.provider`, so only one feature can have such a method.
+import type { ListedSource } from "../../access/tenants/listSources.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
@@ -13,6 +14,8 @@ export interface LoginMethod {
   readonly isOffered: (settings: Settings) => boolean
   /** Returns why accounts and API keys must not log browsers in. Their present logins do not count then either. */
   readonly whyNoLocalLogins: (settings: Settings) => string | undefined
+  /** Says which tenants its logins reach. */
+  readonly sources: (settings: Settings) => ReadonlyArray<ListedSource>
   /** A sentence for a response with the status 401. */
   readonly advice: (settings: Settings) => string | undefined
 }

@@ -40,11 +40,11 @@ export class PrincipalPermissions {
 
 /** Undefined if making the permissions again costs nothing, or if the principal has rules of its own. */
 const keyOf = (
-  { address, by, claims, clientId, leakEpoch, listener, rules, superuser, tenant, userName }: Subject
+  { address, by, claims, clientId, leakEpoch, listener, rules, source, superuser, tenant, userName }: Subject
 ): string | undefined =>
   superuser || rules !== undefined
     ? undefined
-    : JSON.stringify([clientId, userName, address, listener, by, claims, tenant, leakEpoch])
+    : JSON.stringify([clientId, userName, address, listener, by, claims, tenant, leakEpoch, source])
 
 export const sessionIdOfPrincipal = ({ subject, tenant }: Principal): string =>
   sessionIdOfClaim(subject.clientId, tenant ?? subject.tenant)

@@ -14,6 +14,7 @@ import type { Removals } from "../../access/removal/Removals.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
 import type { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
 import type { Scram } from "../../access/scram/Scram.ts"
+import type { ClientCas } from "../../access/tenants/ClientCas.ts"
 import type { Tenants } from "../../access/tenants/Tenants.ts"
 import type { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import type { Uploads } from "../../access/uploads/Uploads.ts"
@@ -67,6 +68,7 @@ export interface BuiltInAccess {
   /** The certificates and keys that stored settings name. */
   readonly uploads: Uploads
   readonly clientCertificates: ClientCertificates
+  readonly clientCas: ClientCas
   /** These records, and those of the kinds in app/recordKinds.ts that have no class of their own. */
   readonly records: NodeRecords
   readonly state: StoredState

@@ -177,7 +177,7 @@ const usersMayCall = ({ authentication, http, listeners }: Settings): boolean =>
 
 /** nginx passes on the password of its own login, and oauth2-proxy can add a token. */
 const adviceForProxy = ({ headers }: Request, remote: HttpRemote): string =>
-  headers.has("authorization") && remote.proxyLogin()?._tag === "Person"
+  headers.has("authorization") && remote.proxyLogin(false)?._tag === "Person"
     ? " The header Authorization takes precedence over the login by proxy, so the proxy must not send its own."
     : ""
 
@@ -238,7 +238,7 @@ const principalOfBrowser = (
   remote: HttpRemote,
   recheck: Recheck | undefined
 ): Principal | Response | undefined => {
-  const login = remote.proxyLogin()
+  const login = remote.proxyLogin(parts.tenants.wereUsed)
   if (login?._tag === "Person") {
     if (recheck !== undefined && recheck.ageMillis >= proxyStreamMillis) return undefined
     return refuseAmbientLogin(request, parts.settings().http) ??

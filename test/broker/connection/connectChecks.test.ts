@@ -138,6 +138,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
         {
           isInUse: scene.banned.length === 0,
           needsPlugin: () => false,
+          sourceOf: () => undefined,
           identify: (login) => login,
           afterPlugins: (subject) => subject,
           refusalAt: () => suspended

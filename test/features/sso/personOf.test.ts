@@ -8,6 +8,7 @@ it("an email address gives no role if any token calls it unverified", () => {
     tenantAdministrators: [],
     tenantViewers: [],
     viewers: [],
+    allowedTenants: [],
     claimName: "",
     claimRoles: ["email"]
   }

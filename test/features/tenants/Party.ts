@@ -2,7 +2,7 @@
 // Invariant: an operation ends only when its effects have arrived, so equal operations give equal observations.
 import { setTimeout as sleep } from "node:timers/promises"
 import { basic } from "../../support/httpBroker.ts"
-import { type ConnectOptions, type PacketOf, TestClient } from "../../support/TestClient.ts"
+import type { ConnectOptions, PacketOf, TestClient } from "../../support/TestClient.ts"
 
 export interface Place {
   readonly port: number
@@ -64,13 +64,15 @@ export class Party {
   /** By user name. Generated passwords have a fast hash. */
   readonly passwords = new Map<string, string>()
   private readonly place: () => Place
+  private readonly dial: (user: string) => Promise<TestClient>
   private readonly clients = new Map<string, TestClient>()
   private readonly wills = new Map<string, string>()
   /** The messages of the present operation. Their order across clients is not defined. */
   private arrived: Array<string> = []
   private serial = 0
 
-  constructor(name: string, place: () => Place) {
+  constructor(name: string, place: () => Place, dial: Party["dial"]) {
+    this.dial = dial
     this.name = name
     this.place = place
   }
@@ -171,7 +173,7 @@ export class Party {
   }
 
   private async open(clientId: string, user: string, options: ConnectOptions): Promise<TestClient> {
-    const client = await TestClient.open(this.place().port, 5)
+    const client = await this.dial(user)
     this.clients.set(clientId, client)
     return client.connect({
       clientId,

@@ -1,5 +1,6 @@
 // Non-interference: two tenants use equal client ids, user names, groups and topics in a random history. What one of
 // them observes over MQTT, HTTP and the management API must not change when all other operations are removed.
+// Their clients log in at every kind of source, and intruders try logins without a grant (Sources.ts).
 // The broker restarts in between. TENANT_SEED=7 repeats one history.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
@@ -11,11 +12,13 @@ import { Random } from "../../mqtt/generators.ts"
 import { socketCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
+import { fromToml } from "../../support/fromToml.ts"
 import { basic } from "../../support/httpBroker.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { isReleaseCheck } from "../../support/releaseCheck.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import { type Operation, Party, type Place } from "./Party.ts"
+import { intruders, listenerSources, passwordSources, type Sources, startSources } from "./Sources.ts"
 
 // One name begins with the other.
 const tenants = ["acme", "acme2"] as const
@@ -26,7 +29,7 @@ const oddTopics = ["$app/x", "$SYS/x", "$delayed/3600/a"]
 const filters = ["#", "a/#", "+", "+/b", "$app/#", "tenants/#", "tenants/+/a"]
 
 const operationOf = (random: Random): Operation => {
-  const [id, user, filter] = [random.one(ids), random.one(users), random.one(filters)]
+  const [id, user, filter] = [random.one(ids), random.one([...users, ...passwordSources]), random.one(filters)]
   const sometimes = () => random.below(3) === 0
   const sentTo = (choices: ReadonlyArray<string>) => ({
     topic: random.one(choices),
@@ -35,7 +38,13 @@ const operationOf = (random: Random): Operation => {
     responseTopic: sometimes() ? random.one(topics) : undefined
   })
   const [will, message] = [sentTo(topics), sentTo([...topics, ...oddTopics])]
-  const connect: Operation = { _tag: "Connect", id, user, clean: random.below(6) === 0, will }
+  const connect: Operation = {
+    _tag: "Connect",
+    id,
+    user: sometimes() ? random.one(listenerSources) : user,
+    clean: random.below(6) === 0,
+    will
+  }
   const subscribe: Operation = { _tag: "Subscribe", id, filter, noLocal: sometimes() }
   const publish: Operation = { _tag: "Publish", id, qos: sometimes() ? 2 : 1, message }
   const topic = encodeURIComponent(will.topic)
@@ -61,7 +70,10 @@ const operationOf = (random: Random): Operation => {
 }
 
 /** The broker restarts between two lives. The operator's step connects a client with one of the tenants' ids. */
-type Step = { readonly by: string; readonly operation: Operation } | { readonly by: "operator"; readonly id: string }
+type Step =
+  | { readonly by: string; readonly operation: Operation }
+  | { readonly by: "operator"; readonly id: string }
+  | { readonly intruder: typeof intruders[number]; readonly victim: string }
 
 const livesOf = (seed: number, lives: number, steps: number): ReadonlyArray<ReadonlyArray<Step>> => {
   const random = new Random(seed)
@@ -69,7 +81,11 @@ const livesOf = (seed: number, lives: number, steps: number): ReadonlyArray<Read
     random.below(25) === 0
       ? { by: "operator", id: random.one(ids) }
       : { by: random.one(tenants), operation: operationOf(random) }
-  return Array.from({ length: lives }, () => Array.from({ length: steps }, step))
+  return Array.from({ length: lives }, () => {
+    const life = Array.from({ length: steps }, step)
+    for (const intruder of intruders) life.splice(random.below(steps), 0, { intruder, victim: random.one(tenants) })
+    return life
+  })
 }
 
 interface Node extends Place {
@@ -79,28 +95,31 @@ interface Node extends Place {
   readonly remove: () => Promise<void>
 }
 
-const inProcess = async (dataDir = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-tenants-"))): Promise<Node> => {
-  const { broker, stop } = await startInnerBroker((settings) => ({
-    ...settings,
-    node: { ...settings.node, dataDir },
-    log: { ...settings.log, level: "error" },
-    http: { ...settings.http, enabled: true, port: 0 },
-    authentication: { ...settings.authentication, links: ["users"] }
-  }))
+const inProcess = async (
+  sources: Sources,
+  dataDir = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-tenants-"))
+): Promise<Node> => {
+  const settings = [...sources.settings, ["log.level", "error"]]
+  const toml = settings.map(([key, value]) => `${key} = ${JSON.stringify(value)}`).join("\n")
+  const { broker, stop } = await startInnerBroker(fromToml(toml, { "node.data_dir": dataDir }))
   return {
     dataDir,
-    port: broker.addresses[0]?.port ?? 0,
+    port: broker.addresses.find(({ name }) => name === "tcp")?.port ?? 0,
     url: `http://127.0.0.1:${broker.httpAddresses[0]?.port}`,
     settle: () => Promise.resolve(),
     // `stop` alone is like a crash: the store may miss the last DISCONNECT, and keep its will.
-    restart: () => Effect.runPromise(broker.shutdown).then(stop).then(() => inProcess(dataDir)),
+    restart: () => Effect.runPromise(broker.shutdown).then(stop).then(() => inProcess(sources, dataDir)),
     remove: () => stop().then(() => fs.rmSync(dataDir, { recursive: true }))
   }
 }
 
-const withWorkers = async (): Promise<Node> => {
+const withWorkers = async (sources: Sources): Promise<Node> => {
   const httpPort = await freePort()
-  const settings = ["http.enabled=true", `http.port=${httpPort}`, "authentication.links=users"]
+  const settings = [
+    "http.enabled=true",
+    `http.port=${httpPort}`,
+    ...sources.settings.map(([key, value]) => `${key}=${[value].flat().join(", ")}`)
+  ]
   const url = `http://127.0.0.1:${httpPort}`
   const nodeOf = (node: WorkerNode): Node => ({
     dataDir: node.directory,
@@ -139,12 +158,15 @@ const create = async ({ dataDir }: Node, kind: string, body: object) => {
 
 /** Returns what each of these tenants observes. The others do not even exist. */
 const observe = async (
-  start: () => Promise<Node>,
+  start: (sources: Sources) => Promise<Node>,
+  sources: Sources,
   lives: ReturnType<typeof livesOf>,
   present: ReadonlyArray<string>
 ) => {
-  let node = await start()
-  const parties = new Map(present.map((name) => [name, new Party(name, () => node)]))
+  let node = await start(sources)
+  const parties = new Map(
+    present.map((name) => [name, new Party(name, () => node, (user) => sources.open(node, name, user))])
+  )
   try {
     const operator = { username: "ann", password: Buffer.from("of the operator") }
     if (present.length > 1) await create(node, "users", { name: "ann", password: String(operator.password) })
@@ -152,6 +174,7 @@ const observe = async (
       await create(node, "tenants", { name: tenant })
       const generated = await create(node, "users/generate", { names: users, tenant })
       for (const [at, name] of users.entries()) party.passwords.set(name, generated.users[at].password)
+      for (const [name, secret] of Object.entries(await sources.passwordsOf(tenant))) party.passwords.set(name, secret)
       const { secret } = await create(node, "keys", { name: "admin", role: "administrator", tenant })
       party.key = basic(`${tenant}/admin:${secret}`)
     }
@@ -160,7 +183,9 @@ const observe = async (
       for (const party of parties.values()) await party.begin()
       for (const step of steps) {
         if ("operation" in step) await parties.get(step.by)?.run(step.operation)
-        else if (present.length > 1) {
+        else if (present.length === 1) continue
+        else if ("intruder" in step) await sources.intrude(node, step.intruder, step.victim)
+        else {
           const client = await (await TestClient.open(node.port, 5)).connect({ clientId: step.id, ...operator })
           await client.publish("a", "operator", { qos: 1, retain: true })
           await client.disconnect()
@@ -175,10 +200,11 @@ const observe = async (
   }
 }
 
-const check = async (start: () => Promise<Node>, lives: ReturnType<typeof livesOf>) => {
-  const together = await observe(start, lives, tenants)
+const check = async (start: (sources: Sources) => Promise<Node>, lives: ReturnType<typeof livesOf>) => {
+  const sources = await startSources(tenants)
+  const together = await observe(start, sources, lives, tenants)
   for (const name of tenants) {
-    const alone = (await observe(start, lives, [name])).get(name) ?? []
+    const alone = (await observe(start, sources, lives, [name])).get(name) ?? []
     for (const [at, one] of alone.entries()) assert.strictEqual(together.get(name)?.[at], one, `${name}, step ${at}`)
     // A broker that refuses everything isolates too.
     const all = alone.join("\n")

@@ -295,6 +295,8 @@ describe("the principal of a tenant", () => {
     const mapping = { ...sso.defaults, administrators: ["root"], viewers: ["all"], tenantViewers: ["acme=a=b"] }
     expect(rightsOf(mapping, ["all", "a=b"])).toEqual({ role: "viewer", tenant: "acme" })
     expect(rightsOf(mapping, ["root", "a=b"])).toEqual({ role: "administrator" })
+    // Otherwise the loss of the tenant's group would open the other tenants.
+    expect(rightsOf({ ...mapping, allowedTenants: ["(operator)=all"] }, ["all", "a=b"])).toEqual({ role: "viewer" })
   })
 
   it("has a record that a release without tenants cannot read", () => {

@@ -155,7 +155,10 @@ it("an HTTP service names the tenant, and its clients leave when the field chang
   })
   const node = await startWith(`authentication.links = ["http"]\nauth_http.auth_req = "${server.url}"`)
   const before = await node.connect(5, as("ann"))
+  const listed = async () => (await done(node, "GET", "/tenants/_access")).sources[0]
+  assert.deepInclude(await listed(), { reaches: [], missing_line: `auth_http.allowed_tenants = ["(operator)"]` })
   await setSettings(node, { "auth_http.tenant_field": "org" })
+  assert.deepInclude(await listed(), { reaches: ["*"], why: "auth_http.tenant_field is set" })
   await before.receive("disconnect", { reasonCode: 0x87 })
   assert.strictEqual(await placeOverHttp(node, "ann"), "tenants/acme/")
   for (const name of ["none", "two", "unknown"]) assert.strictEqual(await placeOf(node, as(name)), 0x87, name)

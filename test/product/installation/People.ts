@@ -22,7 +22,7 @@ export class People {
     const { cluster, provider } = this
     provider.users.set("carl", { groups: ["acme-admins"] })
     await provider.allow(...cluster.machines.map(({ dashboard }) => `${dashboard}/`))
-    const settings = { ...provider.settings, tenant_administrators: "acme=acme-admins" }
+    const settings = { ...provider.settings, tenant_administrators: "acme=acme-admins", viewers: [] }
     await cluster.set(Object.fromEntries(Object.entries(settings).map(([key, value]) => [`sso.${key}`, value])))
   }
 

@@ -3,6 +3,7 @@
 // issuer is used, to choose the keys.
 import { Effect, Predicate } from "effect"
 import { InputError } from "../../../base/std/InputError.ts"
+import { mayName, orDefault } from "../../../config/grants.ts"
 import type { AuthJwtSettings } from "../../../config/sections/authenticators/jwt.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
@@ -160,6 +161,7 @@ export class JwtAuthenticator implements Authenticator {
       userName: isName(ownName) ? ownName : undefined,
       clientId: isName(ownId) ? ownId : undefined,
       ...tenant && { tenant: tenant.name },
+      source: issuer.table,
       rules,
       claims,
       signer: { issuer: typeof iss === "string" ? iss : undefined, key },
@@ -176,7 +178,7 @@ const tenantOf = ({ settings }: Issuer, claims: () => Claims): ReturnType<typeof
   if (value === undefined) return { error: claimError(claims(), claimTenant, "a tenant") }
   const found = onlyTenant(Array.isArray(value) ? value : Predicate.isObject(value) ? Object.keys(value) : [value])
   if ("error" in found) return { error: `claim ${claimTenant} ${found.error}` }
-  return allowed.length === 0 || allowed.includes("*") || allowed.includes(found.name)
+  return mayName(orDefault(allowed), found.name)
     ? found
     : { error: `claim ${claimTenant} names a tenant that allowed_tenants lacks` }
 }

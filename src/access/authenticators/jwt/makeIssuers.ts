@@ -1,6 +1,7 @@
 // Makes the trusted issuers from `[auth_jwt]` and `[jwt_issuers.<name>]`: reads their secret and their keys, and
 // reports all errors. It sends no request. Invariant: the keys of one table verify no token of another table's issuer.
 import { Clock, Effect, Redacted } from "effect"
+import { anyTenant } from "../../../config/grants.ts"
 import { dialLimitsOf } from "../../../config/guard/dialLimitsOf.ts"
 import { readSecret, spaceAround } from "../../../config/Secret.ts"
 import {
@@ -61,11 +62,10 @@ const tenantErrors = (tables: ReadonlyArray<Table>): ReadonlyArray<string> => {
   return tables.flatMap(({ settings: { allowedTenants, claimTenant, tenant }, table }) =>
     [
       claimTenant !== "" && tenant !== "" && `${table}: give one of tenant and claim_tenant`,
-      claimTenant === "" && allowedTenants.length > 0 && `${table}.claim_tenant: needed with allowed_tenants`,
+      claimTenant === "" && allowedTenants.some((name) => tenant !== "" || name === anyTenant || isTenantName(name)) &&
+      `${table}.claim_tenant: needed with allowed_tenants`,
       claimTenant !== "" && allowedTenants.length === 0 && areSeveral &&
-      `${table}.allowed_tenants: needed, because several issuers name tenants. List them, or write ["*"] for all`,
-      allowedTenants.some((name) => name !== "*" && !isTenantName(name)) &&
-      `${table}.allowed_tenants: expected names of tenants, or "*"`
+      `${table}.allowed_tenants: needed, because several issuers name tenants. List them, or write ["*"] for all`
     ].filter((error) => error !== false)
   )
 }

@@ -183,7 +183,9 @@ export class ConnectAttempt {
 
   /** The client as the access rules see it. */
   get subject(): Subject {
-    const { allowed, clientId, connect, connection: { socket }, listener, userName } = this
+    const { allowed, clientId, connect, connection: { services, socket }, listener, userName } = this
+    const source = socket.peerCertificate &&
+      services.authentication.tenantGate?.sourceOf(allowed?.by, socket.peerCertificate)
     const subject = {
       clientId,
       userName,
@@ -195,6 +197,7 @@ export class ConnectAttempt {
       rules: allowed?.rules,
       by: allowed?.by,
       ...socket.peerCertificate && { certificateId: socket.peerCertificate.id },
+      ...source !== undefined && { source },
       ...this.tenant && { tenant: this.tenant, tenantSource: this.tenantSource }
     }
     if (allowed?.claims !== undefined) return withToken(subject, allowed)

@@ -221,8 +221,8 @@ function authenticate(attempt: ConnectAttempt): CheckResult {
     result
   )
   const { connection: { services, socket: { peerCertificate: certificate } }, listener: { name: listener } } = attempt
-  const { by, tenant, tenantKey, tenantSource } = result
-  const login = { by, userName, tenant, tenantKey, tenantSource, listener, certificate }
+  const { by, source, tenant, tenantKey, tenantSource } = result
+  const login = { by, source, userName, tenant, tenantKey, tenantSource, listener, certificate }
   const refusal = attempt.identify(services.authentication.tenantGate?.identify(login) ?? { userName })
   const { onlyTenant = attempt.tenant } = attempt.connection.socket
   return onlyTenant === attempt.tenant

@@ -5,12 +5,12 @@
 import { Effect, Result } from "effect"
 import { X509Certificate } from "node:crypto"
 import { isSignedBy, rotationsIn, type Side, withRotations } from "../../../access/certificates/rotations.ts"
-import { caNames, readUpload, type Upload } from "../../../access/uploads/Upload.ts"
+import { caNames, readUpload, trustedName, type Upload } from "../../../access/uploads/Upload.ts"
 import { buildDate } from "../../../base/otp/SteadyClock.ts"
 import { pemBlocks } from "../../../base/platform/pem.ts"
 import { ascending } from "../../../base/std/collections.ts"
 import type { KeyType } from "../../../config/sections/acme.ts"
-import { listCas, type ListedCa, trustedName } from "./listCas.ts"
+import { listCas, type ListedCa } from "./listCas.ts"
 import {
   type CertifiedKey,
   type ClientRequest,

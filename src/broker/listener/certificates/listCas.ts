@@ -8,13 +8,10 @@ import {
   rotationsIn,
   stepFrom
 } from "../../../access/certificates/rotations.ts"
-import { caNames, type Upload } from "../../../access/uploads/Upload.ts"
+import { caNames, trustedName, type Upload } from "../../../access/uploads/Upload.ts"
 import { privateKeyIn } from "../../../base/platform/pem.ts"
 import { ascending } from "../../../base/std/collections.ts"
 import type { KeyType } from "../../../config/sections/acme.ts"
-
-/** This upload has the certificates of the CAs for clients, without their keys. Listeners name it in `ca`. */
-export const trustedName = "emqttd-client-ca"
 
 export interface ListedCa extends OwnCa {
   readonly keyType: KeyType

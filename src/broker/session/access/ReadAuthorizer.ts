@@ -179,4 +179,4 @@ export const isSameClient = (a: ClientIdentity, b: ClientIdentity): boolean =>
   a.subject.userName === b.subject.userName && a.subject.address === b.subject.address &&
   a.subject.listener === b.subject.listener && a.subject.certificateName === b.subject.certificateName &&
   a.subject.superuser === b.subject.superuser && a.subject.rules === b.subject.rules &&
-  a.subject.claims === b.subject.claims
+  a.subject.claims === b.subject.claims && a.subject.by === b.subject.by && a.subject.source === b.subject.source

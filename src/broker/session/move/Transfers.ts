@@ -408,12 +408,13 @@ const allowed = (session: Session, subscriptions: SessionState["subscriptions"])
   const { client } = session
   if (client === null) return subscriptions
   const permissions = new Permissions(client.services.rules, client.subject, 0)
-  // Some access rules need a check of each message. This call sets that check up.
-  applyRules(session, client, [], permissions)
-  return subscriptions.slice(0, maxChecked).filter((row) =>
+  const kept = subscriptions.slice(0, maxChecked).filter((row) =>
     storedSubscription(row).some((one) => {
       const filter = unmountedFilter(client.mountpoint, aclFilter(one))
       return filter !== undefined && permissions.subscribe(filter, one.qos).allowed
     })
   )
+  // Some of these filters need a check of each message. This call sets that check up.
+  applyRules(session, client, [], permissions)
+  return kept
 }

@@ -1,6 +1,7 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
 // requests are the original's auth_req, super_req and acl_req.
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
+import { allowedTenants } from "../../grants.ts"
 import {
   addressText,
   choice,
@@ -44,6 +45,7 @@ export const declaration = authenticatorType({
     tenantField: setting("tenant_field", "Field with the tenant", text("the name of a field"), "")`
       The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the
       response names no tenant or several.`,
+    allowedTenants,
     superReq: setting("super_req", "Superuser URL", url, "")`
       The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx
       = it is not. "" = no request.`,

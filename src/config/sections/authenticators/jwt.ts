@@ -1,6 +1,7 @@
 // `[auth_jwt]` and `[jwt_issuers.<name>]`: which tokens are accepted, who signs them, and what their claims mean.
 import { Redacted } from "effect"
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
+import { allowedTenants } from "../../grants.ts"
 import {
   addressText,
   choice,
@@ -57,9 +58,7 @@ const issuerFields = {
   claimTenant: setting("claim_tenant", "Claim with the tenant", claim, "")`
     The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no
     tenant or with several is rejected.`,
-  allowedTenants: setting("allowed_tenants", "Tenants that the claim may name", textList("names of tenants"), [])`
-    The tenants that the tokens of this issuer may name. "*" = all. Empty = all, which is an error if several issuers
-    name tenants.`,
+  allowedTenants,
   tenant: setting("tenant", "Tenant of all tokens", text("the name of a tenant", isTenant), "")`
     The tenant of all clients of this issuer. It replaces claim_tenant. "" = none.`,
   claimSuperuser: setting("claim_superuser", "Claim for superusers", claim, "")`
@@ -141,6 +140,13 @@ interface TokenSettings {
 export const asksForTokens = ({ authentication, listeners }: TokenSettings): boolean =>
   [authentication.links, ...listeners.map((one) => one.authentication)].some((links) => links.includes("jwt"))
 
+const hasSecretIn = ({ secret, secretFile }: AuthJwtSettings): boolean =>
+  secretFile !== "" || Redacted.value(secret) !== ""
+
+/** False if `[auth_jwt]` has only the settings that all issuers share. */
+export const hasCommonIssuer = (common: AuthJwtSettings): boolean =>
+  hasSecretIn(common) || [...common.issuer, common.publicKeyFile, common.jwksFile, common.jwksUrl].some(Boolean)
+
 export const notAsked = `authentication.links lacks "jwt"`
 
 const issuerWarnings = (table: string, settings: IssuerSettings, hasSecret = false): ReadonlyArray<string> => {
@@ -165,7 +171,7 @@ export const jwtWarnings = (settings: TokenSettings): ReadonlyArray<string> => {
     return named.map(({ name }) => `jwt_issuers.${name} has no effect, because ${notAsked}`)
   }
   return [
-    ...issuerWarnings("auth_jwt", common, common.secretFile !== "" || Redacted.value(common.secret) !== ""),
+    ...issuerWarnings("auth_jwt", common, hasSecretIn(common)),
     ...named.flatMap((one) => issuerWarnings(`jwt_issuers.${one.name}`, one))
   ]
 }

@@ -1,4 +1,5 @@
 // `[auth_ldap]`: users in an LDAP directory.
+import { allowedTenants } from "../../grants.ts"
 import { integer, secret, text, trueOrFalse } from "../../settingCodecs.ts"
 import { setting } from "../../table.ts"
 import { address, authenticatorType, backendFields, template } from "../authenticatorType.ts"
@@ -42,6 +43,7 @@ export const declaration = authenticatorType({
     tenantAttribute: setting("tenant_attribute", "Attribute with the tenant", attribute, "")`
       The attribute of the user's entry with its tenant, such as "o"; "" = none. A client is rejected if it has no value
       or several. Choose one that users cannot change.`,
+    allowedTenants,
     superGroup: setting("super_group", "Group of superusers", entryName, "")`
       The entry of a group (member, uniqueMember) whose members are superusers. "" = none.`
   }

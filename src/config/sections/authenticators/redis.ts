@@ -1,4 +1,5 @@
 // `[auth_redis]`: users and access rules in Redis, with the original's three commands.
+import { allowedTenants } from "../../grants.ts"
 import { setting } from "../../table.ts"
 import {
   address,
@@ -28,6 +29,7 @@ export const declaration = authenticatorType({
     tenantCmd: setting("tenant_cmd", "Tenant command", template, "")`
       The command for the client's tenant. For example "HGET mqtt_user:%u tenant"; "" = none. A client is rejected if the
       response names no tenant or several.`,
+    allowedTenants,
     superCmd: setting("super_cmd", "Superuser command", template, "HGET mqtt_user:%u is_superuser")`
       The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a
       superuser. "" = no request.`,

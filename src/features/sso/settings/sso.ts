@@ -1,5 +1,6 @@
 // `[sso]`: people log in through an OpenID Connect provider. features/sso/ has the flows of the browser.
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
+import { operator } from "../../../config/grants.ts"
 import {
   addressText,
   duration,
@@ -33,6 +34,11 @@ const tenantGroups = textList(`texts such as "acme=acme-staff": a tenant, "=" an
   return isTenantName(tenant) && group !== ""
 })
 
+const operatorGroups = textList(`texts such as "${operator}=staff"`, (text) => {
+  const { group, tenant } = tenantMapping(text)
+  return tenant === operator && group !== ""
+})
+
 export const sso = section({
   isLive: true,
   explanation: `
@@ -50,10 +56,14 @@ export const sso = section({
     administrators: setting("administrators", "Administrators", groups, [])`
       The groups or roles whose members are administrators. Somebody who is in no list cannot log in.`,
     viewers: setting("viewers", "Viewers", groups, [])`
-      The groups or roles whose members are viewers.`,
+      The groups or roles whose members are viewers. Once there has been a tenant, each also needs an entry in
+      allowed_tenants.`,
+    allowedTenants: setting("allowed_tenants", "Viewers of all tenants", operatorGroups, [])`
+      The groups or roles of sso.viewers whose members may see all tenants. Write each as "(operator)=GROUP". Never name
+      one that customers have.`,
     tenantAdministrators: setting("tenant_administrators", "Administrators of tenants", tenantGroups, [])`
-      The groups or roles whose members manage one tenant. Write each as "TENANT=GROUP". Only sso.administrators takes
-      precedence. Somebody who is in the groups of several tenants cannot log in.`,
+      The groups or roles whose members manage one tenant. Write each as "TENANT=GROUP". sso.administrators and
+      sso.allowed_tenants take precedence. Somebody who is in the groups of several tenants cannot log in.`,
     tenantViewers: setting("tenant_viewers", "Viewers of tenants", tenantGroups, [])`
       The groups or roles whose members are viewers of one tenant. Write each as "TENANT=GROUP".`,
     claimRoles: setting("claim_roles", "Claims with groups or roles", textList("claims"), [

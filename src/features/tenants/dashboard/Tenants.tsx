@@ -19,6 +19,7 @@ import { Pager, type Sorting, Table, usePages } from "../../../dashboard/widgets
 import { NameLink, Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
 import type { AddedKey } from "../../../manage/keys/api.ts"
 import type { ListedTenant, ShownTenant, TenantsPage } from "../api.ts"
+import { Access } from "./Access.tsx"
 import { Quotas } from "./Quotas.tsx"
 import { tenantTexts as t } from "./texts.ts"
 import { Usage, UsageOfAll } from "./Usage.tsx"
@@ -145,6 +146,7 @@ export const Tenants = () => {
         {name !== undefined && <Tenant key={name} name={name} />}
       </div>
       {name === undefined ? <UsageOfAll /> : <Usage key={name} tenant={name} />}
+      {name === undefined && <Access />}
     </>
   )
 }

@@ -9,6 +9,17 @@ export const tenantTexts = {
   created: "Created",
   show: "Show its",
   lists: [["clients"], ["access", "Users, accounts and keys"], ["alerts"]],
+  access: {
+    title: "Access across tenants",
+    none: "Only emqttd ctl can.",
+    who: "Who",
+    reaches: "Reaches",
+    why: "Why",
+    all: "All tenants",
+    any: "Any one tenant",
+    noTenant: "No tenant",
+    toGrant: "To grant the access, set"
+  },
   add: { verb: "Add tenant", title: "Add a tenant", effect: "Its clients reach only its own topics." },
   added: { verb: "Close", title: "The tenant is added", cancelVerb: false },
   suspend: {
