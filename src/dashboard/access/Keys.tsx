@@ -72,7 +72,7 @@ export const Keys = () => {
           { title: c.name, cell: (row) => row.name },
           tenantColumn(response.value?.keys, "minor"),
           { title: t.role, cell: (row) => [row.role, ...row.topics].join(" · ") },
-          { title: t.creator, kind: "minor", cell: (row) => <Text of={row.created_by?.join(" < ") ?? ""} /> },
+          { title: t.creator, cell: (row) => <Text of={row.created_by?.join(" < ") ?? ""} /> },
           {
             title: c.expires,
             kind: "minor",
