@@ -153,11 +153,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const state = recordState(store, { ...loadersOf(...records.all), ...removals.loaders })
   yield* state.restore
   removals.begin()
-  const applyDistrust = () => clientCertificates.distrust(rotationsIn(uploads.all()))
-  applyDistrust()
-  uploads.follow(applyDistrust)
-  const clientCas = new ClientCas(() => uploads.all())
-  uploads.follow(() => clientCas.forget())
+  const clientCas = followCas(uploads, clientCertificates)
   inForce.authorization = inForce.authorization.replacing(rules.set)
   return {
     rules,
@@ -182,3 +178,13 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     }
   }
 })
+
+/** The uploads say which CAs are the broker's own, and which of these are distrusted. */
+const followCas = (uploads: Uploads, clientCertificates: ClientCertificates): ClientCas => {
+  const applyDistrust = () => clientCertificates.distrust(rotationsIn(uploads.all()))
+  applyDistrust()
+  uploads.follow(applyDistrust)
+  const clientCas = new ClientCas(() => uploads.all())
+  uploads.follow(() => clientCas.forget())
+  return clientCas
+}

@@ -4,6 +4,7 @@ import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./usage/settings.ts"
 import { UsageLogService } from "./usage/UsageLogService.ts"
+import { grantMissing } from "../../access/alerts.ts"
 
 export const tenants: Feature = {
   name: "tenants",
@@ -34,6 +35,7 @@ export const tenants: Feature = {
     isNeeded: ({ node, tenants }, { builtIn }) =>
       node.worker <= 1 && (builtIn.tenants.wereUsed || tenants.createsAtLogin),
     follow: ({ builtIn }, renew) => builtIn.tenants.changed.listen(renew),
+    whileOff: { ends: [grantMissing] },
     load: () => import("./grants/layer.ts")
   }]
 }
