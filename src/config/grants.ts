@@ -22,6 +22,8 @@ const undeclared: Grant = [anyTenant, outsideTenants]
 /** A source names tenants only if a setting tells it how. So only the operator needs a declaration. */
 export const orDefault = (declared: Grant): Grant => declared.length === 0 ? undeclared : declared
 
+export const isDeclared = (grant: Grant): boolean => grant !== undeclared
+
 /** In "acme=Acme CA", the entry holds only for the CA or the group behind the "=". */
 export const splitEntry = (entry: string): { readonly name: string; readonly holder?: string } => {
   const at = entry.indexOf("=")

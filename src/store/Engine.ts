@@ -48,6 +48,8 @@ export interface SessionRow {
   readonly outdated?: boolean
   /** The owner of the session (ledger/Owner.ts). "" or missing: nobody. */
   readonly owner?: string
+  /** Whether its last client could use the topics of all tenants (session/access/tenantReach.ts). */
+  readonly reachesTenants?: boolean
   /** `Session.expirySetting`. Rows of earlier versions do not have this field. */
   readonly expirySetting?: number | null
   /** When the client left. Missing if that is `expiresAt - expiryMillis`, and in rows of earlier versions. */

@@ -2,6 +2,7 @@
 // that replaces this one. The first source with a matching rule decides. Only binding rules stop a superuser.
 import type { AuthorizationSettings } from "../../config/Settings.ts"
 import { type RoleRules, RoleSource } from "../dynamicSecurity/RoleRules.ts"
+import type { Fence } from "../tenants/fence.ts"
 import { AskedRules, type AskedSource } from "./AskedRules.ts"
 import { type BindingRule, noBindingRules } from "./BindingRules.ts"
 import { type FetchedRules, FetchedSource } from "./FetchedRules.ts"
@@ -90,7 +91,7 @@ export interface InForce {
   /** Denies the stored wills while the store lacks security records. All other publishers are refused or wait. */
   lock?: Decision | undefined
   /** Set once there may be tenants (tenants/fence.ts). `authorization` is replaced when its results change. */
-  whyFenced?: (subject: Subject) => string | undefined
+  fence?: Fence
 }
 
 export const superuser: Decision = { allowed: true, file: undefined, line: 0, by: "superuser" }

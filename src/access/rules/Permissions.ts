@@ -3,7 +3,7 @@
 // force. The number of remembered results is bounded.
 import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { RoleRules } from "../dynamicSecurity/RoleRules.ts"
-import { crossesFence, fenced, isBehindFence } from "../tenants/fence.ts"
+import { crossesFence, type Fence, fenced, isBehindFence } from "../tenants/fence.ts"
 import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
 import { bindingDenial, noBindingRules, subscriptionDenial } from "./BindingRules.ts"
 import type { Decision, Subject } from "./Rule.ts"
@@ -23,7 +23,7 @@ export class Permissions {
   private rules = noRules
   private binding = noBindingRules
   private conditional = false
-  private fence: Decision | undefined = undefined
+  private fence: Fence & { readonly denial: Decision } | undefined = undefined
   private cache: Map<string, Decision> | undefined = undefined
   private lastTopic = ""
   private lastDecision: Decision | undefined = undefined
@@ -66,9 +66,11 @@ export class Permissions {
     if (this.authorization !== authorization) this.renew(authorization)
     if (this.fence === undefined) return this.decideFilter(authorization, topicFilter, qos)
     const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
-    if (!crossesFence(filter)) return this.decideFilter(authorization, topicFilter, qos)
+    if (!crossesFence(this.fence, filter)) return this.decideFilter(authorization, topicFilter, qos)
     // As a member of a shared group, it would take messages from the others.
-    if (isBehindFence(filter) || filter !== topicFilter || !authorization.checksMessages) return this.fence
+    if (isBehindFence(this.fence, filter) || filter !== topicFilter || !authorization.checksMessages) {
+      return this.fence.denial
+    }
     const decision = this.decideFilter(authorization, topicFilter, qos)
     if (!decision.allowed) return decision
     this.checksMessages = true
@@ -102,7 +104,7 @@ export class Permissions {
   delivers(topicFilter: string, topic: string, qos: number): boolean {
     const { authorization } = this.inForce
     if (this.authorization !== authorization) this.renew(authorization)
-    if (this.fence !== undefined && isBehindFence(topic)) return false
+    if (this.fence !== undefined && isBehindFence(this.fence, topic)) return false
     const { allowed, file, filtered } = this.decideFilter(authorization, topicFilter, qos)
     if (filtered !== true) return allowed
     return this.rules.some((rules) => rules instanceof RoleRules && rules.file === file && rules.receivesAll(topic))
@@ -147,7 +149,7 @@ export class Permissions {
   }
 
   private decide(authorization: Authorization, topic: string, qos: number, retain: boolean): Decision {
-    if (this.fence !== undefined && isBehindFence(topic)) return this.fence
+    if (this.fence !== undefined && isBehindFence(this.fence, topic)) return this.fence.denial
     const denial = this.binding.length === 0 ? undefined : bindingDenial(this.binding, "publish", topic)
     if (denial !== undefined) return denial
     if (this.subject.superuser) return superuser
@@ -171,8 +173,9 @@ export class Permissions {
     this.rules = this.subject.superuser ? noRules : authorization.rulesFor(this.subject)
     this.binding = authorization.bindingRulesFor(this.subject.tenant)
     this.conditional = this.rules.some(({ conditional }) => conditional)
-    const why = this.inForce.whyFenced?.(this.subject)
-    this.fence = why === undefined ? undefined : fenced(why)
+    const { fence } = this.inForce
+    const why = fence?.whyFenced(this.subject)
+    this.fence = why === undefined ? undefined : fence && { ...fence, denial: fenced(why) }
     this.cache = undefined
     this.lastDecision = undefined
     this.checksMessages = false

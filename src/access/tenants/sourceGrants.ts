@@ -4,6 +4,7 @@ import {
   anyTenant,
   type Grant,
   grantTo,
+  isDeclared,
   mayName,
   operator,
   orDefault,
@@ -15,7 +16,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { isTenantName } from "../../config/tenantNames.ts"
 import type { Subject } from "../rules/Rule.ts"
 import { caSource } from "./ClientCas.ts"
-import { hasLoggedIn } from "./fence.ts"
+import { type Fence, fencedFilters, hasLoggedIn } from "./fence.ts"
 
 export interface SourceGrant {
   /** The setting that declares it. */
@@ -76,6 +77,12 @@ export const whyFenced = (settings: Settings, subject: Subject): string | undefi
   const { grant, key } = grantOf(settings, subject)
   return mayName(grant, operator) ? undefined : `their topics need "${operator}" in ${key}`
 }
+
+export const fenceOf = (settings: Settings): Fence => ({
+  filters: fencedFilters(settings),
+  whyFenced: (subject) => whyFenced(settings, subject),
+  isDeclared: (subject) => isDeclared(grantOf(settings, subject).grant)
+})
 
 /** A node of 0.4.0 knows such limits only for issuers (cluster/membership/Restrictions.ts). */
 export const limitedSources = {

@@ -16,7 +16,7 @@ import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
 import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { Scram } from "../../access/scram/Scram.ts"
 import { ClientCas } from "../../access/tenants/ClientCas.ts"
-import { whyFenced } from "../../access/tenants/sourceGrants.ts"
+import { fenceOf } from "../../access/tenants/sourceGrants.ts"
 import { tenantKind } from "../../access/tenants/Tenant.ts"
 import { TenantGate } from "../../access/tenants/TenantGate.ts"
 import { Tenants } from "../../access/tenants/Tenants.ts"
@@ -85,14 +85,14 @@ export const startAccess = Effect.fn("startAccess")(function* (
   })
   if (tenants.size > 0) bans.guardTenants(true)
   const renewFence = () => {
-    rules.inForce.whyFenced = (subject) => whyFenced(builtIn.settings(), subject)
+    rules.inForce.fence = fenceOf(builtIn.settings())
     rules.inForce.authorization = rules.inForce.authorization.replacing(builtIn.rules.set)
   }
   // A first login may publish at once, so its fence has to stand before it.
   if (tenants.wereUsed || settings.tenants.createsAtLogin) renewFence()
   tenants.changed.listen(({ after, before }) => {
     if (tenants.size === 0 || (before === undefined && after !== undefined)) bans.guardTenants(tenants.size > 0)
-    if (rules.inForce.whyFenced === undefined) renewFence()
+    if (rules.inForce.fence === undefined) renewFence()
   })
   builtIn.users.onChange.listen(authentication.forget)
   authentication.inForce.refusalOfUser = (client) => builtIn.users.refusalOf(client, builtIn.settings().auth_users.key)
@@ -102,7 +102,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
   live.beforeChange(Effect.fnUntraced(function* ({ next, refuse }) {
     yield* Effect.catch(replaceRules(next), ({ errors }) => refuse("access rules", errors))
     builtIn.change(next)
-    if (tenants.wereUsed || next.tenants.createsAtLogin) renewFence()
+    if (rules.inForce.fence !== undefined || next.tenants.createsAtLogin) renewFence()
     yield* Effect.catch(authentication.reload(next), ({ errors }) => refuse("authentication", errors))
   }))
   live.onChange((_, { next }) => bans.change(next.bans))

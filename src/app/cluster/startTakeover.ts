@@ -1,6 +1,7 @@
 // Starts the parts that let sessions follow their clients between the nodes of a cluster. It also chooses who decides
 // which node owns a session: gossip, or the table of owners (cluster/sessions/database/DatabaseOwnership.ts).
 import { Effect } from "effect"
+import { limitedSources } from "../../access/tenants/sourceGrants.ts"
 import { clusterTrouble } from "../../cluster/alerts.ts"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
@@ -26,6 +27,8 @@ export const startTakeover = Effect.fnUntraced(function* (
   const { services, sessions } = core
   const { cluster, membership, routes } = clusteredNode
   const context = makeContext(clusteredNode, core)
+  services.cluster.hasOlderMember = () =>
+    (clusteredNode.guard?.restrictions.membersWithout(limitedSources).length ?? 0) > 0
   const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
     services,

@@ -8,6 +8,7 @@ import { limitAlertOf } from "../../metrics/ledger/limitAlertOf.ts"
 import { noOwner, type Owner, ownerOf, shownOwner } from "../../metrics/ledger/Owner.ts"
 import type { Connect } from "../../mqtt/Packet.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { fencedLoginOf, keepsOut, whyKeptOut } from "./access/tenantReach.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import type { Session } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
@@ -102,10 +103,14 @@ export class Admission {
   refusesSession(request: OpenRequest): boolean {
     const { clientId, connection, expiryMillis } = request
     if (this.registry.services.journal.failing !== null && expiryMillis > 0) return refuse(request, storeIsClosed)
-    if (!isByUser(connection)) return false
-    const userName = this.registry.transfers.current(clientId)?.userName
+    if (!isRestricted(connection)) return false
+    const session = this.registry.transfers.current(clientId)
+    if (session === undefined) return false
     // An earlier version has stored sessions without their user.
-    if (userName === undefined || userName === userOf(connection)) return false
+    const isSameUser = session.userName === undefined || session.userName === userOf(connection)
+    const login = fencedLoginOf(connection)
+    const isKeptOut = login !== undefined && keepsOut(session, login, isSameUser)
+    if (!isKeptOut && (isSameUser || !isByUser(connection))) return false
     refuseOtherUser(connection)
     return true
   }
@@ -214,6 +219,10 @@ const refuse = (request: OpenRequest, reason: string): true => {
 export const isByUser = (connection: ClientConnection): boolean =>
   connection.services.settings.authentication.takeover === "same_user"
 
+/** True if some sessions are closed to this client. */
+export const isRestricted = (connection: ClientConnection): boolean =>
+  isByUser(connection) || fencedLoginOf(connection) !== undefined
+
 export const userOf = (connection: ClientConnection): string | null => connection.subject.userName ?? null
 
 export const refuseOtherUser = (connection: ClientConnection): void => {
@@ -223,6 +232,10 @@ export const refuseOtherUser = (connection: ClientConnection): void => {
   connection.post({
     _tag: "Refused",
     reasonCode: ReasonCode.ClientIdentifierNotValid,
-    reason: "another user has the session of this client id (authentication.takeover)"
+    // Another node does not say which of the two reasons holds.
+    reason: [
+      ...isByUser(connection) ? ["another user has the session of this client id (authentication.takeover)"] : [],
+      ...fencedLoginOf(connection) === undefined ? [] : [whyKeptOut(connection)]
+    ].join(", or ")
   })
 }

@@ -28,6 +28,7 @@ import {
   noteChecked
 } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ReadAuthorizer.ts"
+import { reachColumn, restoreReach } from "./access/tenantReach.ts"
 import { queueFull } from "./alerts.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import { changeOwner, charge, chargeConnection, type Charged, setStored, usageOf } from "./charges.ts"
@@ -646,7 +647,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     const { clientId, connected, expiresAt, expiryMillis, services: { zone } } = this
     const will = this.lastWill?.row(clientId) ?? null
     const columns = { ...userColumns(this), ...this.isOfClient && expiryColumns(this), ...this.lazyMove?.columns }
-    return { clientId, expiryMillis, expiresAt, connected, will, zone, ...columns }
+    return { clientId, expiryMillis, expiresAt, connected, will, zone, ...columns, ...reachColumn(this) }
   }
 
   /** Records the session as it is now, for the next start of the node. */
@@ -663,6 +664,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     const { row } = stored
     this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.pendingBytes)
     this.userName = row.userName
+    restoreReach(this, row)
     changeOwner(this, parseOwner(row.owner))
     if (hasClusterColumns(row)) this.move.restore(row)
     this.expiryMillis = row.expiryMillis

@@ -65,7 +65,11 @@ export interface SessionServices {
   readonly memory: QueuedMemory
   readonly log: EventLog
   /** The cluster puts its part here before the broker listens. */
-  readonly cluster: { reconciler: Reconciler | null }
+  readonly cluster: {
+    reconciler: Reconciler | null
+    /** True while a member runs 0.4.0. */
+    hasOlderMember?: () => boolean
+  }
   readonly pendingEnds: PendingEnds
   readonly digestBudget: DigestBudget
   /** When this broker started, by its clock. */

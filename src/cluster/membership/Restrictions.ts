@@ -55,6 +55,10 @@ export class Restrictions {
     return this.capabilities.get(member)?.includes(name) === true
   }
 
+  membersWithout(restriction: Restriction): ReadonlyArray<string> {
+    return [...this.options.members()].filter((member) => !this.has(member, restriction)).sort()
+  }
+
   learn(member: string, capabilities: ReadonlyArray<string> = []): void {
     if (isDeepStrictEqual(this.capabilities.get(member), capabilities)) return
     const members = this.options.members()
@@ -65,8 +69,8 @@ export class Restrictions {
 
   /** Returns why the restriction cannot be switched on now. Ask this before a change of records that uses it. */
   obstacleTo(restriction: Restriction): string | undefined {
-    const { members, records, settings } = this.options
-    const lacking = [...members()].filter((member) => !this.has(member, restriction)).sort()
+    const { records, settings } = this.options
+    const lacking = this.membersWithout(restriction)
     if (lacking.length === 0 || restriction.isOn(settings(), records)) return undefined
     return `${restriction.title} need release ${restriction.since} or later on all members. Upgrade and start ` +
       `${lacking.join(", ")}. If a member is gone for good, run \`emqttd ctl cluster remove\``

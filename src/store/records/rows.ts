@@ -86,14 +86,15 @@ const splitOwner = (text: string): readonly [by: string, owner: string] => {
   return [text.slice(0, at) + text.slice(-1), String(JSON.parse(text.slice(at + afterItems.length, -1)))]
 }
 
-type Terms = Pick<SessionRow, "expirySetting" | "leftAt">
+type Terms = Pick<SessionRow, "expirySetting" | "leftAt" | "reachesTenants">
 
 const beforeTerms = `,0,0,0,0,0,0,0,0,0,0,"terms","`
 
-/** Puts `expirySetting` and `leftAt` into the `by` text in the same way, as in "Infinity 1700000000000" or "null ". */
-const joinTerms = (by: string, { expirySetting, leftAt }: Terms): string => {
-  if (expirySetting === undefined && leftAt === undefined) return by
-  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}`
+/** Puts the terms into the `by` text in the same way, as in "Infinity 1700000000000 1" or "null ". */
+const joinTerms = (by: string, { expirySetting, leftAt, reachesTenants }: Terms): string => {
+  if (expirySetting === undefined && leftAt === undefined && reachesTenants === undefined) return by
+  const reach = reachesTenants === undefined ? "" : ` ${Number(reachesTenants)}`
+  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}${reach}`
   return by === "" ? `\x01${text}` : `${by.slice(0, -1)}${beforeTerms}${text}"]`
 }
 
@@ -104,10 +105,11 @@ const splitTerms = (text: string): readonly [by: string, terms: Terms] => {
 }
 
 const readTerms = (text: string): Terms => {
-  const [setting = "", leftAt = ""] = text.split(" ")
+  const [setting = "", leftAt = "", reach = ""] = text.split(" ")
   return {
     ...(setting === "" ? {} : { expirySetting: setting === "null" ? null : Number(setting) }),
-    ...(leftAt === "" ? {} : { leftAt: Number(leftAt) })
+    ...(leftAt === "" ? {} : { leftAt: Number(leftAt) }),
+    ...(reach === "" ? {} : { reachesTenants: reach === "1" })
   }
 }
 

@@ -63,6 +63,7 @@ const Line = Schema.Union([
       outdated: Schema.optionalKey(Schema.Boolean),
       /** "own" if the client has chosen the expiry. */
       expiry_setting: Schema.optionalKey(Schema.Union([EndlessNumber, Schema.Literal("own")])),
+      reaches_tenants: Schema.optionalKey(Schema.Boolean),
       left_at: Schema.optionalKey(Number0),
       owner: Schema.optionalKey(Schema.String)
     })
@@ -122,6 +123,7 @@ export const sessionLine = (
     leftAt,
     outdated,
     owner,
+    reachesTenants,
     session,
     token,
     userName,
@@ -147,6 +149,7 @@ export const sessionLine = (
     ...(token === undefined ? {} : { token }),
     ...(outdated === true ? { outdated } : {}),
     ...(expirySetting === undefined ? {} : { expiry_setting: expirySetting === null ? "own" : endless(expirySetting) }),
+    ...(reachesTenants === undefined ? {} : { reaches_tenants: reachesTenants }),
     ...(leftAt === undefined ? {} : { left_at: leftAt }),
     ...(owner === undefined ? {} : { owner })
   }
@@ -171,6 +174,7 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
   ...(row.expiry_setting === undefined
     ? {}
     : { expirySetting: row.expiry_setting === "own" ? null : finite(row.expiry_setting) }),
+  ...(row.reaches_tenants === undefined ? {} : { reachesTenants: row.reaches_tenants }),
   ...(row.left_at === undefined ? {} : { leftAt: row.left_at }),
   ...(row.owner === undefined ? {} : { owner: row.owner })
 })

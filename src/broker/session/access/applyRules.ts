@@ -20,12 +20,16 @@ import {
   isSameClient,
   ReadAuthorizer
 } from "./ReadAuthorizer.ts"
+import { awaitsGrant, noteReach, whyKeptOut } from "./tenantReach.ts"
 
 /** The session, as the access rules see it. */
 export interface CheckedSession extends SessionView {
   /** The client for which the session was checked last, and the serial number of the rules. */
   checkedFor: ClientIdentity | null
   checkedUnder: number
+  readonly expiryMillis: number
+  dismiss(reasonCode: number, reason: string): void
+  save(): void
 }
 
 /** True if the session has nothing that the access rules could deny to a client. */
@@ -35,6 +39,7 @@ export const hasNothingToCheck = ({ inbox, pending, subscriptions }: CheckedSess
 export const noteChecked = (session: CheckedSession, { mountpoint, subject }: ClientIdentity): void => {
   session.checkedUnder = session.services.rules.authorization.serial
   session.checkedFor = { subject, mountpoint }
+  if (noteReach(session, subject) && session.client !== null) session.save()
 }
 
 /** A client resumes the session. Returns false if results are missing. Then `resume` says when to call this again. */
@@ -89,6 +94,7 @@ export const applyChangedRules = (
   const { checkedFor, checkedUnder, client, services: { rules: { authorization } } } = session
   if (client === null || session.isLeaving) return
   if (checkedUnder === authorization.serial && checkedFor?.subject === client.subject) return done?.()
+  if (awaitsGrant(session, client)) return session.dismiss(ReasonCode.NotAuthorized, whyKeptOut(client))
   const asked = permissions?.subject === client.subject
     ? permissions
     : new Permissions(client.services.rules, client.subject, 0)

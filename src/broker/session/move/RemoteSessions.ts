@@ -45,7 +45,7 @@ export interface ClaimRequest {
   readonly cleanStart: boolean
   /** True if the claimant needs the session's state. Otherwise the holder only ends the session. */
   readonly resume: boolean
-  /** Names the user who must own the session (`userDigest`). Null: any user. */
+  /** Describes a client that may not take every session (`markOf`). Null: it may take any. */
   readonly mark: string | null
   /** The token from the arrival of the CONNECT. */
   readonly askedAt: number

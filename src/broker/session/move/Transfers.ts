@@ -11,6 +11,7 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../../store/whenCommitted.ts"
 import { aclFilter } from "../../router/Subscription.ts"
 import { applyRules } from "../access/applyRules.ts"
+import { reachColumn, restoreReach } from "../access/tenantReach.ts"
 import { sessionLost } from "../alerts.ts"
 import { changeOwner } from "../charges.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
@@ -300,7 +301,8 @@ export class Transfers {
     else present.command({ _tag: "Step", run: () => mergeInto(present, state, done) })
   }
 
-  private isAnothers(present: Session, { userName }: { readonly userName?: string | null | undefined }): boolean {
+  private isAnothers(present: Session, { reachesTenants, userName }: SessionState["row"]): boolean {
+    if (reachesTenants === true && reachColumn(present).reachesTenants === false) return true
     return this.registry.services.settings.authentication.takeover === "same_user" &&
       userName !== undefined && present.userName !== undefined && userName !== present.userName
   }
@@ -331,6 +333,7 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   counters.sessions_moved_in_total++
   log.history.record(clientId, { event: "session_arrived" })
   session.userName = row.userName
+  restoreReach(session, row)
   changeOwner(session, parseOwner(row.owner))
   session.expiryMillis = row.expiryMillis
   session.expiresAt = row.expiresAt

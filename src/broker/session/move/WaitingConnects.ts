@@ -4,7 +4,8 @@
 import { createHash } from "node:crypto"
 import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { type Admission, isByUser, type OpenRequest, refuseOtherUser, userOf } from "../Admission.ts"
+import { fencedLoginOf, fencedLogins, keepsOut } from "../access/tenantReach.ts"
+import { type Admission, isByUser, isRestricted, type OpenRequest, refuseOtherUser, userOf } from "../Admission.ts"
 import type { ClientConnection, ConnectionEvent } from "../ClientConnection.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -34,7 +35,7 @@ interface Claim {
   last: WaitingConnect
   /** It counts for limits and quotas while it waits. */
   reserved: SessionUsage
-  /** With `authentication.takeover = "same_user"`, the last CONNECT of each other user. They claim afterwards. */
+  /** The last CONNECT with each other mark (`markOf`). They claim afterwards. */
   others: Map<string | null, WaitingConnect> | null
 }
 
@@ -45,7 +46,7 @@ const superseded: ConnectionEvent = {
 }
 
 const startOf = ({ connect: { cleanStart, will }, connection, expiryMillis }: OpenRequest): Start =>
-  !cleanStart ? "resume" : expiryMillis === 0 && will === undefined && !isByUser(connection) ? "plain" : "clean"
+  !cleanStart ? "resume" : expiryMillis === 0 && will === undefined && !isRestricted(connection) ? "plain" : "clean"
 
 const isStored = (session: Session | undefined): boolean => session !== undefined && session.durable !== null
 
@@ -79,17 +80,22 @@ export class WaitingConnects {
   }
 
   /**
-   * Returns true if the session belongs to this user or to nobody. If a client waits here for the session, the session
+   * Returns true if the client with this mark may take the session. If a client waits here for the session, the session
    * counts as that client's.
    */
   isUsers(clientId: string, mark: string): boolean {
     const session = this.registry.transfers.current(clientId)
     const waiting = this.connectionOf(clientId)
     const userName = session !== undefined ? session.userName : waiting === undefined ? undefined : userOf(waiting)
-    return userName === undefined || userDigest(userName) === mark
+    const [digest, word] = mark.split(" ")
+    const isSameUser = userName === undefined || userDigest(userName) === digest
+    const login = fencedLogins.find((one) => one === word)
+    if (login === undefined) return isSameUser
+    if (session !== undefined && keepsOut(session, login, isSameUser)) return false
+    return isSameUser || this.registry.services.settings.authentication.takeover !== "same_user"
   }
 
-  /** Another node wants the session for this user (`userDigest`). A registry that is too busy says no. */
+  /** Another node wants the session for this client (`markOf`). A registry that is too busy says no. */
   authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
     if (!this.registry.inTurn(() => reply(this.isUsers(clientId, mark)))) reply(false)
   }
@@ -120,7 +126,7 @@ export class WaitingConnects {
     const { admission, services: { tallies } } = this.registry
     const { clientId, connection } = waiting
     const claim = this.claims.get(clientId)
-    if (claim !== undefined && isByUser(connection) && userOf(claim.last.connection) !== userOf(connection)) {
+    if (claim !== undefined && markOf(claim.last.connection) !== markOf(connection)) {
       return this.queue(claim, waiting)
     }
     const reserved = admission.admit(waiting)
@@ -136,10 +142,10 @@ export class WaitingConnects {
   /** The claim may be that of a stranger, which must not keep the user of the session out. */
   private queue(claim: Claim, waiting: WaitingConnect): void {
     if (this.registry.admission.refusesSession(waiting)) return
-    const user = userOf(waiting.connection)
+    const mark = markOf(waiting.connection)
     claim.others ??= new Map()
-    claim.others.get(user)?.connection.post(superseded)
-    claim.others.set(user, waiting)
+    claim.others.get(mark)?.connection.post(superseded)
+    claim.others.set(mark, waiting)
   }
 
   private onResponse(clientId: string, claimed: Claimed): void {
@@ -185,13 +191,13 @@ export class WaitingConnects {
     const { askedAt, clientId, connect: { cleanStart }, connection, expiryMillis } = waiting
     this.claims.set(clientId, { first: waiting, last: waiting, reserved, others: null })
     registry.services.counters.sessions_claimed_total++
-    const byUser = isByUser(connection)
     registry.remote?.claim({
       clientId,
       cleanStart,
       // Even for a clean start, the session has to move here if this node must check its user.
-      resume: !cleanStart || byUser,
-      mark: byUser ? userDigest(userOf(connection)) : null,
+      resume: !cleanStart || isRestricted(connection),
+      // A node of 0.4.0 would refuse each fenced login. So the session moves here, and the admission checks it.
+      mark: registry.services.cluster.hasOlderMember?.() === true ? userMarkOf(connection) : markOf(connection),
       askedAt,
       isDurable: expiryMillis > 0,
       isAbandoned: () => this.connectionOf(clientId)?.hasClosed === true
@@ -231,6 +237,15 @@ export class WaitingConnects {
  */
 const userDigest = (userName: string | null): string =>
   userName === null ? "-" : `+${createHash("sha256").update(userName, "utf16le").digest("base64")}`
+
+const userMarkOf = (connection: ClientConnection): string | null =>
+  isByUser(connection) ? userDigest(userOf(connection)) : null
+
+/** Clients with equal marks may take the same sessions. */
+const markOf = (connection: ClientConnection): string | null => {
+  const login = fencedLoginOf(connection)
+  return login === undefined ? userMarkOf(connection) : `${userDigest(userOf(connection))} ${login}`
+}
 
 /** True if the client has connected to another node after this CONNECT. Such a CONNECT makes no claim. */
 export const isSuperseded = (

@@ -192,6 +192,7 @@ describe("tenants in the dashboard", patient, () => {
     assert.deepStrictEqual(await tenantsWith("sessions"), [""])
 
     await ui.open("Tenants")
+    await rows("Access across tenants").filter({ hasText: /^auth_usersAll tenantsits users without/ }).waitFor()
     await ui.page.getByRole("searchbox").fill("glo")
     await ui.region("Tenants").getByText("acme").waitFor({ state: "detached" })
     await ui.press("globex")
