@@ -102,6 +102,27 @@ it("alarms, and the dead letters, presence events and history of tenants are beh
   await strangers[0].receive("publish", { topic: "public" })
 })
 
+it("a dead letter below the mount point tenants/ does not reach the tenant with the name of its topic", async () => {
+  const node = await startWith(`authentication.links = ["users"]
+    shared.groups = [{ name = "g", dead_letter_topic = "beta" }]
+    listeners.services = { address = "127.0.0.1", port = 0, mountpoint = "tenants/" }`)
+  await addTenantUser(node, "beta", "dev")
+  await done(node, "POST", "/users/", { name: "backend", password })
+  const connect = async (listener: string, login: ConnectOptions) => {
+    const client = await TestClient.open(node.broker.addresses.find(({ name }) => name === listener)?.port ?? 0, 5)
+    onTestFinished(() => client.drop())
+    return client.connect({ clientId: listener, ...login })
+  }
+  const [customer, worker] = [await connect("tcp", loginOf("beta", "dev")), await connect("services", as("backend"))]
+  await customer.subscribe("#")
+  await worker.subscribe("$share/g/+/job", 1)
+  await publish(node, "tenants/acme/job")
+  worker.send({ cmd: "puback", messageId: (await worker.receive("publish")).messageId, reasonCode: 0x80 })
+  await publishesOf(worker)
+  await publish(node, "tenants/beta/own")
+  await customer.receive("publish", { topic: "own" })
+})
+
 it("a filter that a connected client inherits in a merge skips the topics of tenants", async () => {
   const node = await startWith()
   const client = await node.connect(5, { clientId: "c", ...durable })

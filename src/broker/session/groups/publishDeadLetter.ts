@@ -2,6 +2,7 @@
 // Invariant: the dead letter joins the present batch of the store, in which the caller removes the job.
 import { counted } from "../../../base/std/text.ts"
 import type { GroupPolicy } from "../../../config/sections/router.ts"
+import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
 import { Message } from "../../../mqtt/Message.ts"
@@ -18,7 +19,7 @@ const source: Source = { ...brokerSource, replacesStored: true }
 
 /** `key` names the group. Returns why the dead letter was not published. Then the caller keeps the job. */
 export const publishDeadLetter = (
-  { counters, log, publish, router, scheduler: { now }, topics }: SessionServices,
+  { counters, log, publish, router, scheduler: { now }, tenants, topics }: SessionServices,
   key: string,
   { deadLetterTopic }: GroupPolicy,
   job: Message
@@ -34,6 +35,11 @@ export const publishDeadLetter = (
   const prefix = `${job.topic.slice(0, mountLength)}${deadLetterTopic}/${shared.group}`
   const topic = `${prefix}/${reason}/${count}/${job.topic.slice(mountLength)}`
   if (matches(shared.filter, topic)) return `the group's own filter matches ${prefix}/…`
+  // Below the mount point "tenants/", the first level of the dead-letter topic stands where a tenant's name does.
+  const tenant = mountLength > 0 ? tenantOfTopic(topic) : undefined
+  if (tenant !== undefined && tenant !== tenantOfTopic(job.topic) && tenants.find(tenant) !== undefined) {
+    return `${prefix}/… belongs to another tenant`
+  }
   let letter: Message
   try {
     const { payload, properties, qos } = job
