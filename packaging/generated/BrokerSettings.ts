@@ -1436,7 +1436,7 @@ export interface BrokerSettings {
     readonly create_at_login?: boolean | undefined
     /** Logins create tenants only while there are fewer tenants than this, 0 to 1,000,000. Above it: CONNACK 0x97 (3.x: 3), and an alert. */
     readonly create_up_to?: number | undefined
-    /** A tenant's own keys and accounts can add stored users until it has this many, 0 to 10,000,000. They leave a tenth of auth_users.max_users to the operator. */
+    /** A tenant's own keys and accounts can add stored users until it has this many, 0 to 10,000,000. The last tenth of auth_users.max_users is reserved: half for tenants with few users, and half for the operator. */
     readonly max_users?: number | undefined
     /** The size of the users, keys, accounts and labels of one tenant, "0B" to "1TiB". Above it, the tenant's own requests can add no more. "0B" = automatic: about 40 MB, and less with a small store or little memory (docs/reference/tenants.md). */
     readonly max_record_bytes?: string | number | undefined

@@ -29,6 +29,13 @@ export const texts = {
     all: "Any tenant",
     reach: "A client without a tenant can use the topics of all tenants, unless access rules forbid that."
   },
+  leaks: {
+    choose: "It has leaked: also stop its wills and delayed messages",
+    done: { verb: "Close", title: "The leak is declared" },
+    failed: { verb: "Try again", title: "The secret is invalid, but its messages remain" },
+    stopped: (wills: number, delayed: number) => `Wills stopped: ${wills}. Delayed messages stopped: ${delayed}.`,
+    missing: (node: string, reason: string) => `Warning: ${node} may still publish some: ${reason}.`
+  },
   purge: {
     nothing: "It has no data.",
     name: "Type the name to confirm",

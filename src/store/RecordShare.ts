@@ -3,7 +3,7 @@
 import { Signal } from "../base/std/hooks.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { TenantKey } from "../config/tenantNames.ts"
-import { Tally } from "../metrics/ledger/Tally.ts"
+import { reserveOf, Tally } from "../metrics/ledger/Tally.ts"
 
 export type RecordShare<A> =
   /** No request or client of a tenant writes such a record. */
@@ -31,17 +31,19 @@ interface Counts {
   readonly own: number
   readonly ofTenants: number
   readonly all: number
+  /** Says whether the new records fit into a limit for all tenants, or into the reserve for small ones above it. */
+  readonly fits: (limit: number, reserve: number) => boolean
 }
 
 /** A `countError` with one limit for the operator, one for each tenant, and one for all tenants together. */
 export const fixedCounts =
   (noun: string, limits: Readonly<Record<"operator" | "tenant" | "tenants", number>>) =>
-  ({ all, ofTenants, own, tenant }: Counts): string | undefined => {
+  ({ all, fits, ofTenants, own, tenant }: Counts): string | undefined => {
     const [limit, subject] = tenant === undefined ? [limits.operator, "there are"] : [limits.tenant, "the tenant has"]
     if (own > limit) return `${subject} ${limit.toLocaleString("en-US")} ${noun} already`
-    return all > limits.operator + limits.tenants || (tenant !== undefined && ofTenants > limits.tenants)
-      ? `the broker has no room for more ${noun}`
-      : undefined
+    const reserve = reserveOf(limits.tenants)
+    const hasRoom = tenant === undefined || (ofTenants <= limits.tenants && fits(limits.tenants - reserve, reserve))
+    return all > limits.operator + limits.tenants || !hasRoom ? `the broker has no room for more ${noun}` : undefined
   }
 
 const overheadBytes = 100

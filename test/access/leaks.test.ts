@@ -1,5 +1,7 @@
 // A leaked credential loses its wills and delayed messages, and later logins of its name keep theirs.
-import { assert, it, onTestFinished } from "vitest"
+import { assert, it, onTestFinished, vi } from "vitest"
+import { leakKind, Leaks, loginIn } from "../../src/access/leaks/Leaks.ts"
+import { nobodyKnown } from "../../src/access/rules/Rule.ts"
 import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { passTime, topicsOf } from "../broker/publish/rewriteBroker.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
@@ -51,6 +53,31 @@ it("stops and counts all that a user or key has left, and spares later logins", 
   node.broker.services.delayed.onAdded.emit()
   assert.sameMembers(topicsOf(await valve.receivePublishes(4)), ["deleted-key", "new-user", "new-key", "new-will"])
   assert.isNull(node.session("delayed-will").lastWill)
+})
+
+it("--kick disconnects even if the declaration is refused", async () => {
+  const { ctl, node } = await start()
+  const thief = await node.connect(5, ann("will"))
+  const full = vi.spyOn(leakKind.share, "countError").mockReturnValue("full")
+  onTestFinished(() => full.mockRestore())
+  assert.notInclude(await ctl("users", "delete", "ann", "--kick", "--leaked"), "stopped")
+  await thief.receive("disconnect")
+})
+
+it("a client id names a credential only if the password belongs to it", async () => {
+  const { clientCertificates: certificates, journal } = (await start()).node.broker.services
+  for (const key of ["username", "client_id"]) {
+    const leaks = new Leaks(journal, { certificates, userKey: () => key })
+    leaks.put(leaks.nextMarker("user ann", 0))
+    const isHit = (by: string, id: string, more = {}) =>
+      leaks.leakedNameOf(loginIn({ ...nobodyKnown(id), address: "::1", listener: "tcp", by, ...more })) !== undefined
+    for (const by of ["users", "redis"]) assert.isTrue(isHit(by, "ann"), by)
+    assert.isTrue(isHit("password_file", "any", { userName: "ann" }))
+    assert.isFalse(isHit("password_file", "ann", { userName: "bob" }))
+    assert.isFalse(isHit("http", "ann", { tenant: "acme@1" }))
+    for (const by of ["anonymous", "certificate"]) assert.isFalse(isHit(by, "ann"), by)
+    assert.isFalse(isHit("jwt", "ann", { claims: "{}" }))
+  }
 })
 
 it("a node that has crashed before the leak publishes nothing of it when it returns", async () => {

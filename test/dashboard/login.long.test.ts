@@ -48,6 +48,16 @@ it("an operator logs in with a password, and stays logged in through a restart",
   await node.run(["ctl", "accounts", "passwd", "ann"], "a new password\n")
   await ui.sees("Use an API key")
   await ui.fill(ui.page, { Name: "ann", Password: "a new password" }, "Log in")
+  await node.ask("keys", "add", "lost")
+  await node.ask("users", "add", "lost", "--generate")
+  for (const card of ["API keys", "Users"]) {
+    const dialog = ui.page.getByRole("dialog")
+    await ui.press("Delete", ui.region(card).getByRole("row").filter({ hasText: "lost" }))
+    await dialog.getByLabel("It has leaked").check()
+    await ui.press("Delete", dialog)
+    await ui.sees("Wills stopped: 0. Delayed messages stopped: 0.", dialog)
+    await ui.press("Close", dialog)
+  }
   await ui.press("Add key")
   await ui.confirm("Add key", { Name: "script" })
   await ui.sees("account ann", ui.region("API keys"))

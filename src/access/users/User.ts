@@ -128,12 +128,14 @@ export const userKind = {
     by: "tenant",
     tenantOf: ({ tenant }) => tenant,
     tenantNameIn,
-    countError: ({ all, isByTenant, own }, { auth_users, tenants: { maxUsers } }) => {
+    countError: ({ all, fits, isByTenant, ofTenants, own }, { auth_users, tenants: { maxUsers } }) => {
       // The operator may give a tenant more users.
       if (!isByTenant) return undefined
       if (own > maxUsers) return `the tenant would have more than ${maxUsers} users (tenants.max_users)`
-      const ofOperator = Math.ceil(auth_users.maxUsers / 10)
-      return all + ofOperator > auth_users.maxUsers
+      // Half of the last tenth is for small tenants, and half for the operator.
+      const tenth = Math.ceil(auth_users.maxUsers / 10)
+      const [limit, reserve] = [auth_users.maxUsers - tenth, Math.floor(tenth / 2)]
+      return all > limit + reserve || !fits(limit - (all - ofTenants), reserve)
         ? "the broker has no room for more users (auth_users.max_users)"
         : undefined
     }

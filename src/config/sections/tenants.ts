@@ -25,8 +25,8 @@ export const tenants = section({
       Logins create tenants only while there are fewer tenants than this, {range}. Above it: CONNACK 0x97 (3.x: 3), and
       an alert.`,
     maxUsers: setting("max_users", "Users that a tenant may add", integer(0, 10_000_000), 10_000)`
-      A tenant's own keys and accounts can add stored users until it has this many, {range}. They leave a tenth of
-      auth_users.max_users to the operator.`,
+      A tenant's own keys and accounts can add stored users until it has this many, {range}. The last tenth of
+      auth_users.max_users is reserved: half for tenants with few users, and half for the operator.`,
     maxRecordBytes: setting("max_record_bytes", "Size of a tenant's records", size("0B", "1TiB"), "0B")`
       The size of the users, keys, accounts and labels of one tenant, {range}. Above it, the tenant's own requests can
       add no more. "0B" = automatic: about 40 MB, and less with a small store or little memory

@@ -8,10 +8,11 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
-import { Field, type Fields } from "../widgets/Form.tsx"
+import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
+import { declareLeaked } from "./leaks.ts"
 
 const t = texts.keys
 const c = texts.columns
@@ -85,8 +86,14 @@ export const Keys = () => {
               words={t.remove}
               subject={name}
               isDangerous
-              run={() => change("DELETE", removalPath("keys", name))}
-            />
+              manual="docs/reference/security.md#stolen-credentials"
+              run={async (field) => {
+                await change("DELETE", removalPath("keys", name))
+                if (field("leaked") !== "") await declareLeaked("key", name)
+              }}
+            >
+              <Check label={texts.leaks.choose} name="leaked" />
+            </Action>
           )}
       />
       <Pager pages={pages} next={response.value?.next} />

@@ -9,12 +9,13 @@ import { Card } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { Action, question } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields, Search, Switch } from "../widgets/Form.tsx"
-import { Alert } from "../widgets/notices.tsx"
+import { Alert, showError } from "../widgets/notices.tsx"
 import { askToPurge } from "../widgets/Purge.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { ClientTenantField, tenantColumn, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name } from "../widgets/Text.tsx"
 import { InactiveNote, offerActivation, withAccessRules } from "./Activation.tsx"
+import { declareLeaked } from "./leaks.ts"
 
 const t = texts.users
 const manual = "docs/start/secure.md#add-users-without-a-restart"
@@ -133,14 +134,20 @@ export const Users = () => {
   )
 }
 
+const removeLogin = async (name: string, field: Fields): Promise<void> => {
+  const [isLeaked, kick] = [field("leaked") !== "", field("kick") !== ""]
+  // A kick would publish the wills before the leak is declared.
+  await change("DELETE", removalPath("users", name, { kick: String(kick && !isLeaked) }))
+  if (!isLeaked || await declareLeaked("user", name)) return
+  if (kick) await change("POST", `users/${inPath(name)}/kick`).catch(showError)
+}
+
 const remove = async (name: string, field: Fields): Promise<unknown> =>
-  field("purge") === ""
-    ? change("DELETE", removalPath("users", name, { kick: String(field("kick") !== "") }))
-    : askToPurge({
-      words: texts.purge.user,
-      previewPath: withQuery("user-removal", { name }),
-      pathOf: (confirm) => withQuery("user-removal", { name, confirm })
-    })
+  field("purge") === "" ? removeLogin(name, field) : askToPurge({
+    words: texts.purge.user,
+    previewPath: withQuery("user-removal", { name }),
+    pathOf: (confirm) => withQuery("user-removal", { name, confirm })
+  })
 
 const Actions = ({ client_id, disabled = false, name }: KeptUser) => (
   <>
@@ -174,6 +181,7 @@ const Actions = ({ client_id, disabled = false, name }: KeptUser) => (
       run={(field) => remove(name, field)}
     >
       <Check label={t.kick} name="kick" defaultChecked />
+      <Check label={texts.leaks.choose} name="leaked" />
       <Check label={texts.purge.choose} name="purge" />
     </Action>
   </>

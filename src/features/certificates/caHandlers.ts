@@ -136,7 +136,7 @@ export const caHandlers = (node: Needs): CaHandlers => {
       const stolen = leaked && purpose === "client"
         ? former.map(({ x509 }) => credentialOfCa(certificateId(x509.raw)))
         : []
-      for (const credential of stolen) node.services.leaks.declare(credential, now)
+      for (const credential of stolen) node.services.leaks.put(node.services.leaks.nextMarker(credential, now))
       if (leaked) deleteKeys(former)
       const changed = yield* commit(leaked ? "CA replaced and distrusted" : "CA rotation begun", purpose, former)
       return stolen.length === 0 ? changed : { ...changed, stopped: yield* stopOnAllNodes(node, stolen) }

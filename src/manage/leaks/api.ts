@@ -31,6 +31,7 @@ export const LeaksApi = group("leaks", {
     summary: "Declare a credential leaked",
     description:
       "All nodes disconnect its clients, and delete its wills and delayed messages. Later logins are not affected, so first delete the credential or replace its secret.",
+    forTenants: "Only the tenant's users, keys and accounts.",
     combining: alone
   }))
 ])

@@ -17,17 +17,15 @@ export const stoppedLines = (stopped: StoppedMessages | undefined): ReadonlyArra
 
 export const leakedFlag = switchFlag("leaked", "Also disconnect its clients, and stop its wills and delayed messages")
 
-/** The second step of a command with `--leaked`. */
-export const declareIf = (isLeaked: boolean, kind: "user" | "key", name: string) =>
+/** The second step of a command with `--leaked`. If it fails, as during an upgrade, `--kick` still disconnects. */
+export const declareIf = (isLeaked: boolean, kind: "user" | "key", name: string, kick = false) =>
   !isLeaked ? Effect.undefined : ask((api) => api.leaks.declare({ payload: { kind, name } })).pipe(
     Effect.map(({ stopped }) => stopped),
-    Effect.tapError(() =>
-      Effect.sync(() =>
-        printNotice(
-          `The old secret is invalid, but its clients and messages remain. Run: emqttd ctl leaked ${kind} NAME`
-        )
-      )
-    )
+    Effect.tapError(Effect.fnUntraced(function* () {
+      const isKicked = kick && (yield* Effect.isSuccess(ask((api) => api.users.kick({ params: { name } }))))
+      const left = isKicked ? "wills and delayed messages are not stopped" : "clients and messages remain"
+      printNotice(`The old secret is invalid, but its ${left}. Run: emqttd ctl leaked ${kind} NAME`)
+    }))
   )
 
 export const leakedCommand = Command.make("leaked", {

@@ -1,27 +1,39 @@
 // Declares a user, an API key, an account or an issuer of tokens leaked.
 import { Effect } from "effect"
-import { declaredLeaks } from "../../access/leaks/Leaks.ts"
+import { declaredLeaks, markerName } from "../../access/leaks/Leaks.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { refuse } from "../errors.ts"
+import { ownScope } from "../Scope.ts"
 import { commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import { shareCheck } from "../server/shareCheck.ts"
 import type { LeaksApi } from "./api.ts"
 import { stopOnAllNodes } from "./stopStolen.ts"
 
-type Needs = Parts<"auditLog" | "catchUp" | "clusteredNode" | "services" | "sessions">
+type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "services" | "sessions">
+
+/** A tenant does not learn the names of nodes. */
+const someNode = { node: "a node", reason: "it does not respond" }
 
 export const handlers: Handlers<typeof LeaksApi, Needs> = (node) => ({
-  declare: Effect.fnUntraced(function* ({ payload: { kind, name } }) {
+  declare: Effect.fnUntraced(function* ({ payload: { kind, name: given } }) {
     yield* requireWritable(node)
     const { leaks, scheduler: { clock } } = node.services
-    const credential = `${kind} ${name}`
-    const obstacle = leaks.hasRoomFor(credential)
-      ? node.clusteredNode?.guard?.restrictions.obstacleTo(declaredLeaks)
-      : `${leaks.limit} credentials are declared leaked already. Use \`emqttd ctl delayed cancel\` instead`
-    if (obstacle !== undefined) return yield* refuse(obstacle)
-    leaks.declare(credential, clock.toSystemTime(clock.now()))
+    const scope = yield* ownScope
+    if (scope.isConfined && kind === "issuer") return yield* refuse("only the operator can declare an issuer leaked")
+    const obstacle = node.clusteredNode?.guard?.restrictions.obstacleTo(declaredLeaks)
+    if (obstacle !== undefined) {
+      return yield* refuse(scope.isConfined ? "the operator has to finish an upgrade of the broker first" : obstacle)
+    }
+    const refusalOf = yield* shareCheck(node)
+    const name = scope.qualified(given)
+    const marker = leaks.nextMarker(markerName(`${kind} ${name}`, scope.tenant), clock.toSystemTime(clock.now()))
+    const refusal = refusalOf(scope.tenant, [leaks, [marker]])
+    if (refusal !== undefined) return yield* refusal
+    leaks.put(marker)
     yield* commitChange(node, "credential declared leaked", { kind, name })
     yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
-    return { stopped: yield* stopOnAllNodes(node, [credential]) }
+    const stopped = yield* stopOnAllNodes(node, [marker.name])
+    return { stopped: scope.isConfined && stopped.missing.length > 0 ? { ...stopped, missing: [someNode] } : stopped }
   })
 })

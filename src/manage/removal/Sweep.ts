@@ -157,7 +157,7 @@ export class Sweep implements Sweeping {
       const records = builtIn.records.all.find((one) => one.kind === kind)
       if (records === undefined) return Effect.void
       return this.each(records.snapshot(), ([, entry]) => target.tenants.has(tenantOf(entry, node)), ([key, entry]) => {
-        this.count(item)
+        if (item !== undefined) this.count(item)
         if (!this.deletes) return
         const discard = () => records.discard(key, entry)
         if (clusteredNode === undefined) discard()

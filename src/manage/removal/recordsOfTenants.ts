@@ -5,6 +5,7 @@ import { loginKind } from "../../access/accounts/Logins.ts"
 import type { Ban } from "../../access/bans/Ban.ts"
 import { banKind } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKeys.ts"
+import { leakKind, tenantOfMarker } from "../../access/leaks/Leaks.ts"
 import { userKind } from "../../access/users/User.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
@@ -13,7 +14,8 @@ import type { Item } from "./items.ts"
 
 interface RecordsOfTenants {
   readonly kind: RecordKind
-  readonly item: Item
+  /** The report leaves out records without an item. */
+  readonly item?: Item
   /** Returns the key of the record's tenant. */
   readonly tenantOf: (entry: unknown, node: Parts<"builtIn">) => string | undefined
 }
@@ -33,6 +35,11 @@ const tenantOfBan = (entry: unknown): string | undefined => {
   return kind === "client_id" ? tenantOfSession(value) : undefined
 }
 
+const tenantOfLeak = (entry: unknown): string | undefined => {
+  const { name } = entry as { readonly name: string } // It is a record of `leakKind`.
+  return tenantOfMarker(name)
+}
+
 /** Each node deletes these records, in this order. */
 export const recordsOfTenants = ({ features }: Parts<"features">): ReadonlyArray<RecordsOfTenants> => [
   { kind: loginKind, item: "logins", tenantOf: tenantOfLogin },
@@ -44,5 +51,6 @@ export const recordsOfTenants = ({ features }: Parts<"features">): ReadonlyArray
   { kind: accountKind, item: "accounts", tenantOf: tenantIn },
   { kind: keyKind, item: "api_keys", tenantOf: tenantIn },
   { kind: userKind, item: "users", tenantOf: tenantIn },
-  { kind: banKind, item: "bans", tenantOf: tenantOfBan }
+  { kind: banKind, item: "bans", tenantOf: tenantOfBan },
+  { kind: leakKind, tenantOf: tenantOfLeak }
 ]

@@ -63,7 +63,12 @@ export const shareError = (
     const { counts } = charges
     const own = added + (tenant === undefined ? size - counts.total : counts.of(tenant))
     const ofTenants = counts.total + (tenant === undefined ? 0 : added)
-    const error = share.countError({ tenant, isByTenant, own, ofTenants, all: size + added }, node.builtIn.settings())
+    const fits = (limit: number, reserve: number) =>
+      tenant === undefined || counts.admits(tenant, added, limit, reserve)
+    const error = share.countError(
+      { tenant, isByTenant, own, ofTenants, all: size + added, fits },
+      node.builtIn.settings()
+    )
     if (error !== undefined) return error
   }
   return tenant !== undefined && isByTenant ? bytesError(node, tenant, writes) : undefined

@@ -133,7 +133,7 @@ const password = Command.make(
       if (generate) {
         const user = yield* ask((api) => api.users.generatePassword({ params: { name } }))
         yield* printPasswords(user, [user])
-        for (const line of stoppedLines(yield* declareIf(leaked, "user", name))) printNotice(line)
+        for (const line of stoppedLines(yield* declareIf(leaked, "user", name, kick))) printNotice(line)
         if (!kick) return
         return yield* Effect.tapError(ask((api) => api.users.kick({ params: { name } })), () =>
           Effect.sync(() => printNotice(notKicked)))
@@ -142,7 +142,7 @@ const password = Command.make(
       yield* ask((api) =>
         api.users.password({ params: { name }, payload: { password, kick: kick && !leaked } })
       )
-      const stopped = yield* declareIf(leaked, "user", name)
+      const stopped = yield* declareIf(leaked, "user", name, kick)
       yield* print({ changed: name, stopped }, () => [`password changed: ${plain(name)}`, ...stoppedLines(stopped)])
     })
 ).pipe(
@@ -213,7 +213,7 @@ const remove = Command.make(
           ? api.users.removeByQuery({ query: { ...query, name } })
           : api.users.remove({ params: { name }, query })
       )
-      const stopped = yield* declareIf(leaked, "user", name)
+      const stopped = yield* declareIf(leaked, "user", name, kick)
       yield* print({ deleted: name, stopped }, () => [`deleted: ${plain(name)}`, ...stoppedLines(stopped)])
       // The search reads all sessions and retained messages, which a script must not pay for each user.
       if (hasPerson()) yield* reportLeftovers(name)

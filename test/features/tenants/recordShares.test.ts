@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { recordKinds } from "../../../src/app/recordKinds.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { NodeRecords } from "../../../src/store/ReplicatedRecords.ts"
+import { runInProcess } from "../../cli/runInProcess.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { fromToml } from "../../support/fromToml.ts"
@@ -38,6 +39,7 @@ const refused = { status: 409, text: expect.stringContaining("tenants.max_record
 const requests: Record<string, (name: string) => [line: string, body?: object]> = {
   user: (name) => ["POST /users/generate", { names: [name] }],
   user_removal: (name) => [`DELETE /user-removal?name=${name}&confirm=${name}`],
+  leak: (name) => ["POST /leaks", { kind: "user", name }],
   api_key: (name) => ["POST /keys", { name }],
   account: (name) => ["POST /accounts", { name, password: "long enough" }],
   device_label: (name) => [`PUT /devices/${name}`, { note: "a" }]
@@ -65,6 +67,35 @@ describe("the records of a tenant", () => {
     for (const [key, entry] of records.of(kind).snapshot()) {
       expect(kind.share.tenantNameIn(key)).toBe(kind.share.tenantOf(entry)?.replace("@1", ""))
     }
+  })
+
+  it("leave a reserve of users to small tenants, and one to the operator", async () => {
+    const { acme, operator, users, zeta } = await start("auth_users.max_users = 100")
+    const some = (length: number) => ({ names: Array.from({ length }, (_, at) => `u${at}`) })
+    await acme.ok("POST /users/generate", some(90 - users.size))
+    expect((await acme.ask(...requests.user("more"))).status).toBe(409)
+    await zeta.ok("POST /users/generate", some(3))
+    expect((await zeta.ask(...requests.user("more"))).status).toBe(409)
+    await operator.ok("POST /users/generate", some(7))
+  })
+
+  it("declare only the tenant's own credentials leaked, and go with the tenant", async () => {
+    const { acme, inner, leaks, users, zeta } = await start()
+    // The operator had this user before the tenant existed.
+    users.put({ ...users.find("ann"), name: "acme/old" })
+    for (const party of [acme, zeta]) await party.ok("POST /users", { name: "pump", password })
+    for (const [username, count] of [["acme/old", 0], ["ann", 0], ["zeta/pump", 0], ["acme/pump", 1]] as const) {
+      const client = await inner.connect(5, { username, password: Buffer.from(password) })
+      await client.publish("$delayed/900/valve", "open", { qos: 1 })
+      expect((await acme.ok(...requests.leak(username))).stopped.delayed_messages, username).toBe(count)
+    }
+    await acme.ok("POST /publish", { topic: "$delayed/900/valve", payload: "open", qos: 1 })
+    expect((await acme.ok("POST /leaks", { kind: "key", name: "admin" })).stopped.delayed_messages).toBe(1)
+    expect((await acme.ask("POST /leaks", { kind: "issuer", name: "none" })).status).toBe(409)
+    expect([...inner.broker.services.delayed.values()]).toHaveLength(3)
+    const { dataDir } = inner.broker.services.settings.node
+    await runInProcess(["ctl", "tenants", "remove", "acme", "--yes", "--data", dataDir])
+    await until("its markers are gone", () => leaks.size === 0)
   })
 
   it("follow the size of the store by default", async () => {

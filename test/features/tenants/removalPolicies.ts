@@ -48,7 +48,6 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
   ],
   "the operator's own data, which no tenant can read": [
     "audit",
-    "leak",
     "notification_log",
     "plugin state",
     "plugin unloaded",

@@ -1,5 +1,6 @@
 // The broker's own CAs, and the steps of their rotation.
 import { useState } from "preact/hooks"
+import { stoppedText } from "../../../dashboard/access/leaks.ts"
 import { ask, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { clientText } from "../../../dashboard/state/tenants.ts"
@@ -56,11 +57,13 @@ const OldDevices = () => {
 
 export const Cas = () => {
   const response = useLive<CaList>("certificates/cas")
+  const [counts, setCounts] = useState<string>()
   const [warning, setWarning] = useState<string>()
   const cas = response.value?.cas ?? []
   if (cas.length === 0) return null
   const post = async (step: string, body: object) => {
-    const { not_enforced }: CasChanged = await (await change("POST", `certificates/cas/${step}`, body)).json()
+    const { not_enforced, stopped }: CasChanged = await (await change("POST", `certificates/cas/${step}`, body)).json()
+    setCounts(stopped && stoppedText(stopped))
     setWarning(not_enforced.map(({ node, reason }) => t.notConfirmed(node, reason)).join(" ") || undefined)
   }
   const stepsOf = (purpose: Ca["purpose"]) => {
@@ -107,6 +110,7 @@ export const Cas = () => {
   return (
     <Card title={t.title} command={ctl("certificates", "ca", "list")}>
       <Alert of={warning} />
+      {counts !== undefined && <p class="note">{counts}</p>}
       <Table
         stacks
         response={response}

@@ -1,5 +1,6 @@
 // The certificates that the broker has issued to clients. The key of a new one can be downloaded until the card closes.
 import { useState } from "preact/hooks"
+import { stoppedText } from "../../../dashboard/access/leaks.ts"
 import { withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { texts } from "../../../dashboard/texts.ts"
@@ -46,6 +47,7 @@ export const ClientCertificates = () => {
   const path = withQuery("certificates/clients", { tenant, limit: perPage, after: pages.after })
   const response = useLive<ClientCertificatesPage>(path)
   const [issued, setIssued] = useState<ClientCertificateIssued>()
+  const [counts, setCounts] = useState<string>()
   const [warning, setWarning] = useState<string>()
   const issue = async (field: Fields) => {
     const wanted = { name: field("name"), key_type: field("key_type"), days: Number(field("days")) }
@@ -53,8 +55,9 @@ export const ClientCertificates = () => {
   }
   const revoke = async (serial: string) => {
     const result = await change("POST", "certificates/clients/revoke", { serial })
-    const { not_enforced }: ClientCertificatesRevoked = await result.json()
+    const { not_enforced, stopped }: ClientCertificatesRevoked = await result.json()
     if (issued?.serial === serial) setIssued(undefined)
+    setCounts(stopped && stoppedText(stopped))
     setWarning(not_enforced.map(({ node, reason }) => t.notEnforced(node, reason)).join(" ") || undefined)
   }
   const issuing = (
@@ -74,6 +77,7 @@ export const ClientCertificates = () => {
     >
       {issued && <Issued of={issued} />}
       <Alert of={warning} />
+      {counts !== undefined && <p class="note">{counts}</p>}
       <Table
         stacks
         response={response}

@@ -44,6 +44,7 @@ it.skipIf(chromiumMissing !== undefined)("the page issues and revokes a client c
   await ui.press("Revoke", card)
   await ui.confirm("Revoke")
   await ui.sees("revoked", card)
+  await ui.sees("Wills stopped: 0. Delayed messages stopped: 0.", card)
   await eventually("the client is disconnected", () => !client.connected)
   assert.match(await connect().then(String, String), /Not authorized/)
   await ui.press("Distrust", ofClients)
