@@ -84,6 +84,7 @@ export const checks: ReadonlyArray<AlertCheck<Needs>> = [
 /** The settings that this release has added. Tests add their own. */
 export const newKeys: Array<RegExp> = [
   /^(?!auth_jwt\.|jwt_issuers\.).*[._]allowed_tenants$/,
+  /^alerts\.(?:broker_name|time_zone)$/,
   /^tenants\.allowed_for_/,
   /^(?:tenant_)?quotas\.byte_rate$/,
   /^tenants\.max_record_bytes$/

@@ -2,6 +2,7 @@
 // has the settings of all types. features/alerts/channels/types/ has the code of each type.
 import { Record } from "effect"
 import type { Dialling } from "../../../base/platform/outbound/addressGuard.ts"
+import { isTimeZone } from "../../../base/std/zonedTime.ts"
 import {
   choice,
   duration,
@@ -132,10 +133,13 @@ const pageAddress = text(
   (value) => value === "" || (/^https?:\/\/[\w.:[\]-]+(?:\/[\w./~-]*)?$/.test(value) && URL.canParse(value))
 )
 
+const brokerName = text("a name of at most 40 characters", (value) => /^\P{Cc}{0,40}$/u.test(value))
+const timeZone = text(`a time zone, as in "Europe/Berlin"`, isTimeZone)
+
 export const alerts = section({
   isLive: true,
   explanation: `
-    The heartbeat, and the links in notifications (docs/reference/channels.md).`,
+    The heartbeat, and the name, times and links in notifications (docs/reference/channels.md).`,
   fields: {
     heartbeatUrl: setting("heartbeat_url", "Heartbeat URL", secretAddress(["http", "https"]), "")`
       An address that the broker requests as long as its health is not failing. A service such as Healthchecks or Uptime
@@ -145,7 +149,13 @@ export const alerts = section({
       Time between two requests, {range}.`,
     dashboardUrl: setting("dashboard_url", "Address of the dashboard", pageAddress, "")`
       The address at which the readers of notifications reach the dashboard. Notifications then link to it and to its
-      manual. "" = they link to the public manual.`
+      manual. "" = they link to the public manual.`,
+    brokerName: setting("broker_name", "Name of the broker", brokerName, "")`
+      The name of this broker in the titles of notifications, such as "Cabin". "" = the name of the node, if you have
+      set one.`,
+    timeZone: setting("time_zone", "Time zone", timeZone, "")`
+      The time zone of the times in notifications, such as "Europe/Berlin". "" = the zone of the machine, which is
+      usually UTC in a container.`
   }
 })
 
