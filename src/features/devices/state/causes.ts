@@ -1,0 +1,65 @@
+// The states of a device and their causes, with the text and the advice of each cause. The dashboard may load this.
+
+/** Failures come first, and lists sort in this order. */
+export const states = ["refused", "offline", "silent", "flapping", "maintenance", "never_connected", "online"] as const
+export type State = (typeof states)[number]
+
+export const isFailure = (state: State): boolean => states.indexOf(state) < states.indexOf("maintenance")
+
+/** Fits after "The device is", except for "never connected". */
+export const stateText = (state: State): string => state === "maintenance" ? "in maintenance" : state.replace("_", " ")
+
+const power = "Check its power and its network."
+const reconnect = "Check that the device reconnects by itself."
+const seeReason = "emqttd ctl devices show names the exact reason."
+
+/** Stores and other nodes get the keys, so they never change. Each text is a clause about the device. */
+export const causes = {
+  not_installed: { text: "it has never connected", advice: "Install it, or remove it from the list." },
+  no_message: { text: "it sends no messages", advice: "Check its sensor and its program, or restart it." },
+  keep_alive_missed: { text: "it has missed its keep alive", advice: power },
+  connection_lost: { text: "its connection broke off", advice: power },
+  clean_disconnect: {
+    text: "it has disconnected by itself",
+    advice: "Check whether it was switched off. If it sleeps between messages, check its battery."
+  },
+  taken_over: {
+    text: "another connection has taken over its client ID",
+    advice: "If two devices share this client ID, give each its own. Otherwise check its network."
+  },
+  protocol_error: { text: "it has sent a packet that the broker rejects", advice: `Check its firmware. ${seeReason}` },
+  limit_reached: { text: "it has reached a limit of the broker", advice: `Check its limits and quotas. ${seeReason}` },
+  kicked: { text: "an operator or a change of settings has disconnected it", advice: `${reconnect} ${seeReason}` },
+  login_expired: { text: "its token has expired", advice: "Check that the device renews its token." },
+  wrong_password: {
+    text: "its password is wrong",
+    advice: "Correct the password on the device, or give its user a new one."
+  },
+  unknown_login: {
+    text: "the broker does not know its login",
+    advice: "Correct the user name on the device, or add the user."
+  },
+  no_login: { text: "it sends no user name or no password", advice: "Enter both on the device." },
+  not_authorized: { text: "the broker does not accept its login", advice: `Check its credentials. ${seeReason}` },
+  banned: { text: "it is banned", advice: "Remove the ban if the device may connect: emqttd ctl bans list" },
+  certificate_expired: { text: "its certificate has expired", advice: "Install a new certificate on the device." },
+  broker_unavailable: {
+    text: "the broker could not serve it",
+    advice: "Check the broker and its authenticators: emqttd ctl attention"
+  },
+  broker_stopped: { text: "the broker was stopped", advice: reconnect },
+  broker_crashed: { text: "the broker stopped unexpectedly", advice: reconnect },
+  node_left: { text: "its node has left the cluster", advice: "Check that the device can reach another node." },
+  node_down: { text: "its node is down", advice: "Bring the node back, or let the device connect to another one." },
+  gateway_down: { text: "its gateway is offline", advice: "Check the power and the network of the gateway." },
+  reported_offline: { text: "its gateway reports it as offline", advice: "Check its battery and its radio range." },
+  silenced: { text: "an operator has silenced its alerts", advice: "End the silence when the work is done." },
+  unknown: { text: "the cause is not recorded", advice: seeReason }
+} as const satisfies Record<string, { readonly text: string; readonly advice: string }>
+
+export type Cause = keyof typeof causes
+
+const isCause = (code: string): code is Cause => Object.hasOwn(causes, code)
+
+/** Reads a code from a store or from another node, which may be older or newer. */
+export const knownCause = (code: string): Cause => isCause(code) ? code : "unknown"
