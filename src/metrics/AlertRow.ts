@@ -4,8 +4,44 @@ import { isAtLeast, type Severity } from "./AlertKind.ts"
 /** The subject of the row that counts for all subjects above the limit of its kind. */
 export const othersInRow = "(others)"
 
+/** A device or topic that has failed. */
+export interface Affected {
+  /** Its client id or topic. A client has chosen this text. */
+  readonly subject: string
+  /** The name that the operator has set. It is never the text of a client or a tenant. */
+  readonly name: string | null
+  /** Such as "offline", "silent", "refused" or "flapping". */
+  readonly state: string
+  /** A code for programs. */
+  readonly cause: string
+  /** The cause and the cure in the broker's own sentences. */
+  readonly reason: string
+  readonly advice: string
+  /** In ms since 1970. */
+  readonly since: number
+  /** Orders the failures that one node has found. */
+  readonly sequence: number
+}
+
+/** One alert stands for `count` devices or topics of a watch, as in a mass outage. */
+export interface Outage {
+  /** The operator has set this name. */
+  readonly watch: string
+  /** The values that all of them share, by "tag", "address", "gateway" or "node". Clients and tenants can choose them. */
+  readonly common: ReadonlyArray<{ readonly by: string; readonly value: string }>
+  /** Only in a notification: the channel knows the outage, and `affected` has the failures since then. */
+  readonly is_further?: boolean
+}
+
+/** The additions of an alert about devices or topics. */
+export interface Particulars {
+  /** One entry, or the latest failures of an outage. */
+  readonly affected?: ReadonlyArray<Affected>
+  readonly outage?: Outage
+}
+
 /** The times are in ms since 1970. */
-export interface AlertRow {
+export interface AlertRow extends Particulars {
   readonly id: string
   readonly node: string
   readonly kind: string

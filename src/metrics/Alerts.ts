@@ -6,8 +6,8 @@ import { getOrInsert } from "../base/std/collections.ts"
 import { Signal } from "../base/std/hooks.ts"
 import { Shares } from "../base/std/Shares.ts"
 import { clientKeyOf, shownClient } from "../config/sessionIds.ts"
-import { type AlertKind, fiveMinutes } from "./AlertKind.ts"
-import type { AlertRow } from "./AlertRow.ts"
+import { type AlertKind, fiveMinutes, type Severity } from "./AlertKind.ts"
+import type { AlertRow, Particulars } from "./AlertRow.ts"
 import { AlertSlots, otherSubjects, type Subject, tenantOfAlert } from "./AlertSlots.ts"
 
 /** The subject of an alert about the node itself. */
@@ -25,6 +25,9 @@ export interface SystemTimes {
   readonly ended_at: number | null
 }
 
+/** The fields of a row that a check sets for one alert. They replace those of the kind. */
+type OwnFields = Particulars & Partial<Pick<AlertRow, "advice" | "severity">>
+
 /** The times are those of the broker's clock. */
 export interface Alert {
   readonly id: string
@@ -41,6 +44,7 @@ export interface Alert {
   /** The events of this client have the details. A `clientKeyOf`. */
   clientId: string | undefined
   acknowledgedBy: string | undefined
+  own?: OwnFields | undefined
   /** For an ended alert of a member that has left: that member. */
   readonly node?: string | undefined
   /** For an alert from the store or from another member. Its times before `at` are shown as they were then. */
@@ -48,6 +52,8 @@ export interface Alert {
 }
 
 export const isLoss = ({ kind }: Alert): boolean => kind.ends === "acknowledgement"
+
+export const severityOf = ({ kind, own }: Alert): Severity => own?.severity ?? kind.severity
 
 /** A condition that a check has found. */
 export interface Finding {
@@ -59,6 +65,7 @@ export interface Finding {
   readonly since?: number | undefined
   readonly count?: number | undefined
   readonly clientId?: string | undefined
+  readonly own?: OwnFields | undefined
 }
 
 export class Alerts {
@@ -115,11 +122,12 @@ export class Alerts {
     // Ends come first, so that no new alert displaces another while a slot is about to be free.
     const found = new Set(all.map(({ kind, subject }) => this.byKind.get(kind)?.get(shortened(subject))))
     for (const alert of rest) if (!found.has(alert) && alert.subject !== otherSubjects) this.end(alert)
-    for (const { clientId, count = 1, kind, message, since, subject } of all) {
+    for (const { clientId, count = 1, kind, message, own, since, subject } of all) {
       const known = this.find(kind, subject, clientId)
       const alert = known ?? this.begin(kind, { subject, clientId }, since ?? this.clock())
       alert.count = rest.delete(alert) || known === undefined ? count : alert.count + count
       alert.clientId = clientId && shortened(clientId)
+      alert.own = own
       this.seen(alert, message, known === undefined)
     }
     for (const alert of rest) if (alert.endedAt === undefined) this.end(alert)

@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { type AlertKind, fiveMinutes, severities } from "../../metrics/AlertKind.ts"
-import type { Alert } from "../../metrics/Alerts.ts"
+import { type Alert, severityOf } from "../../metrics/Alerts.ts"
 import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 import { jsonCodec } from "../../store/RecordKind.ts"
 
@@ -43,7 +43,7 @@ export const recordOfAlert = (alert: Alert, clock: Clock): AlertRecord => {
     ...clientId === undefined ? {} : { client_id: clientId },
     ...acknowledgedBy === undefined ? {} : { acknowledged_by: acknowledgedBy },
     ...node === undefined ? {} : { node },
-    severity: kind.severity,
+    severity: severityOf(alert),
     title: kind.title,
     is_loss: kind.ends === "acknowledgement"
   }
@@ -53,9 +53,11 @@ export const alertOfRecord = (record: AlertRecord, clock: Clock, alertKinds: Rea
   const { count, detail, ended_at, id, last_at, node, started_at, subject } = record
   const at = clock.now()
   const past = (time: number) => Math.min(at - 1, clock.fromSystemTime(time))
+  const kind = alertKinds.get(record.kind) ?? getOrInsert(laterKinds, record.kind, () => laterKind(record))
   return {
     id,
-    kind: alertKinds.get(record.kind) ?? getOrInsert(laterKinds, record.kind, () => laterKind(record)),
+    kind,
+    ...record.severity === kind.severity ? {} : { own: { severity: record.severity } },
     subject,
     startedAt: past(started_at),
     lastAt: past(last_at),

@@ -28,7 +28,21 @@ const alertFields = {
   acknowledged_by: Schema.NullOr(Schema.String),
   silenced: Schema.Boolean,
   client_id: Schema.optionalKey(Schema.String),
-  tenant: Schema.optionalKey(Schema.String)
+  tenant: Schema.optionalKey(Schema.String),
+  affected: Schema.optionalKey(Schema.Array(Schema.Struct({
+    subject: Schema.String,
+    name: Schema.NullOr(Schema.String),
+    state: Schema.String,
+    cause: Schema.String,
+    reason: Schema.String,
+    advice: Schema.String,
+    since: Schema.Finite,
+    sequence: Schema.Finite
+  }))),
+  outage: Schema.optionalKey(Schema.Struct({
+    watch: Schema.String,
+    common: Schema.Array(Schema.Struct({ by: Schema.String, value: Schema.String }))
+  }))
 }
 
 export const Alert: Schema.Codec<AlertRow> = Schema.Struct(alertFields)
