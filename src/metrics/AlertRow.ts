@@ -5,7 +5,7 @@ import { isAtLeast, type Severity } from "./AlertKind.ts"
 export const othersInRow = "(others)"
 
 /** A device or topic that has failed. */
-export interface Affected {
+export type Affected = {
   /** Its client id or topic. A client has chosen this text. */
   readonly subject: string
   /** The name that the operator has set. It is never the text of a client or a tenant. */
@@ -24,7 +24,7 @@ export interface Affected {
 }
 
 /** One alert stands for `count` devices or topics of a watch, as in a mass outage. */
-export interface Outage {
+export type Outage = {
   /** The operator has set this name. */
   readonly watch: string
   /** The values that all of them share, by "tag", "address", "gateway" or "node". Clients and tenants can choose them. */
