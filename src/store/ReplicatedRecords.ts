@@ -1,6 +1,7 @@
 // The records of one kind that all nodes of a cluster share, such as users or bans. All of them are in memory.
 // cluster/replicas/RecordReplica.ts follows the journal, and brings the changes of other nodes.
 // A change counts at once. It returns its journal batch, so the caller can wait until it is on disk.
+import { Signal } from "../base/std/hooks.ts"
 import { invariant } from "../base/std/invariant.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { TenantKey } from "../config/tenantNames.ts"
@@ -17,6 +18,8 @@ export abstract class ReplicatedRecords<A> {
   readonly charges = new Charges()
   /** Only a cluster has tombstones, and RecordReplica.ts charges them. */
   readonly tombstoneCharges = new Charges()
+  /** A record is about to be added or removed, by this node or by another. */
+  readonly keysChange = new Signal<[]>()
   protected readonly entries = new Map<string, A>()
   private readonly journal: RecordJournal
   private readonly limitInForce: () => number
@@ -101,12 +104,14 @@ export abstract class ReplicatedRecords<A> {
   }
 
   protected write(key: string, entry: A, value = this.kind.codec.encode(entry)): number {
+    if (!this.entries.has(key)) this.keysChange.emit()
     this.entries.set(key, entry)
     this.charge(key, entry, value)
     return this.journal.putRecord(this.kind.name, key, value)
   }
 
   protected erase(key: string): number {
+    this.keysChange.emit()
     this.entries.delete(key)
     this.charges.set(key, undefined)
     return this.journal.deleteRecord(this.kind.name, key)

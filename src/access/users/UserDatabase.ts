@@ -1,5 +1,6 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
+import { searchFor } from "../../base/std/text.ts"
 import { Signal } from "../../base/std/hooks.ts"
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -77,8 +78,8 @@ export class UserDatabase extends NamedRecords<User> {
   /** Returns the names that contain the text, in any letter case, in order. */
   namesWith(text: string): ReadonlyArray<string> {
     const names = this.names ??= [...this.entries.keys()].sort()
-    const part = text.toLowerCase()
-    return part === "" ? names : names.filter((name) => name.toLowerCase().includes(part))
+    const fits = searchFor(text.toLowerCase())
+    return text === "" ? names : names.filter((name) => fits(name.toLowerCase()))
   }
 
   private countChange(name: string, user: User | undefined): void {

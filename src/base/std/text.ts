@@ -41,5 +41,11 @@ export const fitsGlob = (parts: ReadonlyArray<string>, text: string): boolean =>
   return at <= text.length - last.length
 }
 
+/** The search of all lists: a text contains `search`, or fits it as a pattern in which * stands for any text. */
+export const searchFor = (search: string): (text: string) => boolean => {
+  const parts = search.split(/\*+/)
+  return (text) => text.includes(search) || (parts.length > 1 && fitsGlob(parts, text))
+}
+
 /** For a short part of a long text. A slice would keep the whole text in memory. */
 export const copyText = (part: string): string => part.split("").join("")

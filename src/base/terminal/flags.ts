@@ -45,7 +45,7 @@ export const listFlags = {
   after: textFlag("after", "CURSOR", "Show the next page. The last line of a page, or `next` in JSON, has the value"),
   order: choiceFlag("order", ["asc", "desc"], "Show the lowest or the highest entries first (default: asc)"),
   prefix: textFlag("prefix", "TEXT", "Show only entries whose name begins with this text"),
-  search: textFlag("search", "TEXT", "Show only entries whose name contains this text")
+  search: textFlag("search", "TEXT", "Show only entries whose name contains this text, or fits a pattern with *")
 }
 
 export const csvFlags = {

@@ -2,8 +2,10 @@
 // All times are of the broker's clock, in ms, and 0 stands for never.
 import { shownName } from "../../broker/connection/connectionLog.ts"
 import type { DeviceConnection } from "../../broker/connection/ConnectionServices.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import { ownerOf } from "../../metrics/ledger/Owner.ts"
 import {
+  clientIdOf,
   type DeviceRecord,
   joinRecords,
   originOf,
@@ -59,6 +61,13 @@ export class Device {
     return Math.max(this.connectedAt, this.messageAt, this.disconnectedAt)
   }
 
+  /** The client id of its last connection, if the device is listed under its login. Otherwise it is "". */
+  get connectsAs(): string {
+    const used = this.connection?.subject.clientId
+    if (used === undefined) return this.packed === undefined ? "" : clientIdOf(this.packed)
+    return used === shownId(this.clientId) ? "" : used
+  }
+
   /** Its user name and its address as one text. */
   get origin(): string {
     const { connection, packed } = this
@@ -84,6 +93,7 @@ export class Device {
       topic: lastMessage?.lastTopic ?? "",
       reason: reason ?? "",
       refusal: "",
+      client_id: this.connectsAs,
       protocol: version,
       owner_slot: slotOfOwner(ownerOf(subject)),
       is_established: now - connectedAt >= stayMillis

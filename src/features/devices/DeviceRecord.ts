@@ -3,7 +3,7 @@
 //
 //   flags, protocol, owner slot, number of the reason   1 byte each
 //   the five times                                      6 bytes each
-//   user, address, topic, reason, refusal               UTF-8, separated by U+0000
+//   user, address, topic, reason, refusal, client id    UTF-8, separated by U+0000
 import { Buffer } from "node:buffer"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { fnv1a, mixed } from "../../base/std/hash.ts"
@@ -21,6 +21,8 @@ export interface DeviceRecord {
   readonly topic: string
   readonly reason: string
   readonly refusal: string
+  /** The client id of its last connection, if the device is listed under its login. */
+  readonly client_id: string
   readonly protocol: number
   readonly owner_slot: number
   /** The id has returned, or has stayed for ten minutes. Otherwise it may be random. */
@@ -38,6 +40,7 @@ export const neverSeen: DeviceRecord = {
   topic: "",
   reason: "",
   refusal: "",
+  client_id: "",
   protocol: 0,
   owner_slot: 0,
   is_established: false
@@ -96,7 +99,7 @@ const Flag = { Established: 1, Stored: 2, NotAscii: 4 } as const
 const timesStart = 4
 const timeBytes = 6
 const textsStart = timesStart + timeFields.length * timeBytes
-const scratch = Buffer.allocUnsafeSlow(textsStart + 5 * (3 * longestText + 1))
+const scratch = Buffer.allocUnsafeSlow(textsStart + 6 * (3 * longestText + 1))
 const scratchView = new DataView(scratch.buffer, scratch.byteOffset)
 
 /** `index` is the place in `timeFields`. On Bun, `writeUIntBE` is a native call. */
@@ -127,7 +130,7 @@ export const pack = (record: DeviceRecord, isStored: boolean): string => {
   const number = numberOfReason(record.reason)
   const texts = `${cut(record.user_name)}\0${cut(record.address)}\0${cut(record.topic)}\0${
     number === 0 ? cut(record.reason) : ""
-  }\0${cut(record.refusal)}`
+  }\0${cut(record.refusal)}\0${cut(record.client_id)}`
   const length = scratch.write(texts, textsStart)
   scratch[0] = (record.is_established ? Flag.Established : 0) | (isStored ? Flag.Stored : 0) |
     (length === texts.length ? 0 : Flag.NotAscii)
@@ -168,8 +171,13 @@ export const originOf = (packed: string): string => {
   return texts.slice(0, texts.indexOf("\0", texts.indexOf("\0") + 1))
 }
 
+export const clientIdOf = (packed: string): string =>
+  packed.endsWith("\0") ? "" : textsOf(packed).split("\0").at(-1) ?? ""
+
 export const unpack = (packed: string): DeviceRecord => {
-  const [user_name = "", address = "", topic = "", reason = "", refusal = ""] = textsOf(packed).split("\0")
+  const [user_name = "", address = "", topic = "", reason = "", refusal = "", client_id = ""] = textsOf(packed).split(
+    "\0"
+  )
   return {
     first_seen_at: timeOf(packed, "first_seen_at"),
     connected_at: timeOf(packed, "connected_at"),
@@ -181,6 +189,7 @@ export const unpack = (packed: string): DeviceRecord => {
     topic,
     reason: reasons[packed.charCodeAt(3)] || reason,
     refusal,
+    client_id,
     protocol: packed.charCodeAt(1),
     owner_slot: slotOf(packed),
     is_established: isEstablished(packed)

@@ -33,7 +33,10 @@ interface Entries {
 type Version = readonly [clientId: string, connectedAt: number]
 
 /** The response has the entries of these ids. */
-const findRequest = requestKind<{ ids: ReadonlyArray<string>; refused: ReadonlyArray<RefusedLogin> }, Entries>(
+const findRequest = requestKind<
+  { ids: ReadonlyArray<string>; refused: ReadonlyArray<RefusedLogin>; dismissed?: ReadonlyArray<string> },
+  Entries
+>(
   "devices find"
 )
 /** The receiver takes in the entries, and drops those of its own that the sender has taken in. */
@@ -58,13 +61,14 @@ const roundMillis = (peers: number): number => Math.min(longestRoundMillis, 4 * 
 class Outstanding {
   ids: Array<string> = []
   refused: Array<RefusedLogin> = []
+  dismissed: Array<string> = []
   /** Set while all ids are compared. */
   all: Iterator<Device | undefined> | undefined = undefined
   isBusy = false
   retryAt = 0
 
   get isEmpty(): boolean {
-    return this.ids.length === 0 && this.refused.length === 0 && this.all === undefined
+    return this.ids.length === 0 && this.refused.length + this.dismissed.length === 0 && this.all === undefined
   }
 
   get fillsRequest(): boolean {
@@ -91,7 +95,8 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
     const { journal, scheduler, settings } = services
     this.rounds = new TokenBucket(1_000, 2 * longestRoundMillis, scheduler.now)
     this.timeout = { limitMillis: findRequest.limitMillis * slowdownOf(settings) }
-    node.requests.serve(findRequest, ({ ids, refused }) => {
+    node.requests.serve(findRequest, ({ dismissed = [], ids, refused }) => {
+      for (const clientId of dismissed) devices.dismiss(clientId)
       for (const login of refused) devices.noteRefusal(login)
       return this.entriesOf(ids.flatMap((clientId) => devices.find(clientId) ?? []))
     })
@@ -118,6 +123,10 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
 
   passOn(login: RefusedLogin): void {
     for (const { refused } of this.peers.values()) if (refused.length < maxRefusals) refused.push(login)
+  }
+
+  dismiss(clientId: string): void {
+    for (const { dismissed } of this.peers.values()) if (dismissed.length < maxWaiting) dismissed.push(clientId)
   }
 
   /** One of the two nodes is enough to find the ids that both have. */
@@ -172,7 +181,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
     do {
       const ids = peer.ids.splice(0, idsAtOnce)
       if (peer.all !== undefined && takeSome(peer.all, ({ clientId }) => ids.push(clientId))) peer.all = undefined
-      const error = await this.compare(name, ids, peer.refused.splice(0))
+      const error = await this.compare(name, ids, peer.refused.splice(0), peer.dismissed.splice(0, idsAtOnce))
       if (error === "unsupported" && this.peers.get(name) === peer) this.peers.delete(name)
       if (error === undefined) continue
       peer.ids.push(...ids)
@@ -183,10 +192,15 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
   }
 
   /** Returns the error of a request that has failed. */
-  private async compare(name: string, ids: ReadonlyArray<string>, refused: ReadonlyArray<RefusedLogin>) {
-    if (ids.length === 0 && refused.length === 0) return undefined
+  private async compare(
+    name: string,
+    ids: ReadonlyArray<string>,
+    refused: ReadonlyArray<RefusedLogin>,
+    dismissed: ReadonlyArray<string>
+  ) {
+    if (ids.length + refused.length + dismissed.length === 0) return undefined
     const { devices, node: { membership, requests } } = this
-    const found = await requests.ask(findRequest, name, { ids, refused }, this.timeout)
+    const found = await requests.ask(findRequest, name, { ids, refused, dismissed }, this.timeout)
     if (!("response" in found)) return found.error
     const taken: Array<Version> = []
     const given: Array<Device> = []

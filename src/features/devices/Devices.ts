@@ -1,7 +1,9 @@
 // The devices of this node: each client id that has logged in here last. A client gets its entry when it disconnects.
 // Until then its connection has all values, so a CONNECT and a connected client cost nothing here.
 // A `clientId` is a `clientKeyOf`, so that of a tenant's device contains the tenant.
+// A client whose verified login has a label is listed under that login (DeviceLogins.ts).
 // Invariant: no newcomer displaces an established, named or watched device.
+import type { UserDatabase } from "../../access/users/UserDatabase.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { networkKey } from "../../base/platform/addresses.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
@@ -14,12 +16,15 @@ import type { Sessions } from "../../broker/session/Sessions.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { clientKeyOf, isAssignedClientId, sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { qualifiedUserName, shortUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import type { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { deviceListFull } from "./alerts.ts"
 import { Device } from "./Device.ts"
 import type { DeviceLabel } from "./DeviceLabel.ts"
+import { DeviceLogins, keyIn, loginKeysOf } from "./DeviceLogins.ts"
 import {
+  clientIdOf,
   type DeviceRecord,
   hasNeverConnected,
   isEstablished,
@@ -31,6 +36,8 @@ import {
   slotOf,
   unpack
 } from "./DeviceRecord.ts"
+import type { WatchSettings } from "./settings/watches.ts"
+import { deviceSelector } from "./watches/selection.ts"
 
 export type DeviceState = "online" | "silent" | "offline" | "refused"
 
@@ -58,9 +65,12 @@ export interface DevicePeers {
   announce(clientId: string): void
   /** This node has no entry of that client id. */
   passOn(login: RefusedLogin): void
+  /** This client id is now listed under its login, so an entry of it is out of date. */
+  dismiss(clientId: string): void
 }
 
 interface DevicesNode {
+  readonly builtIn: { readonly users: Pick<UserDatabase, "find"> }
   readonly services: SessionServices
   readonly sessions: Sessions
   readonly live: { readonly current: Settings }
@@ -82,10 +92,19 @@ const keyOf = ({ subject: { clientId, tenant } }: DeviceConnection): string =>
 /** The key of a tenant, or else the hash of a user or an address. */
 const ownerOf = (clientId: string, packed: string): string => tenantOfSession(clientId) ?? String(slotOf(packed))
 
+const selectors = new WeakMap<WatchSettings, ReturnType<typeof deviceSelector>>()
+
+const selectorOf = (watch: WatchSettings) => {
+  const selector = selectors.get(watch) ?? deviceSelector(watch)
+  selectors.set(watch, selector)
+  return selector
+}
+
 const isTenant = (owner: string): boolean => owner.includes("@")
 
 export class Devices implements ConnectionObserver {
   readonly labels: NamedRecords<DeviceLabel>
+  readonly logins = new DeviceLogins()
   readonly watcher = new SetOnce<DeviceWatcher>()
   readonly peers = new SetOnce<DevicePeers>()
   /** The ids whose records the store has to write or delete. It is undefined without a store. */
@@ -142,12 +161,24 @@ export class Devices implements ConnectionObserver {
       if (left-- <= 0) return
       const clientId = clientKeyOf(sessionId)
       yield this.isListed(clientId, client) ? new Device(clientId, this.entries.get(clientId), client) : undefined
+      const login = client === null ? undefined : this.logins.deviceOf(client)
+      if (login !== undefined && this.connectionOf(login) === client) yield this.find(login)
     }
   }
 
-  /** True if this client id has last logged in from the network of that address. */
-  hasComeFrom(clientId: string, address: string): boolean {
-    const known = this.find(clientId)?.record(this.now).address ?? ""
+  /** Finds the device of a client, also if it is listed under its login. By default that is the login of its session. */
+  findClient(clientId: string, userName?: string): Device | undefined {
+    const own = this.find(clientId)
+    if (own !== undefined) return own
+    const session = this.node.sessions.ofClient(clientId)
+    const login = (session?.client && this.logins.deviceOf(session.client)) ??
+      this.labelOfUser(userName ?? session?.userName ?? "")
+    return login === undefined || tenantOfSession(login) !== tenantOfSession(clientId) ? undefined : this.find(login)
+  }
+
+  /** True if this client has last logged in from the network of that address. */
+  hasComeFrom(clientId: string, address: string, userName?: string): boolean {
+    const known = this.findClient(clientId, userName)?.record(this.now).address ?? ""
     return known !== "" && networkKey(known) === networkKey(address)
   }
 
@@ -159,6 +190,13 @@ export class Devices implements ConnectionObserver {
   /** True if an operator has named the device or watches it. */
   isWanted(device: Device): boolean {
     return this.labels.find(device.clientId) !== undefined || this.watcher.value?.isWatched(device) === true
+  }
+
+  /** True if the id came once and has left, so that it may be random. */
+  isOneTime(device: Device): boolean {
+    const packed = this.entries.get(device.clientId)
+    return packed !== undefined && !isEstablished(packed) && !device.isOnline && !device.isRefused &&
+      !this.isWanted(device)
   }
 
   /**
@@ -183,12 +221,30 @@ export class Devices implements ConnectionObserver {
     const connection = this.connectionOf(clientId)
     if (connection === undefined && !this.entries.has(clientId)) return false
     if (connection !== undefined) this.forgotten.add(connection)
+    for (const one of this.logins.connectionsOf(clientId)) this.logins.delete(one)
     this.drop(clientId)
     this.changedForGood.emit(clientId)
     return true
   }
 
+  /** Decides again for each connection which device it is, after a change of labels or watches. */
+  *recognizeAll(): Work<void> {
+    const { sessions } = this.node
+    let left = sessions.clientCount
+    for (const { client } of sessions.ofClients()) {
+      if (left-- <= 0) return
+      if (this.isLive(client)) this.recognize(client)
+      yield 2
+    }
+  }
+
+  /** Drops the entry of a client id that is now listed under its login. */
+  dismiss(clientId: string): void {
+    if (this.connectionOf(clientId) === undefined && !this.labels.hasKey(clientId)) this.drop(clientId)
+  }
+
   connected(connection: DeviceConnection): void {
+    if (this.labels.size > 0) this.recognize(connection)
     const peers = this.peers.value
     if (peers === undefined) return
     const clientId = keyOf(connection)
@@ -196,7 +252,18 @@ export class Devices implements ConnectionObserver {
   }
 
   disconnected(connection: DeviceConnection, because: string, reason = "the client sent DISCONNECT"): void {
-    const clientId = keyOf(connection)
+    const { logins } = this
+    const login = logins.deviceOf(connection)
+    const hasOwnRow = login === undefined || !(logins.isSoleClient(connection) || logins.isLeftBehind(connection))
+    logins.delete(connection)
+    if (hasOwnRow) this.noteEnd(keyOf(connection), connection, because, reason)
+    if (login === undefined) return
+    this.noteEnd(login, connection, because, reason)
+    // It may have returned to another node with another id, which is no takeover.
+    this.peers.value?.announce(login)
+  }
+
+  private noteEnd(clientId: string, connection: DeviceConnection, because: string, reason: string): void {
     if (!isDeviceId(clientId) || this.forgotten.has(connection)) return
     const record = new Device(clientId, this.entries.get(clientId), connection).record(this.now, reason)
     this.put(clientId, record)
@@ -204,11 +271,13 @@ export class Devices implements ConnectionObserver {
     if (because === "conflict") this.peers.value?.announce(clientId)
   }
 
-  onRefused(clientId: string, { cause, peer = "", reason = "", userName = "" }: EventInfo): void {
-    if (!isDeviceId(clientId)) return
+  onRefused(claimedId: string, { cause, peer = "", reason = "", userName = "" }: EventInfo): void {
+    const ofUser = this.labels.hasKey(claimedId) ? undefined : this.labelOfUser(userName)
     const text = cause === undefined ? reason : `${reason} (${cause.replaceAll("_", " ")})`
-    const login = { clientId, userName, address: withoutPort(peer), reason: text }
-    if (!this.noteRefusal(login)) this.peers.value?.passOn(login)
+    for (const clientId of [claimedId, ofUser ?? ""].filter(isDeviceId)) {
+      const login = { clientId, userName, address: withoutPort(peer), reason: text }
+      if (!this.noteRefusal(login)) this.peers.value?.passOn(login)
+    }
   }
 
   /** Anybody can claim a client id, so the user name or the network has to match too. Returns false for an unknown id. */
@@ -293,12 +362,66 @@ export class Devices implements ConnectionObserver {
 
   private connectionOf(clientId: string): DeviceConnection | undefined {
     const client = this.node.sessions.ofClient(clientId)?.client ?? null
-    return this.isListed(clientId, client) ? client : undefined
+    if (this.isListed(clientId, client)) return client
+    return this.logins.connectionsOf(clientId).findLast((one) => this.isLive(one))
   }
 
   private isListed(clientId: string, client: DeviceConnection | null): client is DeviceConnection {
-    return client !== null && client.accepting && client.hasEnded !== true && isDeviceId(clientId) &&
-      !this.forgotten.has(client)
+    return this.isLive(client) && isDeviceId(clientId) && !this.logins.isSoleClient(client)
+  }
+
+  private isLive(client: DeviceConnection | null): client is DeviceConnection {
+    return client !== null && client.accepting && client.hasEnded !== true && !this.forgotten.has(client)
+  }
+
+  private recognize(connection: DeviceConnection): void {
+    const { labels, logins, peers } = this
+    const clientId = keyOf(connection)
+    // A device that comes under its own id shows that the other clients only share its login.
+    for (const other of logins.connectionsOf(clientId)) {
+      if (other.subject.userName === connection.subject.userName) logins.delete(other)
+    }
+    const named = labels.hasKey(clientId) ? undefined : loginKeysOf(connection).find((key) => labels.hasKey(key))
+    const login = named === undefined || this.isOtherDevice(connection, named) ? undefined : named
+    if (login === logins.deviceOf(connection)) return
+    logins.delete(connection)
+    if (login === undefined) return
+    logins.add(connection, login)
+    peers.value?.announce(login)
+    if (!logins.isSoleClient(connection) || !isDeviceId(clientId)) return
+    this.drop(clientId)
+    peers.value?.dismiss(clientId)
+  }
+
+  /** True if the client only shares the login of that device, or if a watch would lose it there. */
+  private isOtherDevice(connection: DeviceConnection, login: string): boolean {
+    const { clientId, tenant, userName } = connection.subject
+    const key = keyOf(connection)
+    const namesake = this.node.sessions.ofClient(login)?.client ?? null
+    if (this.isLive(namesake) && namesake.subject.userName === userName) return true
+    const [own, other] = [this.entries.get(key), this.entries.get(login)]
+    const isNew = this.logins.deviceOf(connection) === undefined
+    // Both have been in use under their own ids.
+    const isKnown = own !== undefined || (connection.connectedAt > 0 && connection.connectedAt < this.now)
+    if (isNew && isKnown && other !== undefined && isEstablished(other) && clientIdOf(other) === "") return true
+    if (!isDeviceId(key)) return false
+    const name = tenant === undefined ? clientId : qualifiedUserName(tenantNameOf(tenant), clientId)
+    // The watcher starts after the first clients have connected, so the settings decide.
+    const { watches } = this.node.live.current
+    const ofClient = watches.filter((watch) => selectorOf(watch)(key))
+    return ofClient.some((watch) =>
+      watch.devices.includes(name) || !selectorOf(watch)(login, this.labels.find(login)?.tags)
+    )
+  }
+
+  /** The key of the label that belongs to a user name, which may be a mere claim. */
+  private labelOfUser(userName: string): string | undefined {
+    if (userName === "" || this.labels.size === 0) return undefined
+    const { builtIn, services: { tenants } } = this.node
+    const user = builtIn.users.find(userName)
+    const tenant = user === undefined ? tenants.keyOf(tenants.claimedBy(userName) ?? "") : user.tenant
+    const keys = [user?.clientId ?? "", shortUserName(userName, tenant)].map((name) => keyIn(name, tenant))
+    return keys.find((key) => this.labels.hasKey(key))
   }
 
   private mayGo(device: Device): boolean {

@@ -33,6 +33,10 @@ export const DeviceRow = Schema.Struct({
   last_topic: Text,
   refused_at: Time,
   refusal_reason: Text,
+  /** Set if the device is listed under its login: the client id of its last connection. */
+  connects_as: Schema.optionalKey(Schema.String),
+  /** Set while several clients on its node share its login: up to ten of their ids. */
+  login_shared_by: Schema.optionalKey(Schema.Array(Schema.String)),
   user_name: Text,
   address: Text,
   /** The protocol level: 3 for MQTT 3.1, 4 for 3.1.1, 5 for 5. */
@@ -46,6 +50,7 @@ export const DevicesQuery = Schema.Struct({
   ...tenantQuery,
   sort: Schema.optional(Schema.Literals(["client_id", "name", "last_seen", "first_seen"])),
   state: Schema.optional(State),
+  one_time: Schema.optional(Schema.Literals(["hide", "only"])),
   tag: Schema.optional(Schema.String)
 })
 
@@ -81,7 +86,7 @@ export const DevicesApi = group("devices", {
     .pipe(declared({
       summary: "List the devices",
       description:
-        `state and tag narrow the list. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
+        `state and tag narrow the list. one_time hides or selects the offline client ids that came once, unless they have a label or a watch. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
       forTenants: "Only the tenant's devices.",
       combining: mergedPages
     })),

@@ -8,12 +8,14 @@ import {
   listFlags,
   onlyTenant,
   sortFlag,
+  switchFlag,
   tenantOfClient,
   textFlag
 } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
-import { ask, askForPage, inHelp, nodeClient, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
+import { ask, inHelp, nodeClient, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import type { DeviceRow, DevicesPage } from "./api.ts"
+import { printDevices } from "./printDevices.ts"
 import { removeCommand } from "./ctlRemove.ts"
 import { clientId, showCommand, when } from "./ctlShow.ts"
 import { importCommand } from "./onboarding/ctlImport.ts"
@@ -31,9 +33,10 @@ const reasonOf = ({ disconnect_reason, refusal_reason, state }: DeviceRow): stri
 const list = Command.make("list", {
   ...listFlags,
   ...filters,
-  sort: sortFlag(["client_id", "name", "last_seen", "first_seen"])
+  sort: sortFlag(["client_id", "name", "last_seen", "first_seen"]),
+  all: switchFlag("all", "Also show each client id that came only once")
 }, (query) =>
-  askForPage((api) => api.devices.list({ query }), {
+  printDevices(query, {
     field: "devices",
     tenantAfter: 1,
     headings: ["CLIENT ID", "NAME", "STATE", "LAST SEEN", "TAGS", "REASON"],

@@ -17,14 +17,15 @@ export const when = (at: number | null, detail: string | null = null): string =>
 const userState = ({ client_id, disabled }: KeptUser): string =>
   disabled ? "disabled" : client_id === undefined ? "enabled" : `bound to ${plain(client_id)}`
 
-const askDetails = Effect.fnUntraced(function* ({ tenant, ...params }: NamedClient) {
-  const device = yield* ask((api) => api.devices.show({ params, query: { tenant } }))
+const askDetails = Effect.fnUntraced(function* ({ tenant, ...named }: NamedClient) {
+  const device = yield* ask((api) => api.devices.show({ params: named, query: { tenant } }))
+  const params = { clientId: device.connects_as ?? named.clientId }
   const found = yield* ask((api) =>
     Effect.catchTag(api.clients.show({ params, query: { tenant } }), "NotFound", Effect.succeed)
   )
   const client = found instanceof Error ? null : found
   const certified = device.tenant === undefined ? client?.connection?.certificate_name : undefined
-  const name = certified ?? device.user_name ?? params.clientId
+  const name = certified ?? device.user_name ?? device.client_id
   const { users } = yield* ask((api) => api.users.list({ query: { name, tenant } }))
   // Certificates are closed to the principals of tenants.
   const { certificates } = yield* ask((api) =>
@@ -44,6 +45,8 @@ const detailLines = (
     ...tenantRows(device),
     ["name", plain(device.display_name || "-")],
     ["state", device.state],
+    ...device.connects_as === undefined ? [] : [["connects as", plain(device.connects_as)]],
+    ...device.login_shared_by === undefined ? [] : [["login shared by", plain(device.login_shared_by.join(", "))]],
     ["tags", plain(device.tags.join(",") || "-")],
     ["note", plain(device.note || "-")],
     ["first seen", when(device.first_seen_at)],

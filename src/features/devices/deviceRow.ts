@@ -10,6 +10,7 @@ export const deviceRow = (node: Parts<"extensions" | "services">, device: Device
   const devices = devicesOn(node)
   const label = devices.labels.find(device.clientId)
   const record = device.record(now)
+  const clients = new Set(devices.logins.connectionsOf(device.clientId).map(({ subject }) => subject.clientId))
   const time = (at: number) => at === 0 ? null : clock.toSystemTime(at)
   return {
     ...scope.client(device.clientId),
@@ -26,6 +27,8 @@ export const deviceRow = (node: Parts<"extensions" | "services">, device: Device
     last_topic: scope.shownTopic(record.topic) || null,
     refused_at: time(record.refused_at),
     refusal_reason: record.refusal || null,
+    ...record.client_id !== "" && { connects_as: record.client_id },
+    ...clients.size > 1 && { login_shared_by: [...clients] },
     user_name: record.user_name || null,
     address: record.address || null,
     protocol: record.protocol || null

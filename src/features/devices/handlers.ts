@@ -2,6 +2,7 @@
 import { Effect, Option, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { until } from "../../base/otp/until.ts"
+import { searchFor } from "../../base/std/text.ts"
 import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { Invalid } from "../../manage/errors.ts"
 import { type Scope, scopeOf } from "../../manage/Scope.ts"
@@ -33,7 +34,7 @@ export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
   export: ({ query }) => exportCsv(node, query),
   show: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const scope = yield* scopeOf(node, query)
-    const device = yield* orNotFound(devicesOn(node).find(scope.idOf(clientId)), `there is no device ${clientId}`)
+    const device = yield* orNotFound(devicesOn(node).findClient(scope.idOf(clientId)), `there is no device ${clientId}`)
     return deviceRow(node, device, scope)
   }),
   set: ({ params: { clientId }, payload, query }) =>
@@ -50,9 +51,10 @@ const listing = (
   const { labels } = devices
   const { behind } = node.services.scheduler.clock
   const wanted = search.toLowerCase()
-  const has = (text: string) => text.toLowerCase().includes(wanted)
+  const fits = searchFor(wanted)
+  const has = (text: string) => fits(text.toLowerCase())
   const isFound = (device: Device) => {
-    if (has(shownId(device.clientId)) || has(device.origin)) return true
+    if (has(shownId(device.clientId)) || has(device.origin) || has(device.connectsAs)) return true
     const label = labels.find(device.clientId)
     return label !== undefined && (has(label.display_name) || has(label.note) || label.tags.some(has))
   }
@@ -69,7 +71,9 @@ const listing = (
     searchedOf: ({ clientId }) => shownId(clientId),
     keyOf: keys[sort ?? "client_id"],
     matches: (device) =>
-      scope.has(device.clientId) && (tag === undefined || labels.find(device.clientId)?.tags.includes(tag) === true) &&
+      scope.has(device.clientId) &&
+      (query.one_time === undefined || devices.isOneTime(device) === (query.one_time === "only")) &&
+      (tag === undefined || labels.find(device.clientId)?.tags.includes(tag) === true) &&
       (state === undefined || devices.stateOf(device) === state) && (wanted === "" || isFound(device)),
     rowOf: (device) => device
   }

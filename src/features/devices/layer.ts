@@ -1,5 +1,6 @@
 // Restores the devices of a node, and follows their connections.
-import { Context, Effect, Layer } from "effect"
+import { Context, Effect, Latch, Layer } from "effect"
+import { inSlices } from "../../base/otp/inSlices.ts"
 import { KnownDevices } from "../../manage/clients/KnownDevices.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
@@ -17,7 +18,18 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   node.services.clientHooks.observer = devices
   const stored = new StoredDevices(devices, node.services, node, node.stoppedAt)
   yield* stored.state.restore
+  // A label or a watch can come while its device is connected. One scan covers all changes of a second.
+  const changed = yield* Latch.make()
+  devices.labels.keysChange.listen(() => changed.openUnsafe())
+  yield* changed.await.pipe(
+    Effect.andThen(changed.close),
+    Effect.andThen(inSlices(node.services.scheduler, () => devices.recognizeAll())),
+    Effect.andThen(Effect.sleep("1 second")),
+    Effect.forever,
+    Effect.forkScoped
+  )
   yield* addHooks({
+    apply: () => devices.labels.size === 0 ? Effect.void : Effect.asVoid(changed.open),
     state: {
       devices: stored.state,
       // The watcher reads these records when it is loaded.

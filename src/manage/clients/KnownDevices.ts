@@ -5,8 +5,10 @@ import type { EventInfo } from "../../metrics/ClientEvents.ts"
 export class KnownDevices extends Context.Service<KnownDevices, {
   /** The times are those of the broker's clock. */
   find(clientId: string): { readonly connectedAt: number; readonly lastSeenAt: number } | undefined
+  /** Also finds a client that is listed under its login. */
+  findClient(clientId: string): { readonly connectedAt: number } | undefined
   /** True if this client id has last logged in from the network of that address. */
-  hasComeFrom(clientId: string, address: string): boolean
+  hasComeFrom(clientId: string, address: string, userName?: string): boolean
   onRefused(clientId: string, info: EventInfo): void
   readonly labels: { find(clientId: string): { readonly display_name: string } | undefined }
 }>()("emqttd/KnownDevices") {}

@@ -132,7 +132,7 @@ export class Lockouts {
     if (userName !== undefined && session?.userName === userName) return true
     // Without a user name, anybody could claim the session.
     if (session !== undefined && (session.userName ?? undefined) === undefined && isPrivate(address)) return true
-    if (this.devices?.hasComeFrom(clientId, address)) return true
+    if (this.devices?.hasComeFrom(clientId, address, userName)) return true
     // The device may have had another address since, or its entry may be on another node.
     const network = networkKey(address)
     return this.history.ofClient(clientId).some(({ info: { event, peer = "" } }) =>

@@ -72,7 +72,7 @@ interface Page {
   readonly missing?: ReadonlyArray<object> | undefined
 }
 
-interface Table<Row> {
+export interface Table<Row> {
   /** The name of the entries in JSON, and for people. */
   readonly field: string
   readonly noun?: string

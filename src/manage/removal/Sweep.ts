@@ -91,7 +91,7 @@ export class Sweep implements Sweeping {
     const { node: { extensions, services: { scheduler }, sessions }, target } = this
     const devices = extensions.get(KnownDevices)
     const loginAt = ({ client, clientId }: Session) =>
-      client === null ? devices?.find(clientKeyOf(clientId))?.connectedAt : client.connectedAt || scheduler.now
+      client === null ? devices?.findClient(clientKeyOf(clientId))?.connectedAt : client.connectedAt || scheduler.now
     const all = atMost(sessions.size + sessions.departingCount, sessions.withDeparting())
     return this.each(
       all,

@@ -7,6 +7,7 @@ import type { Work } from "../../base/otp/inSlices.ts"
 import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { fnv1a } from "../../base/std/hash.ts"
+import { searchFor } from "../../base/std/text.ts"
 import { Invalid } from "../errors.ts"
 import {
   comparePositions,
@@ -58,7 +59,8 @@ export function* makePage<Entry, Row>(request: PageRequest, listing: Listing<Ent
   const { counts, entries, keyOf, matches = () => true, nameOf, rowOf, searchedOf = nameOf } = listing
   const { order, prefix = "", search = "" } = request
   const isSearch = prefix !== "" || search !== ""
-  const isFound = (text: string) => text.startsWith(prefix) && text.includes(search)
+  const fits = searchFor(search)
+  const isFound = (text: string) => text.startsWith(prefix) && fits(text)
   const after = request.after === undefined ? undefined : readCursor(request.after)
   const first = new FirstRows<Row>(withinLimit(request.limit), order)
   const names = new NameSet()

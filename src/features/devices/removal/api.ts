@@ -76,7 +76,9 @@ const DeviceTraces = Schema.Struct({
   session: Schema.NullOr(Schema.Struct({ subscriptions: Schema.Int, messages: Schema.Int })),
   will_topic: Schema.NullOr(Schema.String),
   delayed: Schema.Int,
-  has_entry: Schema.Boolean
+  has_entry: Schema.Boolean,
+  /** The client id of a device that is listed under its login. */
+  connects_as: Schema.optionalKey(Schema.String)
 })
 
 export type RemovalQuery = typeof RemovalQuery.Type

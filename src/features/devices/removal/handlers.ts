@@ -193,7 +193,7 @@ const removeDevice = Effect.fnUntraced(function* (node: Needs, clientId: string,
   }
   changes.push(...found)
 
-  const published = { publisher: id, scope }
+  const published = { publisher: scope.idOf(traces.find((one) => one.connects_as)?.connects_as ?? clientId), scope }
   const { matching } = yield* removeAllRetained(node, published, undefined)
   const retained = counted(matching, "retained message")
   if (matching > 0 && deletesRetained) {

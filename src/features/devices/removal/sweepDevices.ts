@@ -4,7 +4,7 @@ import type { Sweeping } from "../../../manage/removal/Sweeping.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import type { Device } from "../Device.ts"
 import type { Devices } from "../Devices.ts"
-import { userOf } from "./takeStep.ts"
+import { clientOf, userOf } from "./takeStep.ts"
 
 const isOfTarget = ({ target }: Sweeping) => (one: Device): boolean =>
   target.hasOwn(one.clientId, userOf(one), () => one.connectedAt)
@@ -14,6 +14,7 @@ export const noteClientIds = (devices: Devices, sweep: Sweeping) => {
   const note = isOfTarget(sweep)
   return sweep.each(devices.all(), (one) => {
     note(one)
+    sweep.target.hasClient(clientOf(one), userOf(one) ?? "")
     return false
   }, () => {})
 }

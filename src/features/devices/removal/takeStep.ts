@@ -11,6 +11,7 @@ import { atMost } from "../../../manage/server/pageResponse.ts"
 import { dropWill, endSession } from "../../../manage/sessions/endSession.ts"
 import { askSession } from "../../../manage/sessions/handlers.ts"
 import type { Device } from "../Device.ts"
+import { keyIn } from "../DeviceLogins.ts"
 import { devicesOn } from "../DevicesService.ts"
 import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 
@@ -21,12 +22,13 @@ const maxOthers = 5
 
 export const takeStep = Effect.fnUntraced(
   function* (node: Needs, scope: Scope, shown: string, wanted: RemovalStep) {
-    const clientId = scope.idOf(shown)
+    const key = scope.idOf(shown)
+    const clientId = ownClient(node, key)
     const { names, step } = wanted
-    const traces = yield* runInSlices(node, () => findTraces(node, scope, clientId, step === "look" ? names : []))
+    const traces = yield* runInSlices(node, () => findTraces(node, scope, key, step === "look" ? names : []))
     if (step === "look") return traces
     // This comes first, or the end of the connection would make a new entry.
-    if (step === "end") devicesOn(node).forget(clientId)
+    if (step === "end") devicesOn(node).forget(key)
     const session = node.sessions.ofClient(clientId)
     if (session !== undefined) {
       yield* askSession<void>((respond) =>
@@ -52,6 +54,21 @@ export const takeStep = Effect.fnUntraced(
     return traces
   }
 )
+
+/** The key of the client as which the device has last connected. */
+export const clientOf = ({ clientId, connectsAs }: Device): string =>
+  connectsAs === "" ? clientId : keyIn(connectsAs, tenantOfSession(clientId))
+
+/** The client that goes with the device. A client that shares its login, or has since taken its id, stays. */
+const ownClient = (node: Needs, key: string): string => {
+  const devices = devicesOn(node)
+  const device = devices.find(key)
+  if (device === undefined) return key
+  const clientId = clientOf(device)
+  const session = node.sessions.ofClient(clientId)
+  const isOwn = session === undefined || (session.userName ?? null) === userOf(device)
+  return isOwn && devices.find(clientId) === undefined ? clientId : key
+}
 
 /** Yields undefined for each message of another client. */
 function* delayedOf(
@@ -80,12 +97,13 @@ export const userOf = ({ connectedAt, origin }: Device): string | null | undefin
 function* findTraces(
   node: Needs,
   scope: Scope,
-  clientId: string,
+  key: string,
   names: ReadonlyArray<string>
 ): Work<DeviceTraces> {
+  const clientId = ownClient(node, key)
   const others = new Map(names.map((name) => [name, new Set<string>()]))
   const noteUse = (id: string, name: string | null | undefined): void => {
-    const ids = typeof name === "string" && id !== clientId && tenantOfSession(id) === scope.tenant
+    const ids = typeof name === "string" && id !== clientId && id !== key && tenantOfSession(id) === scope.tenant
       ? others.get(name)
       : undefined
     if (ids !== undefined && ids.size < maxOthers) ids.add(shownId(id))
@@ -109,7 +127,7 @@ function* findTraces(
       yield 1
     }
     for (const device of devicesOn(node).all()) {
-      if (device !== undefined) noteUse(device.clientId, userOf(device))
+      if (device !== undefined && clientOf(device) !== clientId) noteUse(device.clientId, userOf(device))
       yield 1
     }
   }
@@ -120,7 +138,7 @@ function* findTraces(
   }
   const found = node.sessions.ofClient(clientId)
   const session = found?.isFinished === false ? found : undefined
-  const entry = devicesOn(node).find(clientId)
+  const entry = devicesOn(node).find(key)
   for (const user_name of [session?.userName, entry && userOf(entry)]) {
     if (user_name !== undefined) logins.push({ user_name })
   }
@@ -132,6 +150,7 @@ function* findTraces(
     session: session ? { subscriptions: session.subscriptions?.size ?? 0, messages: session.pending } : null,
     will_topic: will === undefined ? null : scope.shownTopic(will.topic),
     delayed,
-    has_entry: entry !== undefined
+    has_entry: entry !== undefined,
+    ...clientId !== key && { connects_as: shownId(clientId) }
   }
 }
