@@ -70,7 +70,8 @@ export const authenticatorFailing: AlertKind = {
   ],
   subjectField: "link",
   // `namingSetting` in backends/Backend.ts puts the setting before the words of a database.
-  redact: (detail) => detail.replace(/(_query|_cmd): .*/s, "$1 has failed. The log has the error.")
+  redact: (detail) => detail.replace(/(_query|_cmd): .*/s, "$1 has failed. The log has the error."),
+  isNamedByOperator: true
 }
 
 export const tokenKeysStale: AlertKind = {

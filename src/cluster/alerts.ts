@@ -10,7 +10,8 @@ export const memberDown: AlertKind = {
   manual: "docs/operate/cluster.md",
   ends: "check",
   delayMillis: 30_000,
-  concern: "member"
+  concern: "member",
+  isNamedByOperator: true
 }
 
 export const memberStopped: AlertKind = {
@@ -21,7 +22,8 @@ export const memberStopped: AlertKind = {
   manual: "docs/operate/cluster.md#restart-a-node-without-losing-sessions",
   ends: "check",
   delayMillis: 10 * 60_000,
-  concern: "member"
+  concern: "member",
+  isNamedByOperator: true
 }
 
 export const linkRefused: AlertKind = {
@@ -57,7 +59,8 @@ export const outboxFull: AlertKind = {
   ends: "acknowledgement",
   concern: "dropped",
   counters: ["forward_dropped_full_total"],
-  describe: describeDrops
+  describe: describeDrops,
+  isNamedByOperator: true
 }
 
 export const forwardLost: AlertKind = {
@@ -69,7 +72,8 @@ export const forwardLost: AlertKind = {
   ends: "acknowledgement",
   concern: "dropped",
   counters: ["forward_dropped_removed_total", "forward_dropped_too_long_total"],
-  describe: describeDrops
+  describe: describeDrops,
+  isNamedByOperator: true
 }
 
 /** These clients have most likely connected to another node, and get the messages there. */
@@ -82,7 +86,8 @@ export const forwardSkipped: AlertKind = {
   ends: fiveMinutes,
   concern: "dropped",
   counters: ["forward_dropped_dead_total"],
-  describe: describeDrops
+  describe: describeDrops,
+  isNamedByOperator: true
 }
 
 export const memberDataLost: AlertKind = {
@@ -93,7 +98,8 @@ export const memberDataLost: AlertKind = {
   manual: "docs/operate/cluster.md#is-a-dead-node-removed-automatically",
   ends: "acknowledgement",
   concern: "member",
-  counters: ["cluster_gaps_dropped_total"]
+  counters: ["cluster_gaps_dropped_total"],
+  isNamedByOperator: true
 }
 
 export const clusterTrouble: AlertKind = {

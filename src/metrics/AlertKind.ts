@@ -55,6 +55,8 @@ export interface AlertKind {
    * message is a subject, and the alert shows all fields.
    */
   readonly subjectField?: string
+  /** The operator names each subject, such as a bridge. Notifications show it in their title, and for NAME in the advice. */
+  readonly isNamedByOperator?: boolean
   /** Removes the words of another program from a detail, if they may quote a payload or a secret. */
   readonly redact?: (detail: string) => string
   /** Makes the message from the count and the last detail. By default the detail is the message. */

@@ -9,7 +9,8 @@ export const limitReached: AlertKind = {
   manual: "docs/reference/limits.md#overload",
   ends: "check",
   concern: "limit",
-  counters: ["overload_entered_total", "overload_refused_total", "tls_handshakes_refused_total"]
+  counters: ["overload_entered_total", "overload_refused_total", "tls_handshakes_refused_total"],
+  isNamedByOperator: true
 }
 
 export const addressLimit: AlertKind = {

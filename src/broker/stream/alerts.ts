@@ -12,7 +12,8 @@ export const historyTrimmed: AlertKind = {
   concern: "dropped",
   subjectField: "stream",
   describe: (count) =>
-    `The stream has deleted ${counted(count, "message")} early, because the store was short of space.`
+    `The stream has deleted ${counted(count, "message")} early, because the store was short of space.`,
+  isNamedByOperator: true
 }
 
 /** On a small disk, the default limits of a stream do not fit. That alone must not keep health degraded. */
@@ -22,7 +23,8 @@ export const historyShortened: AlertKind = {
   severity: "info",
   title: "A stream keeps its messages for less than max_age",
   advice: "If you need the older messages, give the store more space.",
-  ends: 7 * 86_400_000
+  ends: 7 * 86_400_000,
+  isNamedByOperator: true
 }
 
 export const historyDamaged: AlertKind = {
@@ -34,7 +36,8 @@ export const historyDamaged: AlertKind = {
   ends: "acknowledgement",
   concern: "dropped",
   subjectField: "stream",
-  describe: (_, cause) => `The number of lost messages is not known. The last cause: ${cause}`
+  describe: (_, cause) => `The number of lost messages is not known. The last cause: ${cause}`,
+  isNamedByOperator: true
 }
 
 export const readerBehind: AlertKind = {

@@ -10,7 +10,8 @@ export const bridgeDown: AlertKind = {
   manual: "docs/reference/bridges.md",
   ends: "check",
   delayMillis: 60_000,
-  concern: "bridge"
+  concern: "bridge",
+  isNamedByOperator: true
 }
 
 export const bridgeQueueNearlyFull: AlertKind = {
@@ -20,7 +21,8 @@ export const bridgeQueueNearlyFull: AlertKind = {
   advice: "Restore the connection, or raise queue_messages and queue_bytes of the bridge. A full queue drops messages.",
   manual: "docs/reference/bridges.md#queues-and-failover",
   ends: "check",
-  concern: "bridge"
+  concern: "bridge",
+  isNamedByOperator: true
 }
 
 export const bridgeDropped: AlertKind = {
@@ -31,7 +33,8 @@ export const bridgeDropped: AlertKind = {
   manual: "docs/reference/bridges.md#why-a-bridge-drops-messages",
   ends: "acknowledgement",
   concern: "dropped",
-  describe: describeLosses
+  describe: describeLosses,
+  isNamedByOperator: true
 }
 
 /** A connection reports most of these only once, so the alert lasts long. */
@@ -43,5 +46,6 @@ export const bridgeLimited: AlertKind = {
   manual: "docs/reference/bridges.md#limits-of-the-remote-broker",
   ends: 86_400_000,
   concern: "bridge",
-  subjectField: "bridge"
+  subjectField: "bridge",
+  isNamedByOperator: true
 }

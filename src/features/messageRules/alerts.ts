@@ -10,7 +10,8 @@ export const sinkFailing: AlertKind = {
   manual: "docs/reference/sinks.md",
   ends: "check",
   delayMillis: 60_000,
-  concern: "message_rule"
+  concern: "message_rule",
+  isNamedByOperator: true
 }
 
 export const messageRuleFaulty: AlertKind = {
@@ -20,7 +21,8 @@ export const messageRuleFaulty: AlertKind = {
   advice: "Correct its SQL or its templates. Messages make no results meanwhile.",
   manual: "docs/reference/sql.md",
   ends: "check",
-  concern: "message_rule"
+  concern: "message_rule",
+  isNamedByOperator: true
 }
 
 export const deadLetters: AlertKind = {
@@ -30,7 +32,8 @@ export const deadLetters: AlertKind = {
   advice: "Read why with emqttd ctl message-rules refused NAME. Then retry or discard the dead letters.",
   manual: "docs/reference/sinks.md#retries-and-errors",
   ends: "check",
-  concern: "message_rule"
+  concern: "message_rule",
+  isNamedByOperator: true
 }
 
 export const messageRuleNotice: AlertKind = {
@@ -40,7 +43,8 @@ export const messageRuleNotice: AlertKind = {
   advice: "Check its SQL and the payloads of its topics: emqttd ctl message-rules show NAME",
   manual: "docs/reference/sql.md",
   ends: "check",
-  concern: "message_rule"
+  concern: "message_rule",
+  isNamedByOperator: true
 }
 
 export const resultsLost: AlertKind = {
@@ -51,5 +55,6 @@ export const resultsLost: AlertKind = {
   manual: "docs/reference/sinks.md#retries-and-errors",
   ends: "acknowledgement",
   concern: "dropped",
-  describe: describeDrops
+  describe: describeDrops,
+  isNamedByOperator: true
 }

@@ -9,7 +9,8 @@ export const pluginDown: AlertKind = {
   advice: "Read its error with emqttd ctl plugins list. Correct the file, and run: emqttd ctl plugins load NAME",
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: "check",
-  concern: "plugin"
+  concern: "plugin",
+  isNamedByOperator: true
 }
 
 export const pluginFailing: AlertKind = {
@@ -20,7 +21,8 @@ export const pluginFailing: AlertKind = {
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: fiveMinutes,
   concern: "plugin",
-  subjectField: "plugin"
+  subjectField: "plugin",
+  isNamedByOperator: true
 }
 
 export const pluginDropped: AlertKind = {
@@ -31,7 +33,8 @@ export const pluginDropped: AlertKind = {
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: "acknowledgement",
   concern: "dropped",
-  describe: (count) => `The broker has dropped ${counted(count, "message")}, because the plugin had no result.`
+  describe: (count) => `The broker has dropped ${counted(count, "message")}, because the plugin had no result.`,
+  isNamedByOperator: true
 }
 
 export const wordsOfPlugin: NoAlert = {

@@ -25,6 +25,12 @@ export interface Notification {
   readonly ended: ReadonlyArray<AlertRow>
   /** These have begun, and are silenced now. They have not ended, but a service with incidents has to close them. */
   readonly silenced?: ReadonlyArray<AlertRow>
+  /** The daily reminder: the channel knows these, and they still last. */
+  readonly reminders?: ReadonlyArray<AlertRow>
+  /** The channel knows these, and they have begun to flap. */
+  readonly flapping?: ReadonlyArray<AlertRow>
+  /** The time of this attempt, in ms since 1970. */
+  readonly at?: number
   /** All alerts of this channel that have begun and not ended, with those of `began`. */
   readonly active: ReadonlyArray<AlertRow>
   readonly notices: ReadonlyArray<RuleNotice>

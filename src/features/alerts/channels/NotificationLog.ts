@@ -2,6 +2,7 @@
 // keeps such a log, and merges those of the others: the higher revision of an entry wins. Plain code without a timer.
 // Invariant: an alert that the channel wants stays here until its begin and its end have been sent.
 import { getOrInsert, increment, sumOf } from "../../../base/std/collections.ts"
+import { isAtLeast } from "../../../metrics/AlertKind.ts"
 import { type AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
 import { tenantOfAlert } from "../../../metrics/AlertSlots.ts"
 import type { Notification } from "./Channel.ts"
@@ -38,6 +39,8 @@ interface Entry {
   readonly revision: number
   /** When it was sent. */
   readonly at: number
+  /** The channel has heard that the alert flaps. */
+  readonly isFlapping?: boolean
   /** Missing in a tombstone. `lastAt` is the last event that the channel knows. */
   readonly open?: Tracked & { readonly lastAt: number; readonly reminders: number }
 }
@@ -59,8 +62,8 @@ export interface ClusterAlerts {
 
 interface Change extends Tracked {
   readonly key: string
-  /** A "brief" alert has begun and ended. */
-  readonly type: "began" | "brief" | "reminder" | "ended" | "silenced"
+  /** A "brief" alert has begun and ended. "daily" and "flapping" repeat an alert that the channel knows. */
+  readonly type: "began" | "brief" | "reminder" | "ended" | "silenced" | "daily" | "flapping"
   readonly since: number
 }
 
@@ -69,8 +72,14 @@ export type Changes = ReadonlyArray<Change>
 
 const keyOf = ({ kind, subject }: AlertRow): string => `${kind} ${subject}`
 
+const isRepetition = (type: Change["type"]): boolean => type === "daily" || type === "flapping"
+
 const urgencyOf = ({ row, type }: Change): Urgency =>
-  type === "reminder" ? "routine" : row.severity === "critical" && type !== "ended" ? "critical" : "alert"
+  type === "reminder" || type === "daily"
+    ? "routine"
+    : row.severity === "critical" && type !== "ended"
+    ? "critical"
+    : "alert"
 
 /** Makes one row from those of several nodes or subjects. */
 const joined = (sightings: ReadonlyArray<Sighting>, subject: string): AlertRow | undefined => {
@@ -167,6 +176,7 @@ export class NotificationLog {
         add(key, "reminder", open)
       }
     }
+    for (const { key, open, type } of this.repetitions(present, isWanted, now)) add(key, type, open)
     this.dropTombstones(now)
   }
 
@@ -185,16 +195,19 @@ export class NotificationLog {
   }
 
   /** The lists of a notification. `systemTime` is the end of the alerts whose node has not named one. */
-  listsOf(changes: Changes, systemTime: number): Pick<Notification, "active" | "began" | "ended" | "silenced"> {
+  listsOf(changes: Changes, systemTime: number): Omit<Notification, "id" | "isTest" | "node" | "notices"> {
     const rowsOf = (...types: ReadonlyArray<Change["type"]>) =>
       changes.filter(({ type }) => types.includes(type)).map(({ row }) => row)
     const asActive = (row: AlertRow) => ({ ...row, ended_at: null, acknowledged_by: null })
-    const changed = new Set(changes.map(({ key }) => key))
+    const changed = new Set(changes.flatMap(({ key, type }) => isRepetition(type) ? [] : key))
     const unchanged = this.open.filter(({ row }) => !changed.has(keyOf(row))).map(({ row }) => row)
     return {
       began: rowsOf("began", "brief", "reminder").map(asActive),
       ended: rowsOf("brief", "ended").map((row) => ({ ...row, ended_at: row.ended_at ?? systemTime })),
       silenced: rowsOf("silenced"),
+      reminders: rowsOf("daily").map(asActive),
+      flapping: rowsOf("flapping").map(asActive),
+      at: systemTime,
       active: [...unchanged, ...rowsOf("began", "reminder")].map(asActive)
     }
   }
@@ -208,7 +221,15 @@ export class NotificationLog {
   sent(changes: Changes, isRefresh: boolean, now: number): void {
     for (const { ids, key, nodes, row, type } of changes) {
       const before = this.entries.get(key)
-      const entry = { revision: Math.max(now, (before?.revision ?? 0) + 1), at: now }
+      const entry = {
+        revision: Math.max(now, (before?.revision ?? 0) + 1),
+        at: now,
+        ...row.flapping && { isFlapping: true }
+      }
+      if (isRepetition(type)) {
+        this.put(key, { ...entry, ...before?.open && { open: before.open } })
+        continue
+      }
       const reminders = type === "reminder" ? (before?.open?.reminders ?? 0) + 1 : 0
       // The alert may have changed while the notification was on its way.
       const latest = this.untold.get(key) ?? before?.open ?? { nodes, row }
@@ -223,6 +244,22 @@ export class NotificationLog {
 
   private get open(): ReadonlyArray<Tracked> {
     return [...this.entries.values()].flatMap(({ open }) => open ?? [])
+  }
+
+  /** Once one alert is a day old, the reminder has all that last. So they share one notification from then on. */
+  private repetitions(present: ReadonlySet<string>, isWanted: (row: AlertRow) => boolean, now: number) {
+    const unchanged = [...this.entries].flatMap(([key, { open, ...entry }]) =>
+      open && present.has(key) && !this.changes.has(key) && isWanted(open.row) ? { ...entry, key, open } : []
+    )
+    const lasting = unchanged.filter(({ open: { row } }) =>
+      isAtLeast(row.severity, "warning") && !row.needs_acknowledgement && (row.ended_at === null || row.flapping)
+    )
+    const daily = lasting.some(({ at }) => now - at >= dayMillis) ? lasting : []
+    const flapping = unchanged.filter(({ isFlapping, open }) => open.row.flapping && !isFlapping)
+    return [
+      ...flapping.map((one) => ({ ...one, type: "flapping" as const })),
+      ...daily.map((one) => ({ ...one, type: "daily" as const }))
+    ]
   }
 
   private put(key: string, entry: Entry): void {

@@ -270,6 +270,7 @@ export class Notifier {
         isRipe,
         row.ended_at === null,
         row.silenced,
+        row.flapping,
         row.needs_acknowledgement && Math.floor(row.last_at / 60_000)
       ])
     ]

@@ -18,6 +18,8 @@ const longestHoldMillis = 60 * 60_000
 const calmMillis = 60 * 60_000
 /** Short episodes are ripe once they add up to this many delays. */
 const delaysOfFlapping = 5
+/** An alert is called flapping from this many quick returns on. */
+const returnsOfFlapping = 3
 /** Limit of the ended alerts that are remembered. The oldest one is no longer held back. */
 const maxEnded = 2_000
 
@@ -26,6 +28,8 @@ interface Episode {
   readonly since: number
   /** How often the alert has returned after it was ripe. */
   readonly returns: number
+  /** The returns since the alert was last steady for `calmMillis`, whether on or off. */
+  readonly quickReturns: number
   /** The length of the earlier episodes that were too short. */
   readonly earlierMillis: number
   readonly beganRipe: boolean
@@ -80,9 +84,16 @@ export class OwnAlerts {
 
   sightings(now: number): ReadonlyArray<Sighting> {
     this.catchUp()
-    const active = [...this.active.values()].map((one) => ({ row: this.rowOf(one.alert), isRipe: isRipe(one, now) }))
+    const active = [...this.active.values()].map((one) => ({ row: this.rowAt(one, now), isRipe: isRipe(one, now) }))
     const held = [...this.ended.values()].filter(({ heldUntil }) => heldUntil > now)
-    return [...active, ...held.map(({ alert }) => ({ row: this.rowOf(alert), isRipe: true }))]
+    return [...active, ...held.map((one) => ({ row: this.rowAt(one, one.endedAt), isRipe: true }))]
+  }
+
+  /** An alert about losses does not flap, because only an operator ends it. */
+  private rowAt({ alert, quickReturns, since }: Episode, time: number): AlertRow {
+    const row = this.rowOf(alert)
+    const flapping = quickReturns >= returnsOfFlapping && time - since < calmMillis && !row.needs_acknowledgement
+    return flapping ? { ...row, flapping } : row
   }
 
   /** Alerts also come from the store, and move between nodes. That is neither a begin nor an end. */
@@ -95,7 +106,9 @@ export class OwnAlerts {
   }
 
   private nextEpisode(last: Ended | undefined, now: number): Omit<Episode, "alert"> {
-    const first = { since: now, returns: 0, earlierMillis: 0, beganRipe: false }
+    const isQuick = last !== undefined && Math.max(last.endedAt - last.since, now - last.endedAt) < calmMillis
+    const quickReturns = isQuick ? last.quickReturns + 1 : 0
+    const first = { since: now, returns: 0, quickReturns, earlierMillis: 0, beganRipe: false }
     if (last === undefined || now - last.heldUntil > calmMillis) return first
     if (isRipe(last, last.endedAt)) return { ...first, returns: last.returns + 1, beganRipe: now < last.heldUntil }
     return { ...first, returns: last.returns, earlierMillis: last.earlierMillis + last.endedAt - last.since }

@@ -9,7 +9,8 @@ export const channelFailing: AlertKind = {
   manual: "docs/reference/channels.md",
   ends: "check",
   delayMillis: 60_000,
-  concern: "settings"
+  concern: "settings",
+  isNamedByOperator: true
 }
 
 export const mailRefused: AlertKind = {
@@ -19,7 +20,8 @@ export const mailRefused: AlertKind = {
   advice: "Correct the setting to of the channel, and send a test: emqttd ctl channels test NAME",
   manual: "docs/reference/channels.md#e-mail",
   ends: "check",
-  concern: "settings"
+  concern: "settings",
+  isNamedByOperator: true
 }
 
 export const heartbeatFailing: AlertKind = {

@@ -41,5 +41,6 @@ export const watchFull: AlertKind = {
   manual: "docs/reference/devices.md#watched-topics",
   ends: fiveMinutes,
   concern: "limit",
-  counters: ["watched_topics_refused_total"]
+  counters: ["watched_topics_refused_total"],
+  isNamedByOperator: true
 }

@@ -9,7 +9,8 @@ export const kafkaSourceDown: AlertKind = {
   manual: "docs/reference/kafka.md#source",
   ends: "check",
   delayMillis: 60_000,
-  concern: "bridge"
+  concern: "bridge",
+  isNamedByOperator: true
 }
 
 export const kafkaRecordsMissed: AlertKind = {
@@ -20,7 +21,8 @@ export const kafkaRecordsMissed: AlertKind = {
   manual: "docs/reference/kafka.md#offsets",
   ends: "acknowledgement",
   concern: "dropped",
-  describe: (count, detail) => `Up to ${count} in all. The last cause: ${detail}.`
+  describe: (count, detail) => `Up to ${count} in all. The last cause: ${detail}.`,
+  isNamedByOperator: true
 }
 
 export const kafkaDeadLetters: AlertKind = {
@@ -30,7 +32,8 @@ export const kafkaDeadLetters: AlertKind = {
   advice: "Read why with emqttd ctl kafka-sources dead-letters NAME. Then retry or discard them.",
   manual: "docs/reference/kafka.md#dead-letters",
   ends: "check",
-  concern: "bridge"
+  concern: "bridge",
+  isNamedByOperator: true
 }
 
 export const kafkaOffsetsChanged: AlertKind = {
@@ -41,5 +44,6 @@ export const kafkaOffsetsChanged: AlertKind = {
   manual: "docs/reference/kafka.md#offsets",
   ends: 86_400_000,
   concern: "bridge",
-  subjectField: "source"
+  subjectField: "source",
+  isNamedByOperator: true
 }

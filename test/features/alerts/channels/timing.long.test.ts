@@ -47,8 +47,9 @@ class Rig {
 
   get lines(): ReadonlyArray<string> {
     const marked = (mark: string, rows: ReadonlyArray<AlertRow>) => rows.map(({ subject }) => mark + subject)
-    return this.sent.map(({ began, ended, silenced = [] }) =>
-      [...marked("+", began), ...marked("-", ended), ...marked("~", silenced)].join(" ")
+    return this.sent.map(({ began, ended, flapping = [], reminders = [], silenced = [] }) =>
+      [marked("+", began), marked("-", ended), marked("~", silenced), marked("=", reminders), marked("!", flapping)]
+        .flat().join(" ")
     )
   }
 
@@ -163,6 +164,37 @@ describe("notifications about alerts", () => {
     rig.begin(fatal, "store")
     rig.pass(6 * second)
     assert.include(rig.lines.at(-1), "+store")
+  })
+
+  it("repeat all lasting warnings once a day in one notification, until they end or are silenced", () => {
+    const rig = new Rig()
+    const wait = (hours: number) => rig.pass(hours * hour, undefined, 5 * minute)
+    rig.begin(down, "a")
+    rig.begin(kind("hint", { severity: "info" }), "hint")
+    wait(7)
+    rig.begin(fatal, "b")
+    wait(16)
+    assert.lengthOf(rig.sent, 2)
+    rig.restartSender()
+    wait(27)
+    assert.lengthOf(rig.sent.at(-1)?.active ?? [], 3)
+    rig.silenced.add("a")
+    wait(24)
+    rig.alerts.resolve(fatal, "b")
+    wait(48)
+    assert.deepStrictEqual(rig.lines, ["+a +hint", "+b", "=a =b", "=a =b", "~a", "=b", "-b"])
+  })
+
+  it.each([[10 * second, ["+d", "!d"]], [2 * hour, ["+d"]]])("call only quick returns flapping: %i ms", (on, lines) => {
+    const rig = new Rig()
+    for (let count = 0; count < 8; count++) {
+      rig.begin(down, "d")
+      rig.pass(on, undefined, on / 10)
+      rig.alerts.resolve(down, "d")
+      rig.pass(5 * second)
+      rig.restartSender()
+    }
+    assert.deepStrictEqual(rig.lines, lines)
   })
 
   it("remind of losses only while they go on, and ever more rarely", () => {

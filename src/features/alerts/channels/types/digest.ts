@@ -3,10 +3,24 @@
 import packageJson from "../../../../../package.json" with { type: "json" }
 import { sumOf } from "../../../../base/std/collections.ts"
 import { unicodeEscape } from "../../../../base/std/text.ts"
+import { zonedTime } from "../../../../base/std/zonedTime.ts"
+import { defaultNodeName } from "../../../../config/defaultNodeName.ts"
 import { grouped } from "../../../../config/settingCodecs.ts"
-import { severities, type Severity } from "../../../../metrics/AlertKind.ts"
+import { nodeOfWorker } from "../../../../config/workerSettings.ts"
+import { isAtLeast, severities, type Severity } from "../../../../metrics/AlertKind.ts"
 import { type AlertRow, othersInRow } from "../../../../metrics/AlertRow.ts"
 import type { ChannelHost, Notification, RuleNotice } from "../Channel.ts"
+import {
+  affectedOf,
+  areDevices,
+  backHeadline,
+  backLines,
+  curesOf,
+  failedHeadline,
+  failedLines,
+  labelOf,
+  spanInWords
+} from "./deviceWords.ts"
 
 /** Decides on the colour and the priority. */
 export type Tone = Severity | "ended" | "notice"
@@ -16,6 +30,8 @@ export interface Section {
   readonly heading: string
   /** Who is affected, and what has happened. */
   readonly quotes: ReadonlyArray<string>
+  /** Set if the quotes are a list that may be cut: its whole length. */
+  readonly listLength?: number
   /** Since when, and what to do. */
   readonly notes: ReadonlyArray<string>
   readonly manual?: string | undefined
@@ -36,6 +52,8 @@ export const repository = "https://github.com/emqttd/emqttd"
 
 const namedSubjects = 3
 const quotedResults = 10
+const longestList = 200
+const mostCures = 6
 /** In bytes. */
 const longest = { subject: 80, quote: 800, title: 200 }
 
@@ -52,7 +70,15 @@ export const shortened = (text: string, bytes: number): string =>
 const quoted = (text: string, bytes = longest.quote): string =>
   shortened(printable(text.slice(0, bytes + 1)), bytes).trim() || `""`
 
-const timeText = (time: number): string => `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`
+const clockOf = ({ currentSettings }: ChannelHost, now?: number) => (time: number): string =>
+  zonedTime(time, currentSettings.alerts.timeZone, now)
+
+/** The messages of alerts have UTC, because programs read them too. */
+const withZonedTimes = (message: string, host: ChannelHost): string =>
+  message.replace(
+    /(?<= (?:at|from|since|until) )(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z| UTC)/g,
+    (_, day, time) => clockOf(host)(Date.parse(`${day}T${time}Z`))
+  )
 
 const listed = (names: ReadonlyArray<string>, hasOthers = false): string => {
   const more = names.length - namedSubjects
@@ -102,39 +128,103 @@ const nodesOf = (rows: ReadonlyArray<AlertRow>): ReadonlyArray<string> => [...ne
 
 export const startOf = (rows: OfKind): number => rows.reduce((at, row) => Math.min(at, row.started_at), Infinity)
 
-const quotesOf = (rows: OfKind): ReadonlyArray<string> => {
-  const [{ message, node, subject }] = rows
-  const isAlike = rows.length > 1 && rows.every((row) => row.message === message)
-  const isOfNode = rows.length === 1 && subject === node
-  const detail = quoted(isAlike || isOfNode ? message : `${quoted(subject, longest.subject)}: ${message}`)
-  return rows.length === 1 ? [detail] : [subjectsOf(rows), detail]
-}
+/** The default name of a node tells a reader nothing. */
+const isNamedNode = (node: string): boolean => (nodeOfWorker(node) ?? node) !== defaultNodeName
+
+const linesOf = (rows: OfKind, host: ChannelHost): ReadonlyArray<string> =>
+  rows.flatMap((row) => {
+    if (affectedOf(row).length > 0) return failedLines(row, clockOf(host))
+    const { client_id, flapping, node, started_at, subject } = row
+    const message = withZonedTimes(row.message, host)
+    const client = client_id === undefined || `${subject} ${message}`.includes(client_id)
+      ? ""
+      : ` (last client: ${quoted(client_id, longest.subject)})`
+    const isPlain = subject === node || subject.endsWith(` of ${node}`) ||
+      (message.startsWith(subject) && /[:;]/.test(message.charAt(subject.length)))
+    if (rows.length === 1 && isPlain) return message + client
+    const since = rows.length === 1 ? "" : ` (${flapping ? "flapping " : ""}since ${clockOf(host)(started_at)})`
+    return `${quoted(subject, longest.subject)}${since}: ${message}${client}`
+  })
+
+/** Keeps the first lines of a list, and counts the others. */
+const firstLines = (lines: ReadonlyArray<string>, count: number, listLength = lines.length) => ({
+  listLength,
+  quotes: listLength <= count + 1
+    ? lines
+    : [...lines.slice(0, count), `And ${grouped(listLength - count)} more. See: emqttd ctl alerts list`]
+})
+
+const listOf = (lines: ReadonlyArray<string>) => firstLines(lines.map((line) => quoted(line)), longestList)
 
 const capitalized = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1)
 
-export const begunSection = (rows: OfKind, host: ChannelHost): Section => {
-  const [{ advice, manual, needs_acknowledgement: isLoss, severity, title }] = rows
+/** The title of the kind, with the names that the operator has set, or with a count. */
+const titleOf = (rows: OfKind): string => {
+  const [{ title }] = rows
+  const single = rows.filter(({ subject }) => subject !== othersInRow)
+  const names = single.flatMap((row) => row.name ?? row.outage?.watch ?? affectedOf(row)[0]?.name ?? [])
+  if (names.length > 0) return `${title}: ${listed(names, names.length < rows.length)}`
+  const over = single.length < rows.length ? "over " : ""
+  return rows.length === 1 ? title : `${title} (${over}${grouped(single.length)} affected)`
+}
+
+const headingOf = (rows: OfKind, host: ChannelHost, now: number | undefined): string => {
+  const [{ severity }] = rows
+  if (!areDevices(rows)) {
+    return `${capitalized(severity)}${rows.every(({ flapping }) => flapping) ? ", flapping" : ""}: ${titleOf(rows)}`
+  }
+  const headline = failedHeadline(rows, clockOf(host, now))
+  return isAtLeast(severity, "error") ? `${capitalized(severity)}: ${headline}` : headline
+}
+
+const adviceOf = (rows: OfKind): ReadonlyArray<string> => {
+  const [{ kind, name = "", needs_acknowledgement }] = rows
+  // Readers paste the command into a shell.
+  const argument = rows.length === 1 && /^\w[\w.@:-]{0,79}$/.test(name) ? name : "NAME"
+  return [
+    ...curesOf(rows).slice(0, mostCures).map((cure) => printable(cure.replace(/\bNAME\b/g, argument))),
+    ...needs_acknowledgement ? [`To acknowledge: emqttd ctl alerts acknowledge --kind ${kind}`] : []
+  ]
+}
+
+const flappingNote = "Flapping: the failure keeps ending and returning. You hear of its end once it stays away."
+
+/** A time on the day of `now` has no date in the heading. */
+export const begunSection = (rows: OfKind, host: ChannelHost, now?: number): Section => {
+  const [{ manual, needs_acknowledgement: isLoss, severity }] = rows
   const lost = isLoss && rows.length > 1 ? ` Lost in all: ${grouped(sumOf(rows, ({ count }) => count))}.` : ""
+  const where = nodesOf(rows).some(isNamedNode) ? ` on ${listed(nodesOf(rows))}` : ""
+  const summary = rows.length > namedSubjects && !areDevices(rows) ? [subjectsOf(rows)] : []
   return {
     tone: severity,
-    heading: printable(`${capitalized(severity)}: ${title}`),
-    quotes: quotesOf(rows),
-    notes: [`Since ${timeText(startOf(rows))} on ${listed(nodesOf(rows))}.${lost}`, printable(advice)],
+    heading: printable(headingOf(rows, host, now)),
+    ...listOf([...summary, ...linesOf(rows, host)]),
+    notes: [
+      ...areDevices(rows) ? [] : [`Since ${clockOf(host)(startOf(rows))}${where}.${lost}`],
+      ...rows.some(({ flapping }) => flapping) ? [flappingNote] : [],
+      ...adviceOf(rows)
+    ],
     manual: manualUrl(manual, host)
   }
 }
 
-const endedSection = (rows: OfKind, active: ReadonlyArray<AlertRow>): Section => {
-  const [{ kind, title }] = rows
+const labelsOf = (rows: OfKind): ReadonlyArray<string> =>
+  rows.flatMap((row) => row.outage === undefined && areDevices([row]) ? affectedOf(row).map(labelOf) : row.subject)
+
+const endedSection = (rows: OfKind, active: ReadonlyArray<AlertRow>, host: ChannelHost): Section => {
+  const [{ kind, needs_acknowledgement: isLoss }] = rows
+  const start = rows.flatMap(affectedOf).reduce((at, { since }) => Math.min(at, since), startOf(rows))
   const end = rows.reduce((at, row) => Math.max(at, row.ended_at ?? row.last_at), 0)
   const by = [...new Set(rows.flatMap((row) => row.acknowledged_by ?? []))]
-  const remaining = active.filter((row) => row.kind === kind).length
+  const remaining = sumOf(active.filter((row) => row.kind === kind), ({ count, outage }) => outage ? count : 1)
+  const after = isLoss ? "" : ` after ${spanInWords(end - start)}`
+  const lines = areDevices(rows) ? rows.flatMap(backLines) : labelsOf(rows)
   return {
     tone: "ended",
-    heading: printable(`Ended: ${title}`),
-    quotes: [subjectsOf(rows), ...by.length === 0 ? [] : [`Acknowledged by ${listed(by)}`]],
+    heading: printable(areDevices(rows) ? backHeadline(rows) : `Ended${after}: ${titleOf(rows)}`),
+    ...listOf([...lines, ...by.length === 0 ? [] : [`Acknowledged by ${listed(by)}`]]),
     notes: [
-      `From ${timeText(startOf(rows))} to ${timeText(end)}.` +
+      `From ${clockOf(host)(start)} to ${clockOf(host)(end)}.` +
       (remaining === 0 ? "" : ` It goes on for ${grouped(remaining)} more.`)
     ]
   }
@@ -142,8 +232,8 @@ const endedSection = (rows: OfKind, active: ReadonlyArray<AlertRow>): Section =>
 
 const silencedSection = (rows: OfKind): Section => ({
   tone: "info",
-  heading: printable(`Silenced: ${rows[0].title}`),
-  quotes: [subjectsOf(rows)],
+  heading: printable(`Silenced: ${titleOf(rows)}`),
+  ...listOf(labelsOf(rows)),
   notes: ["The alert has not ended. You hear of it again only if it outlasts the silence."]
 })
 
@@ -165,42 +255,57 @@ export const testSection = (host: ChannelHost): Section => ({
   manual: manualUrl("docs/reference/channels.md", host)
 })
 
+const reminderNote =
+  "This reminder comes once a day. To stop it for one alert: emqttd ctl alerts silence --subject SUBJECT"
+
 export const digestOf = (notification: Notification, host: ChannelHost): Digest => {
-  const { active, began, ended, isTest, node, notices, silenced = [] } = notification
+  const { active, at, began, ended, flapping = [], isTest, node, notices, reminders = [], silenced = [] } = notification
   const over = new Set(ended.map(({ id }) => id))
-  const isOver = (rows: OfKind) => rows.every(({ id }) => over.has(id))
-  const begun = byKind(began)
-  const brief = new Set(begun.filter(isOver).flat().map(({ id }) => id))
+  const brief = new Set(began.flatMap(({ id }) => over.has(id) ? id : []))
+  const sectionsOf = (rows: ReadonlyArray<AlertRow>, prefix = "") =>
+    byKind(rows).map((ofKind) => {
+      const section = begunSection(ofKind, host, at)
+      return { ...section, heading: prefix + section.heading }
+    })
   const sections = [
     ...isTest ? [testSection(host)] : [],
-    ...begun.filter((rows) => !isOver(rows)).map((rows) => begunSection(rows, host)),
+    ...sectionsOf([...began.filter(({ id }) => !brief.has(id)), ...flapping]),
     ...notices.map(noticeSection),
-    ...begun.filter(isOver).map((rows) => {
-      const section = begunSection(rows, host)
-      return { ...section, heading: `${section.heading} (already ended)` }
-    }),
-    ...byKind(ended.filter(({ id }) => !brief.has(id))).map((rows) => endedSection(rows, active)),
+    ...sectionsOf(began.filter(({ id }) => brief.has(id)), "Already ended: "),
+    ...byKind(ended.filter(({ id }) => !brief.has(id))).map((rows) => endedSection(rows, active, host)),
+    ...sectionsOf(reminders, "Reminder: "),
     ...byKind(silenced).map(silencedSection)
   ]
   const [first] = sections
-  const [where = node, another] = nodesOf([...began, ...ended, ...silenced])
-  const more = sections.length > 1 ? ` (and ${sections.length - 1} more)` : ""
-  const told = new Set(began.map(({ id }) => id))
+  const shown = [...began, ...flapping, ...reminders]
+  const [only = node, another] = nodesOf([...shown, ...ended, ...silenced])
+  const where = another === undefined ? only : node
+  const broker = host.currentSettings.alerts.brokerName || (isNamedNode(where) ? where : "")
+  const suffix = (sections.length > 1 ? ` (and ${sections.length - 1} more)` : "") +
+    (broker === "" ? "" : ` [${quoted(broker, longest.subject)}]`)
+  const told = new Set(shown.map(({ id }) => id))
   const earlier = active.filter(({ id }) => !told.has(id)).length
   return {
     tone: first?.tone ?? "info",
-    title: shortened(
-      `${first?.heading ?? "No change"}${more} [${printable(another === undefined ? where : node)}]`,
-      longest.title
-    ),
+    title: shortened(first?.heading ?? "No change", longest.title - Buffer.byteLength(suffix)) + suffix,
     sections,
-    footer: earlier === 0 ? [] : [`Earlier alerts that are still active: ${grouped(earlier)}.`],
+    footer: [
+      ...earlier === 0 ? [] : [`Earlier alerts that are still active: ${grouped(earlier)}.`],
+      ...reminders.length === 0 ? [] : [reminderNote]
+    ],
     dashboard: alertsPage(host)
   }
 }
 
-/** The digest, and then ever shorter forms: first with fewer sections, and then with shorter quotes. */
-function* shorterForms(digest: Digest): Generator<Digest> {
+/** The digest, and then ever shorter forms: with shorter lists, with fewer sections, and with shorter quotes. */
+function* shorterForms(whole: Digest): Generator<Digest> {
+  let digest = whole
+  for (const count of [100, 50, 35, 20, 10, 5, 2]) {
+    if (whole.sections.every(({ listLength = 0 }) => listLength <= count + 1)) continue
+    yield digest
+    const cut = (one: Section) => ({ ...one, ...one.listLength && firstLines(one.quotes, count, one.listLength) })
+    digest = { ...whole, sections: whole.sections.map(cut) }
+  }
   const { footer, sections } = digest
   const withFirst = (count: number): Digest =>
     count >= sections.length ? digest : {

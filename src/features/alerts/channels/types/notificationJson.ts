@@ -7,14 +7,20 @@ const longestText = 8_000
 
 /** Leaves out alerts and results until the JSON has at most `maxBytes`. Each kind keeps its first ones. */
 export const notificationJson = (notification: Notification, host: ChannelHost, maxBytes: number) => {
-  const { active, began, ended, id, isTest, node, notices, silenced = [] } = notification
+  const { active, began, ended, flapping = [], id, isTest, node, notices, reminders = [], silenced = [] } = notification
   const digest = digestOf(notification, host)
   const text = fitted(digest, plainText, ({ length }) => length <= longestText)
   const withFirst = (count: number) => {
     const rowsOf = (rows: ReadonlyArray<AlertRow>) =>
       byKind(rows).flatMap((ofKind) => ofKind.slice(0, count))
         .map((row) => ({ ...row, manual_url: manualUrl(row.manual, host) }))
-    const lists = { began: rowsOf(began), ended: rowsOf(ended), silenced: rowsOf(silenced) }
+    const lists = {
+      began: rowsOf(began),
+      ended: rowsOf(ended),
+      silenced: rowsOf(silenced),
+      reminders: rowsOf(reminders),
+      flapping: rowsOf(flapping)
+    }
     return {
       id,
       node,
@@ -23,7 +29,7 @@ export const notificationJson = (notification: Notification, host: ChannelHost, 
       text,
       ...lists,
       notices: notices.map((notice) => ({ ...notice, texts: notice.texts.slice(0, count) })),
-      omitted: began.length + ended.length + silenced.length - Object.values(lists).flat().length,
+      omitted: [began, ended, silenced, reminders, flapping].flat().length - Object.values(lists).flat().length,
       active_count: active.length
     }
   }

@@ -204,11 +204,12 @@ describe("the text", () => {
       notification({ began, ended: [ended], active: [...began, row({ kind: "old", subject: "other" })] }),
       { "alerts.dashboard_url": "https://broker.test/ui/" }
     )
-    const since = "Since 2026-01-02 03:04 UTC on a@host.\nRaise queue.capacity."
+    const since = "Since 2026-01-02 03:04 UTC on a@host.\nRaise queue.capacity.\n" +
+      "To acknowledge: emqttd ctl alerts acknowledge --kind"
     const manual = "Manual: https://broker.test/ui/manual/reference/limits.html#queues"
     assert.deepStrictEqual(text.split("\n\n"), [
-      `Critical: The store is full (and 2 more) [a@host]\nCritical: The store is full\n  Full.\n${since}\n${manual}`,
-      `Error: A queue is full\n  meter: 3 messages are lost.\n${since}\n${manual}`,
+      `Critical: The store is full (and 2 more) [a@host]\nCritical: The store is full\n  Full.\n${since} store\n${manual}`,
+      `Error: A queue is full\n  meter: 3 messages are lost.\n${since} queue_full\n${manual}`,
       "Ended: Old\n  meter\n  Acknowledged by ann\n" +
       "From 2026-01-02 03:04 UTC to 2026-01-02 03:05 UTC. It goes on for 1 more.",
       "Earlier alerts that are still active: 1.\nDashboard: https://broker.test/ui/#alerts"
@@ -220,7 +221,7 @@ describe("the text", () => {
     const text = await textOf(notification({ began, ended: began, active: [] }))
     assert.match(
       text,
-      /^Error: A queue is full \(already ended\) \[a@host\]\n {2}Over 37 clients: m0, m1, m2 and over 34/
+      /^Already ended: Error: A queue is full \(over 37 affected\) \[a@host\]\n {2}Over 37 clients: m0, m1, m2 and over 34/
     )
     assert.notInclude(text, "Ended")
   })
@@ -256,7 +257,7 @@ describe("PagerDuty", () => {
       eventsOf(bodies),
       ["trigger", "trigger", "resolve", "resolve"].map((one) => `${one} emqttd/c/queue_full`)
     )
-    assert.strictEqual(bodies[1].payload.summary, "Error: A queue is full: 2 clients: a, b")
+    assert.strictEqual(bodies[1].payload.summary, "Error: A queue is full (2 affected): 2 clients: a, b")
   })
 
   it.each([[202, 202, undefined], [500, 202, /status 500/], [202, 400, /incident of the test is still open/]])(

@@ -67,7 +67,7 @@ export const send = (
   others: Values = {}
 ): Promise<ChannelFailed | undefined> => {
   const keys = Object.fromEntries(Object.entries(table).map(([key, value]) => [`channels.c.${key}`, value]))
-  const currentSettings = confinedSettings({}, { ...keys, ...others })
+  const currentSettings = confinedSettings({}, { "alerts.time_zone": "UTC", ...keys, ...others })
   return Effect.gen(function* () {
     for (const one of currentSettings.channels) {
       // No test may reach the default address of a service.

@@ -1,0 +1,101 @@
+// Words the alerts about devices and topics, as in "Freezer is offline since 02:14 CET". The caller escapes the texts.
+// Invariant: a headline has only names that the operator has set.
+import { sumOf } from "../../../../base/std/collections.ts"
+import { counted, truncated } from "../../../../base/std/text.ts"
+import { grouped } from "../../../../config/settingCodecs.ts"
+import { type Affected, type AlertRow, othersInRow } from "../../../../metrics/AlertRow.ts"
+
+type Rows = ReadonlyArray<AlertRow>
+type WriteTime = (time: number) => string
+
+const namesInHeadline = 3
+const longest = { name: 40, subject: 120 }
+
+/** A row of an earlier release has none. The row of the others has those of only one of its alerts. */
+export const affectedOf = ({ affected = [], subject }: AlertRow): ReadonlyArray<Affected> =>
+  subject === othersInRow ? [] : affected
+
+export const areDevices = (rows: Rows): boolean => rows.every((row) => affectedOf(row).length > 0)
+
+const countOf = (row: AlertRow): number => row.outage === undefined ? affectedOf(row).length : row.count
+
+const things = (count: number, [first]: Rows): string =>
+  `${grouped(count)} ${first?.kind === "topic_silent" ? "topic" : "device"}${count === 1 ? "" : "s"}`
+
+/** As in "47 minutes". */
+export const spanInWords = (millis: number): string => {
+  const minutes = Math.round(millis / 60_000)
+  if (millis < 60_000) return "less than a minute"
+  if (minutes < 120) return counted(minutes, "minute")
+  return minutes < 48 * 60 ? counted(Math.round(minutes / 60), "hour") : counted(Math.round(minutes / 1_440), "day")
+}
+
+const stateOf = ({ flapping }: AlertRow, { state }: Affected): string =>
+  flapping === true ? "flapping" : state.replaceAll("_", " ")
+
+/** The device of an alert that flaps knows only its last failure. */
+const sinceOf = ({ flapping, started_at }: AlertRow, { since }: Affected): number =>
+  flapping === true ? Math.min(started_at, since) : since
+
+const backAfter = (row: AlertRow, one: Affected): string =>
+  `back after ${spanInWords((row.ended_at ?? row.last_at) - sinceOf(row, one))}${row.flapping ? " of flapping" : ""}`
+
+const headline = (rows: Rows, ofOne: (row: AlertRow, one: Affected) => string, ofMany: string): string => {
+  const all = rows.flatMap(affectedOf)
+  const count = sumOf(rows, countOf)
+  const names = all.flatMap(({ name }) => name ? truncated(name, longest.name) : []).slice(0, namesInHeadline)
+  const [[row], [one]] = [rows, all]
+  if (count === 1 && row && one) return `${names[0] ?? things(1, rows)} is ${ofOne(row, one)}`
+  const rest = count > names.length ? ` and ${grouped(count - names.length)} more` : ""
+  return `${things(count, rows)} are ${ofMany}${names.length === 0 ? "" : `: ${names.join(", ")}${rest}`}`
+}
+
+export const failedHeadline = (rows: Rows, time: WriteTime): string => {
+  const states = [...new Set(rows.flatMap((row) => affectedOf(row).map((one) => stateOf(row, one))))].join(" or ")
+  const ofMany = rows.some(({ outage }) => outage?.is_further) ? `${states} now` : states
+  return headline(rows, (row, one) => `${stateOf(row, one)} since ${time(sinceOf(row, one))}`, ofMany)
+}
+
+/** The row of an outage has only the devices that came back last. */
+export const backHeadline = (rows: Rows): string => {
+  const outage = rows.find((row) => row.outage !== undefined)?.outage
+  return outage === undefined
+    ? headline(rows, backAfter, "back")
+    : `The outage in the watch ${truncated(outage.watch, longest.name)} has ended`
+}
+
+export const labelOf = ({ name, subject }: Affected): string =>
+  name && name !== subject
+    ? `${truncated(name, longest.subject)} (${truncated(subject, longest.subject)})`
+    : truncated(subject, longest.subject)
+
+const outageLines = (row: AlertRow): ReadonlyArray<string> => {
+  const { count, outage } = row
+  if (outage === undefined) return []
+  const common = outage.common.map(({ by, value }) => `${by} ${truncated(value, longest.subject)}`).join(", ")
+  const shared = common === "" ? "" : ` In common: ${common}.`
+  const list = outage.is_further ? " New failures:" : count > affectedOf(row).length ? " The latest failures:" : ""
+  return [`The watch ${outage.watch} misses ${things(count, [row])}.${shared}${list}`]
+}
+
+export const failedLines = (row: AlertRow, time: WriteTime): ReadonlyArray<string> => [
+  ...outageLines(row),
+  ...affectedOf(row).map((one) =>
+    `${labelOf(one)} is ${stateOf(row, one)} since ${time(sinceOf(row, one))}: ${one.reason}`
+  )
+]
+
+export const backLines = (row: AlertRow): ReadonlyArray<string> =>
+  row.outage === undefined
+    ? affectedOf(row).map((one) => `${labelOf(one)} is ${backAfter(row, one)}.`)
+    : [`The outage in the watch ${row.outage.watch} has ended.`]
+
+/** Each cure once. Several cures each name their cause. */
+export const curesOf = (rows: Rows): ReadonlyArray<string> => {
+  const all = rows.flatMap(affectedOf)
+  const isAlike = all.every(({ advice }) => advice === all[0]?.advice)
+  const ofCause = ({ advice, reason }: Affected) =>
+    isAlike ? advice : `If ${reason.charAt(0).toLowerCase()}${reason.slice(1).replace(/\.$/, "")}: ${advice}`
+  const others = rows.filter((row) => affectedOf(row).length === 0)
+  return [...new Set([...all.map(ofCause), ...others.map(({ advice }) => advice)])]
+}
