@@ -17,6 +17,20 @@ const placeholder = /\$\{[^{}]*\}/
 const partsOf = (address: string): ReadonlyArray<string> =>
   address.split(placeholder).flatMap((text) => text.split(/[/?&=#@:]/))
 
+/** A list, because the form of a word does not tell: the secret of a webhook may be a word that a person has chosen. */
+const ordinaryWords = "alert api bot channel chat data enqueue event hook id incoming ingest invoke json key " +
+  "message notification notify ping post publish push room send sendMessage service status text title token topic " +
+  "trigger user webhook workflow write"
+const ordinarySegment = new RegExp(
+  `/(?:(?:${ordinaryWords.replaceAll(" ", "|")})s?(?:\\.json)?|v\\d{1,2}|\\d)(?=/|$)`,
+  "gi"
+)
+const parameterName = /[?&][a-z_-]{1,20}=(?=[^&=])/g
+
+/** A service needs these words to explain a refusal. The values of the query always stay. */
+const withoutOrdinaryWords = (url: string): string =>
+  url.replace(/^[^?#]*/, (path) => path.replace(ordinarySegment, "/")).replace(parameterName, "&")
+
 const decoded = (text: string): string => new URLSearchParams(`a=${text}`).get("a") ?? text
 
 /** Hides the secrets of a request in the response of a web service, which may repeat them. */
@@ -27,7 +41,7 @@ export const withoutSecrets = (
   headers: ReadonlyArray<Header>
 ): string => {
   const open = new Set(partsOf(shownUrl))
-  const ofUrl = partsOf(url).filter((part) => !open.has(part))
+  const ofUrl = partsOf(withoutOrdinaryWords(url)).filter((part) => !open.has(part))
   const ofHeaders = headers.filter(([name]) => !/^(?:accept|content-type)$/i.test(name))
     .flatMap(([, value]) => value.split(placeholder))
     .flatMap((text) => [text.trim(), ...text.split(/[\s,;]+|=(?=[^=])/)])

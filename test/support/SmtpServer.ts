@@ -1,5 +1,5 @@
 // Runs Debian's aiosmtpd on loopback until the test ends. Python's own parser reads each mail, and none is passed on.
-// It refuses recipients that begin with "unknown" for good, and those with "later" for now.
+// It refuses recipients that begin with "unknown" for good, those with "later" for now, and those with "grey" once.
 import { spawn, spawnSync } from "node:child_process"
 import { join } from "node:path"
 import { createInterface } from "node:readline"
@@ -16,6 +16,7 @@ export const missingSmtp = spawnSync(python, ["-c", "import aiosmtpd"]).status =
   : "aiosmtpd is missing: apt-get install python3-aiosmtpd"
 
 interface Mail {
+  readonly helo: string
   readonly from: string
   readonly to: ReadonlyArray<string>
   readonly isEncrypted: boolean

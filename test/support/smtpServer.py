@@ -18,18 +18,25 @@ def authenticate(server, session, envelope, mechanism, data):
     return AuthResult(success=data.password.decode() == options.get("password"), handled=False)
 
 
+greylisted = set()
+
+
 class Handler:
     async def handle_RCPT(self, server, session, envelope, address, _):
         if address.startswith("unknown"):
             return "550 No such user"
         if address.startswith("later"):
             return "451 Try again later"
+        if address.startswith("grey") and address not in greylisted:
+            greylisted.add(address)
+            return "450 Greylisted"
         envelope.rcpt_tos.append(address)
         return "250 OK"
 
     async def handle_DATA(self, server, session, envelope):
         mail = email.message_from_bytes(envelope.original_content, policy=email.policy.SMTP)
         say(mail={
+            "helo": session.host_name,
             "from": envelope.mail_from,
             "to": envelope.rcpt_tos,
             "isEncrypted": server.transport.get_extra_info("ssl_object") is not None,

@@ -1,9 +1,10 @@
 // A channel brings notifications to a person: by e-mail, through a webhook, or on an MQTT topic. It formats and sends
-// one notification. Grouping, throttling and retries are not its job.
+// one notification. Grouping, throttling and retries of a whole notification are not its job.
 import { Data, type Effect } from "effect"
 import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
+import type { DeferredMails } from "./DeferredMails.ts"
 
 /** The results of a message rule with `notify`. */
 export interface RuleNotice {
@@ -53,6 +54,7 @@ export interface Channel {
   readonly send: (notification: Notification) => Effect.Effect<void, ChannelFailed>
   /** The service forgets an active alert unless it gets `active` again within this time. */
   readonly refreshMillis?: number
+  readonly deferred?: DeferredMails
 }
 
 /** The node of a channel. A `NodeParts` is one. */
@@ -60,4 +62,6 @@ export interface ChannelHost {
   readonly currentSettings: Pick<Settings, "alerts" | "cluster">
   /** `emqttd check` has none, and sends nothing. */
   readonly services?: ConnectionServices
+  /** The channel that the new one replaces. */
+  readonly former?: Channel | undefined
 }

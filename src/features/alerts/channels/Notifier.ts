@@ -185,7 +185,7 @@ export class Notifier {
   private readonly open = Effect.fnUntraced({ self: this }, function* (this: Notifier, one: ChannelSettings) {
     const former = this.outlets.get(one.name)
     const scope = Scope.makeUnsafe()
-    const host = { currentSettings: this.settings, services: this.services }
+    const host = { currentSettings: this.settings, services: this.services, former: former?.channel }
     const { channel, error } = yield* Effect.match(Scope.provide(openChannel(one, host), scope), {
       onSuccess: (channel) => ({ channel, error: undefined }),
       onFailure: (failure) => ({ channel: { send: () => Effect.fail(failure) } as Channel, error: failure.message })

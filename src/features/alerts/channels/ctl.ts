@@ -88,6 +88,10 @@ const add = Command.make(
     {
       command: "emqttd ctl channels add slack url=- --name ops",
       description: "Keep the URL out of the shell's history"
+    },
+    {
+      command: `emqttd ctl channels add webhook url=https://gotify.lan/message token=- body='{"message":"\${text}"}'`,
+      description: "Post your own JSON"
     }
   ])
 )

@@ -127,12 +127,18 @@ const KindsControl = (props: ControlProps) => (
   </>
 )
 
+/** Optional settings that the form shows at once. */
+const oftenNeeded: { readonly [type: string]: ReadonlyArray<string> } = {
+  email: ["username", "password"],
+  telegram: ["topic_id"],
+  webhook: ["token", "body"]
+}
+
 export const ChannelForm = ({ name }: FormProps) => {
   const channel = useChannel(name)
   const type = channel.text("type")
   const examples = login.value?.channels[type] ?? {}
-  // Most mail servers want a login.
-  const usual = [...Object.keys(examples), ...type === "email" ? ["username", "password"] : [], "min_severity"]
+  const usual = [...Object.keys(examples), ...oftenNeeded[type] ?? [], "min_severity"]
   return (
     <Editor
       manual="docs/reference/channels.md"

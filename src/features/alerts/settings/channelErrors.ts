@@ -7,6 +7,7 @@ import type { Settings } from "../../../config/Settings.ts"
 import type { CrossError } from "../../../config/SettingsDeclaration.ts"
 import { type Tree, valueAt } from "../../../config/SettingsSource.ts"
 import { validateTopicName } from "../../../mqtt/Topic.ts"
+import { bodyError, bodyHas } from "./bodyTemplate.ts"
 import { channelForms, type ChannelSettings, typeFields, typesWith } from "./channels.ts"
 
 type Found = ReadonlyArray<readonly [key: string, message: string]>
@@ -24,18 +25,25 @@ const keyErrors = (channel: ChannelSettings): Found =>
     return types.includes(channel.type) ? [] : [[key, `only for the type ${quotedList(types, "or")}`]]
   })
 
-const loginErrors = ({ headers, password, token, username }: ChannelSettings): Found => {
-  if (isSet(username) !== isSet(password)) {
+const bodyErrors = (channel: ChannelSettings): Found => {
+  const error = channel.body === "" ? undefined : bodyError(channel.body)
+  if (error !== undefined) return [["body", error]]
+  return (["token", "password"] as const).filter((key) => bodyHas(channel.body, key) && !isSet(channel[key]))
+    .map((key) => [key, "missing: the body has a placeholder for it"])
+}
+
+const loginErrors = ({ body, headers, password, token, username }: ChannelSettings): Found => {
+  if (isSet(username) !== isSet(password) && !bodyHas(body, "password")) {
     return [[isSet(username) ? "password" : "username", "missing: a login needs username and password"]]
   }
   const hasHeader = headers.some((one) => /^\s*authorization\s*:/i.test(Redacted.value(one)))
-  return [isSet(token), isSet(username), hasHeader].filter(Boolean).length > 1
+  return [isSet(token) && !bodyHas(body, "token"), isSet(username), hasHeader].filter(Boolean).length > 1
     ? [[hasHeader ? "headers" : "token", "use only one of token, username and the header Authorization"]]
     : []
 }
 
 /** `url` is the address itself, also if a file has it. */
-export const channelUrlErrors = ({ ca, startTls, type }: ChannelSettings, url: string): Found => {
+export const channelUrlErrors = ({ ca, serverName, startTls, type }: ChannelSettings, url: string): Found => {
   const schemes = type === "email" ? ["smtp", "smtps"] : ["https", "http"]
   if (!isAddressOf(schemes, url)) {
     return [["url", `expected an address that begins with ${quotedList(schemes.map((one) => `${one}://`), "or")}`]]
@@ -48,6 +56,7 @@ export const channelUrlErrors = ({ ca, startTls, type }: ChannelSettings, url: s
     return [["url", `expected an address that ends with the topic, as in "https://ntfy.sh/TOPIC"`]]
   }
   const isPlain = protocol === "http:" || (protocol === "smtp:" && !startTls)
+  if (isPlain && serverName !== "") return [["server_name", "this connection has no TLS, so it has no certificate"]]
   return isPlain && ca !== "" ? [["ca", "this connection has no TLS, so no CA would protect it"]] : []
 }
 
@@ -58,7 +67,11 @@ const errorsOf = (channel: ChannelSettings): Found => {
   if (type === "mqtt") {
     return validateTopicName(topic) ? [] : [["topic", "expected a topic without + and #"]]
   }
-  return [...loginErrors(channel), ...(url === "" || namesFile(url) ? [] : channelUrlErrors(channel, url))]
+  return [
+    ...bodyErrors(channel),
+    ...loginErrors(channel),
+    ...(url === "" || namesFile(url) ? [] : channelUrlErrors(channel, url))
+  ]
 }
 
 /** Leaves out the channels whose type is missing or invalid. */

@@ -6,6 +6,7 @@ import { isTimeZone } from "../../../base/std/zonedTime.ts"
 import {
   choice,
   duration,
+  integer,
   mqttText,
   pemFile,
   plain,
@@ -29,16 +30,16 @@ interface ChannelForm {
 export const channelForms = {
   email: {
     needed: { url: "smtp://mail.example.org:587", from: "broker@example.org", to: "you@example.org" },
-    optional: ["username", "password", "start_tls", "ca"]
+    optional: ["username", "password", "start_tls", "ca", "server_name", "helo_name"]
   },
   webhook: {
     needed: { url: "https://example.org/alerts" },
-    optional: ["token", "username", "password", "headers", "ca"]
+    optional: ["body", "token", "username", "password", "headers", "ca"]
   },
   slack: { needed: { url: "https://hooks.slack.com/services/…" }, optional: ["ca"] },
   teams: { needed: { url: "https://….powerplatform.com/…" }, optional: ["ca"] },
   discord: { needed: { url: "https://discord.com/api/webhooks/…" }, optional: ["ca"] },
-  telegram: { needed: { token: "", chat_id: "-1001234567890" }, optional: ["url", "ca"] },
+  telegram: { needed: { token: "", chat_id: "-1001234567890" }, optional: ["topic_id", "url", "ca"] },
   ntfy: { needed: { url: "https://ntfy.sh/TOPIC" }, optional: ["token", "username", "password", "ca"] },
   pagerduty: { needed: { token: "" }, optional: ["url", "ca"] },
   alertmanager: {
@@ -62,6 +63,7 @@ export const typesWith = (key: string): ReadonlyArray<ChannelType> =>
 const isMailbox = (value: string): boolean => /^[^\s\p{Cc}@<>(),;:"\\]+@[^\s\p{Cc}@<>(),;:"\\]+$/u.test(value)
 const sender = text("an e-mail address, as in broker@example.org", (value) => value === "" || isMailbox(value))
 const recipients = wordList("e-mail addresses", isMailbox)
+const hostName = text("a host name, as in mail.example.org", (value) => /^(?![\d.]+$)[\w.-]{0,253}$/.test(value))
 const kindNames = wordList("kinds of alerts", (value) => /^[a-z\d_]+$/.test(value))
 
 /** People write the id as a number. */
@@ -84,6 +86,9 @@ export const typeFields = {
     key. Other types send it as a bearer token. "file://PATH" = a file with it.`,
   chatId: setting("chat_id", "Chat ID", chatId, "")`
     The Telegram chat that gets the notifications.`,
+  topicId: setting("topic_id", "Topic ID", integer(0, 2 ** 31 - 1), 0)`
+    The topic of the Telegram group that gets the notifications. Telegram calls it message_thread_id. 0 = the general
+    topic.`,
   from: setting("from", "Sender", sender, "")`
     The e-mail address of the sender.`,
   to: setting("to", "Recipients", recipients, [])`
@@ -95,6 +100,14 @@ export const typeFields = {
   startTls: setting("start_tls", "Require STARTTLS", trueOrFalse, true, "trust")`
     Whether the mail server has to encrypt the connection. false: with "smtp://", the mail and the password travel in
     clear text.`,
+  serverName: setting("server_name", "Server name", hostName, "", "trust")`
+    The name that the mail server's certificate must have. "" = the host in the URL.`,
+  heloName: setting("helo_name", "EHLO name", hostName, "")`
+    The name with which the broker greets the mail server. "" = the host name of the machine if it has a public domain,
+    and else the domain of the sender.`,
+  body: setting("body", "Body template", text("JSON with placeholders"), "", "trust")`
+    The JSON to post, with \${title} and \${text} inside its strings. Logs and dumps show it, so write secrets as
+    \${token} and \${password}. "" = the broker's own JSON.`,
   headers: setting("headers", "Headers", secretHeaders, [])`
     Further headers of each request, as in ["X-Key: secret"]. Logs and dumps do not show the values.`,
   ca: setting("ca", "CA certificates", pemFile, "")`

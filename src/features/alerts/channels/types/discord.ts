@@ -29,6 +29,8 @@ const markup: Markup = {
 
 export const open: OpenChannel = Effect.fnUntraced(function* (channel, host) {
   const url = new URL(channel.url)
+  // The URL that Discord hands out has no version. It selects the deprecated v6, whose back-off is in milliseconds.
+  url.pathname = url.pathname.replace(/^\/api\/webhooks\//, "/api/v10/webhooks/")
   // Without it, Discord also reports success for a message that it has not saved.
   url.searchParams.set("wait", "true")
   const post = yield* openWeb({

@@ -3,7 +3,7 @@ import type { AlertRow } from "../../../../metrics/AlertRow.ts"
 import type { ChannelHost, Notification } from "../Channel.ts"
 import { byKind, digestOf, fitted, manualUrl, plainText } from "./digest.ts"
 
-const longestText = 8_000
+export const longestText = 8_000
 
 /** Leaves out alerts and results until the JSON has at most `maxBytes`. Each kind keeps its first ones. */
 export const notificationJson = (notification: Notification, host: ChannelHost, maxBytes: number) => {

@@ -33,7 +33,7 @@ const hints: ReadonlyMap<number, string> = new Map([
 
 const isPermanent = (status: number): boolean => status < 500 && ![408, 409, 423, 425, 429].includes(status)
 
-/** The function that it returns posts its argument as JSON. Without one it sends a GET. */
+/** The function that it returns posts its argument as JSON, or a string as it is. Without one it sends a GET. */
 export const openWeb = Effect.fnUntraced(function* (service: WebService) {
   const { ca, dialLimits, headers = [], secrets = [], url } = service
   const { host, origin } = new URL(url)
@@ -65,7 +65,7 @@ export const openWeb = Effect.fnUntraced(function* (service: WebService) {
     for (const [name, value] of headers) all.set(name, value)
     const response = await trusting.fetch(url, {
       ...trusting.optionsFor(url),
-      ...(json === undefined ? {} : { method: "POST", body: wellFormedJson(json) }),
+      ...(json === undefined ? {} : { method: "POST", body: typeof json === "string" ? json : wellFormedJson(json) }),
       headers: all,
       redirect: "manual",
       signal

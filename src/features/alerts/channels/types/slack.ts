@@ -1,10 +1,12 @@
 // The channel "slack": an incoming webhook. Slack parses neither markup nor mentions in a block of plain text.
+// Phones and Mattermost show only the field `text`, so it has the content too.
 import { Effect } from "effect"
-import { type Digest, digestOf, entities, fitted, shortened } from "./digest.ts"
+import { unicodeEscape } from "../../../../base/std/text.ts"
+import { type Digest, digestOf, entities, fitted, marked, type Markup, shortened } from "./digest.ts"
 import { openWeb } from "./openWeb.ts"
 import type { OpenChannel } from "./readChannel.ts"
 
-const limits = { blocks: 50, header: 150, text: 3_000, all: 12_000 }
+const limits = { blocks: 50, header: 150, text: 3_000, all: 12_000, fallback: 4_000 }
 
 const plain = (text: string) => ({ type: "plain_text", text, emoji: false })
 const header = (text: string) => ({ type: "header", text: plain(shortened(entities(text), limits.header)) })
@@ -13,9 +15,19 @@ const lines = (all: ReadonlyArray<string>) =>
 const link = (label: string, url: string | undefined) =>
   url === undefined ? [] : [{ type: "section", text: { type: "mrkdwn", text: `<${entities(url)}|${label}>` } }]
 
+/** A zero-width space breaks a mention or a link. A phone would show a backslash. */
+const inert = (text: string): string =>
+  entities(text).replaceAll("`", "'").replace(/(?<![a-z\d])@|\](?=\()/gi, "$&\u200b")
+
+/** Mattermost ignores `mrkdwn`, and finds Markdown and mentions everywhere but in code spans. */
+const markup: Markup = {
+  heading: inert,
+  quote: (text) => `\`${entities(text).replaceAll("`", unicodeEscape)}\``,
+  note: inert,
+  link: (label, url) => `${label}: ${entities(url)}`
+}
+
 const messageOf = ({ dashboard, footer, sections, title }: Digest) => ({
-  // A phone shows this text in its notification.
-  text: entities(title),
   mrkdwn: false,
   unfurl_links: false,
   blocks: [
@@ -35,5 +47,9 @@ const fits = ({ blocks }: ReturnType<typeof messageOf>): boolean =>
 
 export const open: OpenChannel = (channel, host) =>
   Effect.map(openWeb(channel), (post) => ({
-    send: (notification) => post(fitted(digestOf(notification, host), messageOf, fits))
+    send: (notification) => {
+      const digest = digestOf(notification, host)
+      const text = fitted(digest, (form) => marked(form, markup, false), ({ length }) => length <= limits.fallback)
+      return post({ text, ...fitted(digest, messageOf, fits) })
+    }
   }))

@@ -20,7 +20,7 @@ const markup: Markup = {
 const fits = (text: string): boolean => text.length <= longestText && text.split("</").length <= maxEntities
 
 export const open: OpenChannel = Effect.fnUntraced(function* (channel, host) {
-  const { chatId, name, token } = channel
+  const { chatId, name, token, topicId } = channel
   if (!/^\d+:[\w-]+$/.test(token)) {
     return yield* wrongSetting(`channels.${name}.token`, "expected the token of a bot, as in 123456:ABC-def")
   }
@@ -31,6 +31,7 @@ export const open: OpenChannel = Effect.fnUntraced(function* (channel, host) {
     send: (notification) =>
       post({
         chat_id: chatId,
+        ...topicId !== 0 && { message_thread_id: topicId },
         text: fitted(digestOf(notification, host), (form) => marked(form, markup, false), fits),
         parse_mode: "HTML",
         link_preview_options: { is_disabled: true }

@@ -1,5 +1,6 @@
 // The web services, imitated on loopback. Each imitation refuses what the documentation of its service forbids.
 import { assert, describe, it } from "@effect/vitest"
+import { readFileSync } from "node:fs"
 import type { Notification } from "../../../../../src/features/alerts/channels/Channel.ts"
 import { withService } from "../../../messageRules/withService.ts"
 import type { Values } from "../../../../support/confinedSettings.ts"
@@ -19,7 +20,30 @@ const within = (text: string, most: number) =>
 const decoded = (text: string) => text.replaceAll("&lt;", "<").replaceAll("&gt;", ">").replaceAll("&amp;", "&")
 const ownLink = String.raw`https://github\.com/emqttd/[^\s"|)]+`
 
+const manual = readFileSync("docs/reference/channels.md", "utf8")
+const bodyInManual = (name: string) =>
+  new RegExp(`--name ${name}[^']*body='(.*)'`).exec(manual)?.[1] ?? assert.fail(name)
+
 const imitations: Readonly<Record<string, Imitation>> = {
+  gotify: {
+    table: { type: "webhook", token: "SESAMEtoken", body: bodyInManual("gotify") },
+    path: "/message",
+    read: ({ message, priority, title }, { headers }) => {
+      assert.deepStrictEqual([headers.authorization, priority], ["Bearer SESAMEtoken", 8])
+      within(message, 65_535)
+      return `${title}\n${message}`
+    }
+  },
+  pushover: {
+    table: { type: "webhook", token: "SESAMEtoken", password: "SESAMEuser", body: bodyInManual("pushover") },
+    path: "/1/messages.json",
+    read: ({ message, title, token, user }, { headers }) => {
+      assert.deepStrictEqual([headers.authorization, token, user], [undefined, "SESAMEtoken", "SESAMEuser"])
+      within(title, 250)
+      within(message, 1_024)
+      return `${title}\n${message}`
+    }
+  },
   webhook: {
     table: { token: "SESAMEtoken", headers: ["X-Key: SESAMEkey"] },
     path: "/SESAMEpath",
@@ -34,6 +58,8 @@ const imitations: Readonly<Record<string, Imitation>> = {
     path: "/services/T0/B0/SESAMEpath",
     read: ({ blocks, text }) => {
       assert.notMatch(text, /[<>]/)
+      within(text, 4_000)
+      assert.notMatch(text.replace(/^`[^`\n]+`$/gm, ""), /`|everyone|e\.invalid/)
       assert.isAtMost(blocks.length, 50)
       for (const { text, type } of blocks) {
         within(text.text, type === "header" ? 150 : 3_000)
@@ -62,7 +88,7 @@ const imitations: Readonly<Record<string, Imitation>> = {
     table: {},
     path: "/api/webhooks/1/SESAMEpath",
     read: ({ allowed_mentions, embeds: [{ description, title }] }, { headers, url }) => {
-      assert.match(url ?? "", /\?wait=true$/)
+      assert.strictEqual(url, "/api/v10/webhooks/1/SESAMEpath?wait=true")
       assert.match(headers["user-agent"] ?? "", /^DiscordBot \(/)
       assert.deepStrictEqual(allowed_mentions, { parse: [] })
       within(title, 256)
@@ -72,9 +98,10 @@ const imitations: Readonly<Record<string, Imitation>> = {
     }
   },
   telegram: {
-    table: { token: "12:SESAMEtoken", chat_id: -100123 },
+    table: { token: "12:SESAMEtoken", chat_id: -100123, topic_id: 7 },
     path: "",
-    read: ({ chat_id, parse_mode, text }, { url }) => {
+    read: ({ chat_id, message_thread_id, parse_mode, text }, { url }) => {
+      assert.strictEqual(message_thread_id, 7)
       assert.deepStrictEqual([url, chat_id, parse_mode], ["/bot12:SESAMEtoken/sendMessage", "-100123", "HTML"])
       const shown = text.replace(new RegExp(`<(b|code|a)(?: href="(${ownLink})")?>([^<>]+)</\\1>`, "g"), "$3$2")
       assert.notMatch(shown, /[<>]|&(?!lt;|gt;|amp;)/)
@@ -169,7 +196,28 @@ describe.each(Object.entries(imitations))("%s", (type, { path, table }) => {
     }))
 })
 
+it.each([["slack", "text"], ["pushover", "message"]])("%s has a result unchanged in %s", async (type, field) => {
+  const text = 'warm", "x": "\\ ${token} $1'
+  const { bodies: [body] } = await sent(type, [notification({ notices: [{ rule: "r", texts: [text], count: 1 }] })])
+  assert.include(body[field], text)
+})
+
+it.each([
+  ['{"a": ${text}}', /inside a string/],
+  ['{"a": "${txt}"}', /is no placeholder/],
+  ['{"a": "${text:2}"}', /is no placeholder/],
+  ['{"a": "${token}"}', /has a placeholder for it/]
+])("refuses the body %s", (body, error) => {
+  assert.throws(() => send({ type: "webhook", url: "http://127.0.0.1:1", body }, []), error)
+})
+
 describe("a refusal", () => {
+  it("keeps the ordinary words of the address, and hides chosen ones", () =>
+    withService((_, response) => response.writeHead(400).end("message priority v2 walrus push"), async (url) => {
+      const failure = await send({ type: "webhook", url: `${url}/v2/message/walrus?priority=push` }, notification())
+      assert.strictEqual(failure?.response, "message priority v2 ******** ********")
+    }))
+
   it.each([
     [429, { "retry-after": "7" }, "", { isPermanent: false, retryAfterMillis: 7_000 }],
     [429, { "retry-after": "1" }, `{"retry_after": 1.5}`, { isPermanent: false, retryAfterMillis: 1_500 }],
