@@ -1485,7 +1485,7 @@ export interface BrokerSettings {
     /** The number of backups to keep, 1 to 1,000. The node deletes its oldest backup after it has verified a new one. It deletes no other files. */
     readonly keep?: number | undefined
   } | undefined
-  /** The heartbeat, and the links in notifications (docs/reference/channels.md). */
+  /** The heartbeat, and the name, times and links in notifications (docs/reference/channels.md). */
   readonly alerts?: {
     /** An address that the broker requests as long as its health is not failing. A service such as Healthchecks or Uptime Kuma tells you when the requests stop. ${node} stands for the name of the node. "" = no heartbeat. "file://PATH" = a file with it. */
     readonly heartbeat_url?: string | undefined
@@ -1493,6 +1493,10 @@ export interface BrokerSettings {
     readonly heartbeat_interval?: string | number | undefined
     /** The address at which the readers of notifications reach the dashboard. Notifications then link to it and to its manual. "" = they link to the public manual. */
     readonly dashboard_url?: string | undefined
+    /** The name of this broker in the titles of notifications, such as "Cabin". "" = the name of the node, if you have set one. */
+    readonly broker_name?: string | undefined
+    /** The time zone of the times in notifications, such as "Europe/Berlin". "" = the zone of the machine, which is usually UTC in a container. */
+    readonly time_zone?: string | undefined
   } | undefined
   /** Channels tell you when an alert begins and when it ends. Each table [channels.NAME] is one mail server, chat, pager, webhook or topic (docs/reference/channels.md). */
   readonly channels?: Named<{
@@ -1504,6 +1508,8 @@ export interface BrokerSettings {
     readonly token?: string | undefined
     /** The Telegram chat that gets the notifications. */
     readonly chat_id?: string | undefined
+    /** The topic of the Telegram group that gets the notifications. Telegram calls it message_thread_id. 0 = the general topic. */
+    readonly topic_id?: number | undefined
     /** The e-mail address of the sender. */
     readonly from?: string | undefined
     /** The e-mail addresses that get the notifications. */
@@ -1514,6 +1520,12 @@ export interface BrokerSettings {
     readonly password?: string | undefined
     /** Whether the mail server has to encrypt the connection. false: with "smtp://", the mail and the password travel in clear text. */
     readonly start_tls?: boolean | undefined
+    /** The name that the mail server's certificate must have. "" = the host in the URL. */
+    readonly server_name?: string | undefined
+    /** The name with which the broker greets the mail server. "" = the host name of the machine if it has a public domain, and else the domain of the sender. */
+    readonly helo_name?: string | undefined
+    /** The JSON to post, with ${title} and ${text} inside its strings. Logs and dumps show it, so write secrets as ${token} and ${password}. "" = the broker's own JSON. */
+    readonly body?: string | undefined
     /** Further headers of each request, as in ["X-Key: secret"]. Logs and dumps do not show the values. */
     readonly headers?: ReadonlyArray<string> | undefined
     /** A PEM file with the CAs that may sign the server's certificate. "" = those of the system. */

@@ -44,7 +44,7 @@ describe("each setting that can be stored and takes a free text", () => {
     channels: "token chat_id from to username password server_name helo_name body headers topic kinds",
     watches: "devices tags topics except",
     home_assistant: "discovery_prefix id",
-    alerts: "dashboard_url",
+    alerts: "dashboard_url broker_name time_zone",
     streams: "filters",
     bridges: "client_id username password server_name alpn user local_status_topic remote_status_topic",
     "bridges.topics": "filter local_prefix remote_prefix",
