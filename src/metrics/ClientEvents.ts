@@ -36,6 +36,8 @@ export interface EventInfo {
   readonly userName?: string | undefined
   /** The reason as in the log. */
   readonly reason?: string | undefined
+  /** The reason code of a refusal as one word (`Ending`). */
+  readonly because?: string
   readonly cause?: RefusalCause | undefined
   readonly reasonCode?: number | undefined
   /** The topic or topic filters as the client writes them. */

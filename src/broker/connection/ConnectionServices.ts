@@ -86,10 +86,12 @@ export interface ClientHooks {
   observer?: ConnectionObserver
 }
 
-export type DeviceConnection = Pick<
-  ClientConnection,
-  "accepting" | "connectedAt" | "hasEnded" | "lastMessage" | "subject" | "version"
->
+export type DeviceConnection =
+  & Pick<
+    ClientConnection,
+    "accepting" | "connectedAt" | "hasEnded" | "lastMessage" | "subject" | "version"
+  >
+  & { readonly socket?: { readonly peerCertificate?: { readonly expiresAt: number } | undefined } }
 
 /** Learns of each accepted connection, and of its end. `because` and `reason` are those of its `Ending`. */
 export interface ConnectionObserver {

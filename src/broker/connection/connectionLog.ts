@@ -212,9 +212,9 @@ const notAccepted = (
   } else if (ending === afterHttpCheck) {
     history.recordByAddress("", address, { event: "refused", peer, reason: ending.reason, mayBeProbe: true })
   } else {
-    const { blame = attempt === null ? "nobody" : "client", cause, reason } = ending
-    const info = { event: "refused", peer, userName, reason, cause, blame, login } as const
-    const isLoggedIn = ending.because === atQuota && hasLogin(ownerOf(subject))
+    const { because, blame = attempt === null ? "nobody" : "client", cause, reason } = ending
+    const info = { event: "refused", peer, userName, reason, because, cause, blame, login } as const
+    const isLoggedIn = because === atQuota && hasLogin(ownerOf(subject))
     history.recordByAddress(claimedId, address, isLoggedIn ? { ...info, isLoggedIn } : info)
   }
 }

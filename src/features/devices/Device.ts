@@ -5,15 +5,21 @@ import type { DeviceConnection } from "../../broker/connection/ConnectionService
 import { shownId } from "../../config/sessionIds.ts"
 import { ownerOf } from "../../metrics/ledger/Owner.ts"
 import {
+  causeIn,
   clientIdOf,
   type DeviceRecord,
+  dropsIn,
   joinRecords,
   originOf,
   slotOfOwner,
   type TimeField,
+  timelineIn,
   timeOf,
   unpack
 } from "./DeviceRecord.ts"
+import { type Cause, knownCause } from "./state/causes.ts"
+import type { DeviceFacts, Status } from "./state/decideStatus.ts"
+import { isDrop, isFlapping } from "./state/flapping.ts"
 
 /** An id that stays connected for this long is established. */
 export const stayMillis = 10 * 60_000
@@ -75,8 +81,40 @@ export class Device {
     return `${shownName(connection.subject.userName) ?? ""}\0${connection.subject.address ?? ""}`
   }
 
+  /** The recorded part of its timeline. */
+  get timeline(): string {
+    return this.packed === undefined ? "" : timelineIn(this.packed)
+  }
+
+  /** Its last connect and its last disconnect, oldest first. */
+  get events(): ReadonlyArray<Status> {
+    const connect: Status = { state: "online", cause: undefined, since: this.connectedAt }
+    const since = this.isOnline ? Math.min(this.disconnectedAt, this.connectedAt) : this.disconnectedAt
+    const disconnect: Status = { state: "offline", cause: this.cause("cause"), since }
+    return this.isOnline ? [disconnect, connect] : [connect, disconnect]
+  }
+
+  /** The facts that follow from its connections. `Devices.factsOf` adds those of watches and silences. */
+  facts(now: number, systemNow: number): DeviceFacts {
+    const { connectedAt, disconnectedAt, isOnline, packed } = this
+    if (packed === undefined) return { isOnline, connectedAt }
+    const cause = this.cause("cause")
+    return {
+      isOnline,
+      connectedAt,
+      ended: disconnectedAt === 0 ? undefined : { cause, since: disconnectedAt },
+      refused: this.isRefused
+        ? { cause: this.cause("refusal_cause"), since: this.stored("refused_since") || this.stored("refused_at") }
+        : undefined,
+      flapping: isFlapping(dropsIn(packed), disconnectedAt, now)
+        ? { cause, since: this.stored("drops_since") }
+        : undefined,
+      hasExpiredCertificate: (this.stored("certificate_until") || Infinity) < systemNow
+    }
+  }
+
   /** All fields. This costs ten times as much as one of the others. With `reason` its connection ends now. */
-  record(now: number, reason?: string): DeviceRecord {
+  record(now: number, reason?: string, cause: Cause = "unknown"): DeviceRecord {
     const { connection, packed } = this
     if (connection === undefined) return unpack(packed ?? "")
     const { lastMessage, subject, version } = connection
@@ -96,9 +134,20 @@ export class Device {
       client_id: this.connectsAs,
       protocol: version,
       owner_slot: slotOfOwner(ownerOf(subject)),
-      is_established: now - connectedAt >= stayMillis
+      is_established: now - connectedAt >= stayMillis,
+      cause: reason === undefined ? "" : cause,
+      refusal_cause: "",
+      refused_since: 0,
+      drops: reason !== undefined && isDrop(cause) ? 1 : 0,
+      drops_since: 0,
+      certificate_until: connection.socket?.peerCertificate?.expiresAt ?? 0,
+      timeline: ""
     }
     return packed === undefined ? record : joinRecords(record, unpack(packed))
+  }
+
+  private cause(field: "cause" | "refusal_cause"): Cause {
+    return knownCause(this.packed === undefined ? "" : causeIn(this.packed, field))
   }
 
   private stored(field: TimeField): number {

@@ -13,7 +13,7 @@ import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import type { Device } from "./Device.ts"
-import { type DeviceRecord, shifted } from "./DeviceRecord.ts"
+import { type DeviceRecord, neverSeen, shifted } from "./DeviceRecord.ts"
 import type { DevicePeers, Devices, RefusedLogin } from "./Devices.ts"
 
 interface Entry {
@@ -234,7 +234,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
     const entries = devices.map((device) => ({
       clientId: device.clientId,
       isOnline: device.isOnline,
-      record: device.record(clocks.now, reason)
+      record: device.record(clocks.now, reason, "node_left")
     }))
     return { ...clocks, entries }
   }
@@ -244,8 +244,12 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
     const own = this.clocks
     const delay = own.systemNow - systemNow
     const millis = own.now - now - (Math.abs(delay) < skewMillis ? delay : 0)
-    // Both clocks count whole ms.
-    return Math.abs(millis) <= 2 ? entries : entries.map((one) => ({ ...one, record: shifted(one.record, millis) }))
+    return entries.map((one) => {
+      // An older node sends fewer fields.
+      const record = { ...neverSeen, ...one.record }
+      // Both clocks count whole ms.
+      return { ...one, record: Math.abs(millis) <= 2 ? record : shifted(record, millis) }
+    })
   }
 
   private get clocks() {

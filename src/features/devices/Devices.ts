@@ -38,6 +38,9 @@ import {
 } from "./DeviceRecord.ts"
 import type { WatchSettings } from "./settings/watches.ts"
 import { deviceSelector } from "./watches/selection.ts"
+import { causeOfEnd, causeOfRefusal } from "./state/causeOf.ts"
+import { decideStatus, type DeviceFacts, type Status } from "./state/decideStatus.ts"
+import { advanced, lastStateOf } from "./timeline/Timeline.ts"
 
 export type DeviceState = "online" | "silent" | "offline" | "refused"
 
@@ -47,6 +50,8 @@ export interface DeviceWatcher {
   isWatched(device: Device): boolean
   /** Only asked for a device that is online. */
   isSilent(device: Device): boolean
+  /** True if a watch has waited too long for its connection. Only asked for a device that is offline. */
+  isOverdue?(device: Device): boolean
 }
 
 /** A refused CONNECT, with the names that it claims. */
@@ -55,6 +60,8 @@ export interface RefusedLogin {
   readonly userName: string
   readonly address: string
   readonly reason: string
+  /** A `Cause`. Nodes of 0.4.0 send none. */
+  readonly cause?: string
 }
 
 /** The other nodes of the cluster. Neither method waits. */
@@ -106,6 +113,8 @@ export class Devices implements ConnectionObserver {
   readonly labels: NamedRecords<DeviceLabel>
   readonly logins = new DeviceLogins()
   readonly watcher = new SetOnce<DeviceWatcher>()
+  /** Returns the start of the silence that covers a device. */
+  readonly maintenance = new SetOnce<(clientId: string) => number | undefined>()
   readonly peers = new SetOnce<DevicePeers>()
   /** The ids whose records the store has to write or delete. It is undefined without a store. */
   unsaved: Set<string> | undefined = undefined
@@ -182,6 +191,36 @@ export class Devices implements ConnectionObserver {
     return known !== "" && networkKey(known) === networkKey(address)
   }
 
+  factsOf(device: Device): DeviceFacts {
+    const { clock, now } = this.node.services.scheduler
+    const facts = device.facts(now, clock.toSystemTime(now))
+    const watcher = this.watcher.value
+    return Object.assign(facts, {
+      silentSince: device.isOnline && watcher?.isSilent(device) ? device.messageAt || device.firstSeenAt : undefined,
+      isOverdue: facts.flapping !== undefined && !device.isOnline && watcher?.isOverdue?.(device),
+      maintenanceSince: this.maintenance.value?.(device.clientId)
+    })
+  }
+
+  statusOf(device: Device): Status {
+    return decideStatus(this.factsOf(device))
+  }
+
+  /** Its timeline up to now. Only a named or watched device has one. */
+  timelineOf(device: Device): string | undefined {
+    return this.isWanted(device) ? advanced(device.timeline, device.events, this.statusOf(device), this.now) : undefined
+  }
+
+  /** Adds the present state to the timeline, if it has changed. */
+  recordState(device: Device): void {
+    if (!this.isWanted(device)) return
+    const { state } = this.statusOf(device)
+    // A first connection needs no entry, because the timeline follows from its time.
+    if (state === (lastStateOf(device.timeline) ?? (device.isOnline ? "online" : "never_connected"))) return
+    this.put(device.clientId, { ...device.record(this.now), timeline: this.timelineOf(device) ?? "" })
+  }
+
+  /** The released field `state`, which knows only the connection and the watches. */
   stateOf(device: Device): DeviceState {
     if (device.isOnline) return this.watcher.value?.isSilent(device) === true ? "silent" : "online"
     return device.isRefused ? "refused" : "offline"
@@ -265,30 +304,35 @@ export class Devices implements ConnectionObserver {
 
   private noteEnd(clientId: string, connection: DeviceConnection, because: string, reason: string): void {
     if (!isDeviceId(clientId) || this.forgotten.has(connection)) return
-    const record = new Device(clientId, this.entries.get(clientId), connection).record(this.now, reason)
-    this.put(clientId, record)
+    const device = new Device(clientId, this.entries.get(clientId), connection)
+    this.putOffline(device, device.record(this.now, reason, causeOfEnd(because)))
     // The new connection may be on another node.
     if (because === "conflict") this.peers.value?.announce(clientId)
   }
 
-  onRefused(claimedId: string, { cause, peer = "", reason = "", userName = "" }: EventInfo): void {
+  onRefused(claimedId: string, info: EventInfo): void {
+    const { cause, peer = "", reason = "", userName = "" } = info
     const ofUser = this.labels.hasKey(claimedId) ? undefined : this.labelOfUser(userName)
     const text = cause === undefined ? reason : `${reason} (${cause.replaceAll("_", " ")})`
     for (const clientId of [claimedId, ofUser ?? ""].filter(isDeviceId)) {
-      const login = { clientId, userName, address: withoutPort(peer), reason: text }
+      const login = { clientId, userName, address: withoutPort(peer), reason: text, cause: causeOfRefusal(info) }
       if (!this.noteRefusal(login)) this.peers.value?.passOn(login)
     }
   }
 
   /** Anybody can claim a client id, so the user name or the network has to match too. Returns false for an unknown id. */
-  noteRefusal({ address, clientId, reason, userName }: RefusedLogin): boolean {
+  noteRefusal({ address, cause = "", clientId, reason, userName }: RefusedLogin): boolean {
     const device = this.find(clientId)
     if (device === undefined || device.isOnline) return device !== undefined
     const record = device.record(this.now)
     const isSame = record.connected_at === 0 || (userName !== "" && userName === record.user_name) ||
       this.hasComeFrom(clientId, address)
     if (isSame) {
-      this.put(clientId, { ...record, refused_at: Math.max(this.now, record.connected_at + 1), refusal: reason })
+      const refused_at = Math.max(this.now, record.connected_at + 1)
+      const refused_since = device.isRefused ? record.refused_since || record.refused_at : refused_at
+      // A device that retries runs into limits, which must not hide why it retries.
+      const refusal_cause = device.isRefused && cause === "limit_reached" ? record.refusal_cause || cause : cause
+      this.putOffline(device, { ...record, refused_at, refused_since, refusal: reason, refusal_cause })
     }
     return true
   }
@@ -426,6 +470,17 @@ export class Devices implements ConnectionObserver {
 
   private mayGo(device: Device): boolean {
     return this.connectionOf(device.clientId) === undefined && !this.isWanted(device)
+  }
+
+  /** Notes a disconnect or a refusal. The timeline gets the states before and after it. */
+  private putOffline(before: Device, record: DeviceRecord): void {
+    const { clientId } = before
+    // Its state stays the same if it is refused again, or if its login has another connection.
+    const isSame = before.isRefused || this.logins.connectionsOf(clientId).some((one) => this.isLive(one))
+    const timeline = isSame ? undefined : this.timelineOf(before)
+    if (timeline === undefined) return this.put(clientId, record)
+    const after = new Device(clientId, pack({ ...record, timeline }, false), undefined)
+    this.put(clientId, { ...record, timeline: this.timelineOf(after) ?? "" })
   }
 
   /** Adds an entry within the limits, or replaces one. A device keeps its first owner, so no other one can displace it. */

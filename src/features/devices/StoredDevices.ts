@@ -45,7 +45,7 @@ export class StoredDevices {
     const restore = loader(decodeRecord, ({ clientId, record, wasOnline }) => {
       if (!wasOnline) return devices.restore(clientId, record)
       const disconnected_at = Math.max(stoppedAt, record.connected_at, record.message_at)
-      devices.restore(clientId, { ...record, disconnected_at, reason: crashReason })
+      devices.restore(clientId, { ...record, disconnected_at, reason: crashReason, cause: "broker_crashed", drops: 0 })
       this.unsaved.add(clientId)
     })
     this.state = recordState(store, { [deviceRecordKind]: restore })

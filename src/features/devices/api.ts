@@ -1,10 +1,12 @@
 // The endpoints for devices: each client id that has logged in, whether it is connected or not.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { alone, gathered, holder, mergedPages } from "../../manage/combining.ts"
+import { alone, gathered, holder, merged, mergedPagesWith, missing, sumByName } from "../../manage/combining.ts"
 import { changeOfOne, declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
 import { csvQuery, nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../../manage/pages.ts"
+import { states } from "./state/causes.ts"
+import { DeviceTimeline } from "./timeline/api.ts"
 
 /** In ms since 1970. Null means never. */
 const Time = Schema.NullOr(Schema.Finite)
@@ -20,6 +22,13 @@ export const DeviceRow = Schema.Struct({
   display_name: Schema.String,
   /** A silent device is connected, but a watch misses its messages. */
   state: State,
+  /** More exact than `state`. Rows of a node of 0.4.0 lack this field and the next four. */
+  status: Schema.optional(Schema.Literals(states)),
+  status_since: Schema.optional(Time),
+  /** A code such as "wrong_password". Later releases may add codes. Null while it is online. */
+  cause: Schema.optional(Text),
+  cause_text: Schema.optional(Text),
+  advice: Schema.optional(Text),
   tags: Schema.Array(Schema.String),
   note: Schema.String,
   /** Its last connect, message or disconnect. */
@@ -43,14 +52,25 @@ export const DeviceRow = Schema.Struct({
   protocol: Schema.NullOr(Schema.Int)
 })
 
+/** The timeline is null unless the device is named or watched. */
+export const DeviceDetails = Schema.Struct({
+  ...DeviceRow.fields,
+  timeline: Schema.optional(Schema.NullOr(DeviceTimeline))
+})
+
+/** `counts` has each value of `status`. */
+export const DeviceCounts = Schema.Struct({ counts: Schema.Record(Schema.String, Schema.Int), missing })
+
 export const DevicesPage = Schema.Struct({ ...pageFields, devices: Schema.Array(DeviceRow) })
 
 export const DevicesQuery = Schema.Struct({
   ...pageQuery,
   ...tenantQuery,
   sort: Schema.optional(Schema.Literals(["client_id", "name", "last_seen", "first_seen"])),
+  failures_first: Schema.optional(Schema.Literals(["true", "false"])),
   state: Schema.optional(State),
   one_time: Schema.optional(Schema.Literals(["hide", "only"])),
+  status: DeviceRow.fields.status,
   tag: Schema.optional(Schema.String)
 })
 
@@ -58,6 +78,7 @@ export const ExportQuery = Schema.Struct({
   ...tenantQuery,
   search: pageQuery.search,
   state: DevicesQuery.fields.state,
+  status: DevicesQuery.fields.status,
   tag: DevicesQuery.fields.tag,
   ...csvQuery
 })
@@ -70,6 +91,8 @@ export const LabelChange = Schema.Struct({
 })
 
 export type DeviceRow = typeof DeviceRow.Type
+export type DeviceDetails = typeof DeviceDetails.Type
+export type DeviceCounts = typeof DeviceCounts.Type
 export type DevicesPage = typeof DevicesPage.Type
 export type DevicesQuery = typeof DevicesQuery.Type
 export type ExportQuery = typeof ExportQuery.Type
@@ -86,10 +109,25 @@ export const DevicesApi = group("devices", {
     .pipe(declared({
       summary: "List the devices",
       description:
-        `state and tag narrow the list. one_time hides or selects the offline client ids that came once, unless they have a label or a watch. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
+        `status, state and tag narrow the list. failures_first=true puts refused, offline, silent and flapping devices before the others. one_time hides or selects the offline client ids that came once, unless they have a label or a watch. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
       forTenants: "Only the tenant's devices.",
-      combining: mergedPages
+      combining: mergedPagesWith("status")
     })),
+  HttpApiEndpoint.get("counts", "/status/counts", {
+    query: {
+      ...tenantQuery,
+      search: pageQuery.search,
+      tag: DevicesQuery.fields.tag,
+      one_time: DevicesQuery.fields.one_time
+    },
+    success: DeviceCounts,
+    error: NotFound
+  }).pipe(declared({
+    summary: "Count the devices in each state",
+    description: "Returns a count for each value of status. The filters work as in the list.",
+    forTenants: "Only the tenant's devices.",
+    combining: merged<DeviceCounts>("members", (all) => ({ counts: sumByName(all.map(({ counts }) => counts)) }))
+  })),
   // A path of one level would hide a client id.
   HttpApiEndpoint.get("export", "/export/csv", {
     query: ExportQuery.fields,
@@ -98,18 +136,20 @@ export const DevicesApi = group("devices", {
   }).pipe(declared({
     summary: "Export the devices as CSV",
     description:
-      "search, state, tag and tenant work as in the list. A broker with tenants adds the column tenant. With bom=true a spreadsheet recognizes the CSV as UTF-8. Excel needs separator=semicolon in countries with a decimal comma. The header emqttd-missing names the nodes that do not respond.",
+      "search, status, state, tag and tenant work as in the list. A broker with tenants adds the column tenant. With bom=true a spreadsheet recognizes the CSV as UTF-8. Excel needs separator=semicolon in countries with a decimal comma. The header emqttd-missing names the nodes that do not respond.",
     forTenants: "Only the tenant's devices.",
     combining: gathered
   })),
-  HttpApiEndpoint.get("show", "/:clientId", { params, query: tenantQuery, success: DeviceRow, error: NotFound }).pipe(
-    declared({
-      summary: "Show a device",
-      description: "Returns its state, its label, and when it was last connected and sent its last message.",
-      forTenants: "Only the tenant's devices.",
-      combining: holder
-    })
-  ),
+  HttpApiEndpoint.get("show", "/:clientId", { params, query: tenantQuery, success: DeviceDetails, error: NotFound })
+    .pipe(
+      declared({
+        summary: "Show a device",
+        description:
+          "Returns its state, its label, and when it was last connected and sent its last message. A named or watched device has a timeline of 30 days.",
+        forTenants: "Only the tenant's devices.",
+        combining: holder
+      })
+    ),
   HttpApiEndpoint.put("set", "/:clientId", {
     params,
     query: tenantQuery,

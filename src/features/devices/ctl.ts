@@ -12,23 +12,37 @@ import {
   tenantOfClient,
   textFlag
 } from "../../base/terminal/flags.ts"
-import { plain } from "../../base/terminal/render.ts"
-import { ask, inHelp, nodeClient, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
+import { aligned, plain } from "../../base/terminal/render.ts"
+import { ask, askAndPrint, inHelp, nodeClient, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import type { DeviceRow, DevicesPage } from "./api.ts"
 import { printDevices } from "./printDevices.ts"
 import { removeCommand } from "./ctlRemove.ts"
 import { clientId, showCommand, when } from "./ctlShow.ts"
 import { importCommand } from "./onboarding/ctlImport.ts"
+import { states, stateText } from "./state/causes.ts"
+import { hasStatus, stateOfRow } from "./state/stateOfRow.ts"
 
 const filters = {
   tenant: onlyTenant,
   search: textFlag("search", "TEXT", "Show only devices with this text in their id, name, tags, note, user or address"),
-  state: choiceFlag("state", ["online", "silent", "offline", "refused"], "Show only devices in this state"),
+  status: choiceFlag("status", states, "Show only devices in this state"),
+  state: choiceFlag(
+    "state",
+    ["online", "silent", "offline", "refused"],
+    "Like --status, but offline includes never connected, and flapping and maintenance do not count"
+  ),
   tag: textFlag("tag", "TAG", "Show only devices with this tag")
 }
 
-const reasonOf = ({ disconnect_reason, refusal_reason, state }: DeviceRow): string | null =>
-  state === "refused" ? refusal_reason : state === "offline" ? disconnect_reason : null
+/** The records of 0.4.0 have a reason but no cause. */
+const reasonOf = ({ cause, cause_text, disconnect_reason, refusal_reason, state }: DeviceRow): string | null =>
+  cause_text !== undefined && cause !== "unknown"
+    ? cause_text
+    : state === "refused"
+    ? refusal_reason
+    : state === "offline"
+    ? disconnect_reason
+    : null
 
 const list = Command.make("list", {
   ...listFlags,
@@ -43,13 +57,16 @@ const list = Command.make("list", {
     cells: (device) => [
       plain(device.client_id),
       plain(device.display_name || "-"),
-      device.state,
+      stateText(stateOfRow(device)),
       when(device.last_seen_at),
       plain(device.tags.join(",") || "-"),
       plain(reasonOf(device) ?? "-")
     ]
   })).pipe(
-    Command.withDescription("List the devices, also the offline ones, and when each was last seen"),
+    Command.withDescription(
+      "List the devices with their states. Failures come first, unless you give --sort, --order or --json."
+    ),
+    Command.withShortDescription("List the devices, also the offline ones, and when each was last seen"),
     Command.withExamples([
       {
         command: "emqttd ctl devices list --state offline --sort last_seen --order desc",
@@ -61,6 +78,16 @@ const list = Command.make("list", {
       }
     ])
   )
+
+const count = Command.make(
+  "count",
+  { tenant: filters.tenant, search: filters.search, tag: filters.tag },
+  (filter) =>
+    askAndPrint(
+      (api) => api.devices.counts({ query: { ...filter, one_time: "hide" } }),
+      ({ counts }) => aligned(states.map((state) => [stateText(state), String(counts[state] ?? 0)]))
+    )
+).pipe(Command.withDescription("Count the devices in each state, without the ids that came only once"))
 
 const set = Command.make(
   "set",
@@ -102,7 +129,7 @@ const exportCommand = Command.make(
     for (let after: string | null | undefined; after !== null;) {
       const query = { ...filter, limit: 10_000, after }
       const page: DevicesPage = yield* node.ask((api) => api.devices.list({ query }))
-      const text = head + csvLines(page.devices, separator, hasTenants)
+      const text = head + csvLines(page.devices.filter(hasStatus(filter.status)), separator, hasTenants)
       if (text !== "") yield* Console.log(text.slice(0, -1))
       isComplete &&= (page.missing?.length ?? 0) + node.missingWorkers.length === 0
       head = ""
@@ -118,6 +145,6 @@ const exportCommand = Command.make(
 
 export const devicesCommand = Command.make("devices").pipe(
   Command.withDescription("Find missing devices, and name, tag, export and remove devices"),
-  Command.withSubcommands([list, showCommand, set, exportCommand, importCommand, removeCommand]),
+  Command.withSubcommands([list, count, showCommand, set, exportCommand, importCommand, removeCommand]),
   inHelp("Clients", 0)
 )

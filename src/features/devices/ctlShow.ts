@@ -8,6 +8,9 @@ import { isForbidden } from "../../manage/ctl/RemoteFailed.ts"
 import { ask, print, tenantRows } from "../../manage/ctl/subcommand.ts"
 import { askEvents, eventLines } from "../../manage/events/ctl.ts"
 import type { KeptUser } from "../../manage/users/api.ts"
+import { stateText } from "./state/causes.ts"
+import { stateOfRow } from "./state/stateOfRow.ts"
+import { timelineRows } from "./timeline/timelineRows.ts"
 
 export const clientId = namedArgument("client-id", "The client id of the device")
 
@@ -34,17 +37,27 @@ const askDetails = Effect.fnUntraced(function* ({ tenant, ...named }: NamedClien
     )
   )
   const { events } = yield* askEvents(params.clientId, { tenant })
-  return { ...device, client, users, certificates, events }
+  const active = yield* ask((api) => api.alerts.active({ query: { tenant } }))
+  const subject = device.tenant === undefined ? device.client_id : `${device.client_id} (tenant ${device.tenant})`
+  const alerts = active.alerts.filter((alert) =>
+    (alert.client_id === device.client_id && alert.tenant === device.tenant) ||
+    alert.affected?.some((one) => one.subject === subject)
+  )
+  return { ...device, client, users, certificates, events, alerts }
 })
 
 const detailLines = (
-  { certificates, client, events, users, ...device }: Effect.Success<ReturnType<typeof askDetails>>
+  { alerts, certificates, client, events, users, ...device }: Effect.Success<ReturnType<typeof askDetails>>
 ) => [
   ...aligned([
     ["device", plain(device.client_id)],
     ...tenantRows(device),
     ["name", plain(device.display_name || "-")],
-    ["state", device.state],
+    ["state", stateText(stateOfRow(device))],
+    ...device.status_since ? [["since", timeText(device.status_since)]] : [],
+    ...device.cause_text ? [["cause", plain(device.cause_text)], ["advice", plain(device.advice ?? "-")]] : [],
+    ...alerts.map(({ message }) => ["alert", plain(message)]),
+    ...device.timeline ? timelineRows(device.timeline) : [],
     ...device.connects_as === undefined ? [] : [["connects as", plain(device.connects_as)]],
     ...device.login_shared_by === undefined ? [] : [["login shared by", plain(device.login_shared_by.join(", "))]],
     ["tags", plain(device.tags.join(",") || "-")],
@@ -75,7 +88,7 @@ export const showCommand = Command.make(
   (params) => Effect.flatMap(askDetails(params), (details) => print(details, detailLines))
 ).pipe(
   Command.withDescription(
-    "Show when a device was last seen, and its credentials, topics, session and events. ctl queues show has its queued messages, ctl topics tree the last values, and ctl trace client its packets."
+    "Show the state of a device with its cause, and its last 30 days, alerts, credentials, topics, session and events. ctl queues show has its queued messages, ctl topics tree the last values, and ctl trace client its packets."
   ),
   Command.withShortDescription("Show all about a device"),
   Command.withExamples([{ command: "emqttd ctl devices show meter-17" }])

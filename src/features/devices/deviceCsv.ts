@@ -1,6 +1,7 @@
 // The list of devices as CSV.
 import { csvLine, headLine, type Separator } from "../../manage/csvExport.ts"
 import type { DeviceRow } from "./api.ts"
+import { stateOfRow } from "./state/stateOfRow.ts"
 
 const columns = [
   "client_id",
@@ -22,14 +23,22 @@ const columns = [
   "protocol"
 ] as const
 
-/** The tenant comes last, so the other columns keep their places. */
-const columnsOf = (hasTenants: boolean): ReadonlyArray<keyof DeviceRow> => hasTenants ? [...columns, "tenant"] : columns
+/** New columns come last, so the others keep their places. */
+const columnsOf = (
+  hasTenants: boolean
+): ReadonlyArray<keyof DeviceRow> => [
+  ...columns,
+  ...hasTenants ? ["tenant"] as const : [],
+  "status",
+  "status_since",
+  "cause"
+]
 
 export const csvHead = (hasBom: boolean, separator: Separator, hasTenants: boolean): string =>
   headLine(columnsOf(hasTenants), hasBom, separator)
 
 const cellOf = (row: DeviceRow, column: keyof DeviceRow): string | number => {
-  const value = row[column] ?? ""
+  const value = column === "status" ? stateOfRow(row) : row[column] ?? ""
   if (typeof value === "object") return value.join(",")
   return typeof value === "number" && column !== "protocol" ? new Date(value).toISOString() : value
 }

@@ -4,6 +4,7 @@ import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { DeviceRow } from "./api.ts"
 import type { Device } from "./Device.ts"
 import { devicesOn } from "./DevicesService.ts"
+import { causes } from "./state/causes.ts"
 
 export const deviceRow = (node: Parts<"extensions" | "services">, device: Device, scope = wholeBroker): DeviceRow => {
   const { clock, now } = node.services.scheduler
@@ -11,11 +12,17 @@ export const deviceRow = (node: Parts<"extensions" | "services">, device: Device
   const label = devices.labels.find(device.clientId)
   const record = device.record(now)
   const clients = new Set(devices.logins.connectionsOf(device.clientId).map(({ subject }) => subject.clientId))
+  const { cause, since, state } = devices.statusOf(device)
   const time = (at: number) => at === 0 ? null : clock.toSystemTime(at)
   return {
     ...scope.client(device.clientId),
     display_name: label?.display_name ?? "",
     state: devices.stateOf(device),
+    status: state,
+    status_since: time(since),
+    cause: cause ?? null,
+    cause_text: cause === undefined ? null : causes[cause].text,
+    advice: cause === undefined ? null : causes[cause].advice,
     tags: label?.tags ?? [],
     note: label?.note ?? "",
     last_seen_at: time(device.lastSeenAt),

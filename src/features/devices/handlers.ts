@@ -19,6 +19,10 @@ import { csvHead, csvLines } from "./deviceCsv.ts"
 import { deviceRow } from "./deviceRow.ts"
 import { devicesOn } from "./DevicesService.ts"
 import { labelError } from "./labelError.ts"
+import { states } from "./state/causes.ts"
+import { failuresFirst } from "./state/failuresFirst.ts"
+import { hasStatus } from "./state/stateOfRow.ts"
+import { summarize } from "./timeline/summarize.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "services">
 
@@ -31,11 +35,28 @@ export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
       rowOf: (device) => ({ toJSON: () => deviceRow(node, device, scope) })
     }))
   }),
+  counts: Effect.fnUntraced(function* ({ query }) {
+    const { entries, matches } = listing(node, yield* scopeOf(node, query), query)
+    const devices = devicesOn(node)
+    return yield* runInSlices(node, function* () {
+      const counts = new Map(states.map((state) => [state, 0]))
+      for (const device of entries) {
+        yield 2
+        if (device === undefined || matches?.(device) === false) continue
+        const { state } = devices.statusOf(device)
+        counts.set(state, (counts.get(state) ?? 0) + 1)
+      }
+      return { counts: Object.fromEntries(counts) }
+    })
+  }),
   export: ({ query }) => exportCsv(node, query),
   show: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const scope = yield* scopeOf(node, query)
     const device = yield* orNotFound(devicesOn(node).findClient(scope.idOf(clientId)), `there is no device ${clientId}`)
-    return deviceRow(node, device, scope)
+    const { clock, now } = node.services.scheduler
+    const kept = devicesOn(node).timelineOf(device)
+    const timeline = kept === undefined ? null : summarize(kept, now, (at) => clock.toSystemTime(at))
+    return { ...deviceRow(node, device, scope), timeline }
   }),
   set: ({ params: { clientId }, payload, query }) =>
     Effect.flatMap(scopeOf(node, query), (scope) => setLabel(node, scope.idOf(clientId), payload))
@@ -46,7 +67,7 @@ const listing = (
   scope: Scope,
   query: DevicesQuery
 ): Listing<Device, Device> => {
-  const { order, search = "", sort, state, tag } = query
+  const { order, search = "", sort, state, status, tag } = query
   const devices = devicesOn(node)
   const { labels } = devices
   const { behind } = node.services.scheduler.clock
@@ -64,16 +85,20 @@ const listing = (
     last_seen: ({ lastSeenAt }: Device) => lastSeenAt && lastSeenAt + behind,
     first_seen: ({ firstSeenAt }: Device) => firstSeenAt && firstSeenAt + behind
   }
+  const keyOf = keys[sort ?? "client_id"]
+  const rankedKeyOf = (device: Device) =>
+    failuresFirst(devices.statusOf(device).state, keyOf?.(device) ?? scope.position(device.clientId), order)
   return {
     // A page is made fastest if its rows come early.
     entries: state === "online" || state === "silent" ? devices.online() : devices.all(order === "desc"),
     nameOf: ({ clientId }) => scope.position(clientId),
     searchedOf: ({ clientId }) => shownId(clientId),
-    keyOf: keys[sort ?? "client_id"],
+    keyOf: query.failures_first === "true" ? rankedKeyOf : keyOf,
     matches: (device) =>
       scope.has(device.clientId) &&
       (query.one_time === undefined || devices.isOneTime(device) === (query.one_time === "only")) &&
       (tag === undefined || labels.find(device.clientId)?.tags.includes(tag) === true) &&
+      (status === undefined || devices.statusOf(device).state === status) &&
       (state === undefined || devices.stateOf(device) === state) && (wanted === "" || isFound(device)),
     rowOf: (device) => device
   }
@@ -106,7 +131,9 @@ const exportCsv = Effect.fnUntraced(function* (node: Needs, { bom, separator, ..
       return yield* runInSlices(node, () => makePage({ limit: rowsAtOnce, after }, listing(node, scope, filter)))
     }
     const { missing: [absent], responses: [one] } = yield* ask([member], { limit: String(rowsAtOnce), after })
-    if (one !== undefined) return { rows: one.response.devices, next: one.response.next ?? null }
+    if (one !== undefined) {
+      return { rows: one.response.devices.filter(hasStatus(filter.status)), next: one.response.next ?? null }
+    }
     node.services.log.warning("export of devices broken off", { ...absent }, callerIsTold)
     return yield* Effect.fail(absent)
   })

@@ -8,7 +8,9 @@ import { recordState, watchedTopicsKind, watchStateKind } from "../../store/Stor
 import { deviceLabelKind } from "./DeviceLabel.ts"
 import { Devices } from "./Devices.ts"
 import { DevicesService } from "./DevicesService.ts"
+import { maintenanceSince } from "./state/maintenance.ts"
 import { StoredDevices } from "./StoredDevices.ts"
+import { followStates } from "./timeline/followStates.ts"
 
 const sweepCode = Effect.promise(() => import("./removal/sweepDevices.ts"))
 
@@ -16,6 +18,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts("builtIn", "engine", "live", "losses", "services", "sessions", "stoppedAt")
   const devices = new Devices(node, node.builtIn.records.of(deviceLabelKind))
   node.services.clientHooks.observer = devices
+  devices.maintenance.set((clientId) => maintenanceSince(node, clientId))
   const stored = new StoredDevices(devices, node.services, node, node.stoppedAt)
   yield* stored.state.restore
   // A label or a watch can come while its device is connected. One scan covers all changes of a second.
@@ -28,6 +31,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     Effect.forever,
     Effect.forkScoped
   )
+  const rounds = [yield* followStates(devices, node.services), yield* stored.start]
   yield* addHooks({
     apply: () => devices.labels.size === 0 ? Effect.void : Effect.asVoid(changed.open),
     state: {
@@ -37,7 +41,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     },
     beforeSweep: (sweep) => Effect.flatMap(sweepCode, ({ noteClientIds }) => noteClientIds(devices, sweep)),
     sweep: (sweep) => Effect.flatMap(sweepCode, ({ sweepDevices }) => sweepDevices(devices, sweep)),
-    afterChecks: yield* stored.start,
+    afterChecks: () => rounds.forEach((startIfDue) => startIfDue()),
     onStop: stored.onStop
   })
   return Context.make(DevicesService, devices).pipe(Context.add(KnownDevices, devices))

@@ -109,12 +109,14 @@ describe("the list", () => {
     }
     const csv = await download()
     expect(await download("tag=x&separator=semicolon")).toMatch(/^client_id;.*\r\nnew;.*\r\n$/)
-    expect(csv).toMatch(/^client_id,.*\r\n'=1\+1,,offline,,,20\d\d-.*\r\nnew,"a ""b""",offline,"x,y",+\r\n$/)
+    expect(csv).toMatch(
+      /^client_id,.*\r\n'=1\+1,,offline,,,20\d\d-.*\r\nnew,"a ""b""",offline,"x,y",+never_connected,,not_installed\r\n$/
+    )
     expect((await ctl("export")).stdout).toBe(csv)
     await ctl("set", "=1+1", "--note", "a;b,=c")
     expect((await ctl("export", "--separator", "semicolon")).stdout)
       .toMatch(/^client_id;.*\r\n'=1\+1;;offline;;"a;b,'=c";20/)
-    expect((await ctl("list")).stdout).toMatch(/new +a "b" +offline +never +x,y/)
+    expect((await ctl("list")).stdout).toMatch(/new +a "b" +never connected +never +x,y/)
     expect((await ctl("show", "=1+1")).stdout).toMatch(/last disconnect +20.*the client sent DISCONNECT/)
     expect((await ctl("set", "new")).code).toBe(2)
   })

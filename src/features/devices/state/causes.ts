@@ -1,6 +1,6 @@
 // The states of a device and their causes, with the text and the advice of each cause. The dashboard may load this.
 
-/** Failures come first, and lists sort in this order. */
+/** Failures come first, and lists sort in this order. Stored timelines have these positions. */
 export const states = ["refused", "offline", "silent", "flapping", "maintenance", "never_connected", "online"] as const
 export type State = (typeof states)[number]
 
@@ -13,7 +13,7 @@ const power = "Check its power and its network."
 const reconnect = "Check that the device reconnects by itself."
 const seeReason = "emqttd ctl devices show names the exact reason."
 
-/** Stores and other nodes get the keys, so they never change. Each text is a clause about the device. */
+/** Stores have the keys and their positions, so add new causes at the end. Each text is a clause about the device. */
 export const causes = {
   not_installed: { text: "it has never connected", advice: "Install it, or remove it from the list." },
   no_message: { text: "it sends no messages", advice: "Check its sensor and its program, or restart it." },
@@ -40,7 +40,10 @@ export const causes = {
     advice: "Correct the user name on the device, or add the user."
   },
   no_login: { text: "it sends no user name or no password", advice: "Enter both on the device." },
-  not_authorized: { text: "the broker does not accept its login", advice: `Check its credentials. ${seeReason}` },
+  not_authorized: {
+    text: "the broker does not authorize it",
+    advice: `Check its credentials and rights. ${seeReason}`
+  },
   banned: { text: "it is banned", advice: "Remove the ban if the device may connect: emqttd ctl bans list" },
   certificate_expired: { text: "its certificate has expired", advice: "Install a new certificate on the device." },
   broker_unavailable: {
@@ -63,3 +66,10 @@ const isCause = (code: string): code is Cause => Object.hasOwn(causes, code)
 
 /** Reads a code from a store or from another node, which may be older or newer. */
 export const knownCause = (code: string): Cause => isCause(code) ? code : "unknown"
+
+const numbered = ["", ...Object.keys(causes)]
+
+/** The number 0 stands for "", and for a code of a newer release. */
+export const numberOfCause = (code: string): number => Math.max(0, numbered.indexOf(code))
+
+export const causeOfNumber = (number: number): string => numbered[number] ?? ""
