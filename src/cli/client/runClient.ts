@@ -15,6 +15,7 @@ const exitCodeOf = (failure: Failure): number => {
     case "Ended":
       return failure.reasonCode
     case "Lost":
+    case "WrongPort":
       return 7
   }
 }
@@ -36,6 +37,11 @@ const advice: ReadonlyMap<string, string> = new Map([
   ["CERT_HAS_EXPIRED", "its certificate has expired"]
 ])
 
+const portAdvice = {
+  TLS: "Add --cafile FILE, or --tls-use-os-certs for a public CA",
+  WebSocket: "This command needs the MQTT port, usually 1883, or 8883 with TLS"
+}
+
 /** The CONNACK reason codes of MQTT 3 and 5 that point to a wrong user name or password. */
 const unauthorized = [4, 5, 0x86, 0x87]
 
@@ -43,6 +49,7 @@ const textOf = ({ failure, message, address }: BrokerFailed): string => {
   if (failure._tag === "Refused" && unauthorized.includes(failure.reasonCode)) {
     return `${message}. -u NAME and -P PASSWORD say who you are`
   }
+  if (failure._tag === "WrongPort") return `${message}. ${portAdvice[failure.expects]}`
   if (failure._tag !== "Unreachable" || !advice.has(failure.code)) return message
   const isAwayHere = failure.code === "ENOENT" ||
     (failure.code === "ECONNREFUSED" && /^(?:localhost:|127\.|\[::1\]|\/|unix:)/.test(address))

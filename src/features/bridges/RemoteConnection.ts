@@ -5,6 +5,12 @@
 // handled in their order.
 import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
 import { hostPort } from "../../base/platform/hostPort.ts"
+import {
+  type OtherProtocol,
+  otherProtocol,
+  portExpects,
+  schemeAdvice
+} from "../../base/platform/outbound/otherProtocol.ts"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { outletFor } from "../../broker/connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../../broker/connection/publish/Incoming.ts"
@@ -74,6 +80,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private readonly input: RemoteInput
   /** The store takes no messages. Those of the remote get no ack, so it sends them again on the next connection. */
   private isDeferring = false
+  /** The protocol of the first bytes that have arrived. */
+  private spoken: OtherProtocol | "MQTT" | undefined = undefined
   private phase: Phase = Phase.AwaitingConnack
   private incoming: Incoming | null = null
   private timer: Timer<Timed> | undefined
@@ -124,6 +132,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
 
   onChunk(chunk: Buffer): void {
     if (this.phase === Phase.Closed) return
+    this.spoken ??= otherProtocol(chunk) ?? "MQTT"
     this.input.chunks.push(chunk)
     this.wake()
   }
@@ -149,6 +158,9 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     if (this.phase === Phase.Closed) {
       if (this.socketGone) this.stop()
       return
+    }
+    if (this.spoken !== "MQTT" && this.spoken !== undefined) {
+      return this.endedByRemote(`${portExpects[this.spoken]}. ${schemeAdvice[this.spoken]}`)
     }
     if (this.drained) {
       this.drained = false

@@ -2,6 +2,7 @@
 // `bridge test` does on a socket of its own. Each request gets exactly one response or fails, at the latest when the
 // broker has been silent for `timeoutMillis`.
 import { hostPort } from "../../base/platform/hostPort.ts"
+import { otherProtocol, portExpects } from "../../base/platform/outbound/otherProtocol.ts"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { errorCode, errorMessage } from "../../base/std/errors.ts"
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
@@ -70,6 +71,14 @@ const connackKey = -1
 /** The broker numbers its own messages, so the key of a PUBREL is this plus its identifier. */
 const pubrelKey = 0x1_0000
 
+const closedInHandshake =
+  "the broker closed the connection during the TLS handshake. Perhaps this port does not speak TLS"
+const handshakeReasons: ReadonlyMap<string, string> = new Map([
+  ["ERR_SSL_WRONG_VERSION_NUMBER", "this port does not speak TLS"],
+  ["ECONNRESET", closedInHandshake],
+  ["ERR_SOCKET_CLOSED", closedInHandshake]
+])
+
 export class BrokerClient {
   onDelivery: (delivery: ReceivedPublish) => void
   /** The client's own id, or the one that the broker has assigned. "" if both are unknown. */
@@ -133,15 +142,16 @@ export class BrokerClient {
     const socket = socketTo(broker)
     const client = new BrokerClient(hostPort(broker.host, broker.port), socket, session, watch)
     client.isConnected = false
-    socket.once(broker.tls === undefined ? "connect" : "secureConnect", () => client.isConnected = true)
+    const hasTls = broker.tls !== undefined
+    socket.once(hasTls ? "secureConnect" : "connect", () => client.isConnected = true)
     socket.setTimeout(timeoutMillis, () => {
       if (client.waiting.size + client.pings.length > 0) client.end("the broker does not respond", "ETIMEDOUT")
     })
     socket.on("data", (chunk: Buffer) => client.onData(chunk))
     socket.on("drain", () => client.writer.onDrain())
-    socket.on("error", (error) => client.lost(error.message, errorCode(error)))
+    socket.on("error", (error) => client.lost(error.message, errorCode(error), hasTls))
     socket.on("close", () => {
-      client.lost("the broker closed the connection", "")
+      client.lost("the broker closed the connection", "", hasTls)
       client.closed.resolve()
     })
     const code = await client.logIn(encodeConnect({ ...session, username, password }))
@@ -314,11 +324,14 @@ export class BrokerClient {
     if (this.isAccepted) this.watch.onLost?.(error)
   }
 
-  private lost(reason: string, code: string): void {
-    // Old brokers close the connection of an MQTT 5 client without a response.
-    if (this.version === 5 && this.isConnected && !this.hasResponded) {
-      this.fail(this.refusal(ReasonCode.UnsupportedProtocolVersion))
-    } else this.end(reason, code)
+  private lost(reason: string, code: string, hasTls: boolean): void {
+    if (!this.isConnected) return this.end(hasTls ? handshakeReasons.get(code) ?? reason : reason, code)
+    if (this.hasResponded) return this.end(reason, code)
+    // Many servers close the connection without a response if the protocol is wrong. Old brokers do so for MQTT 5.
+    const guess = `${reason}. Perhaps this port expects ${hasTls ? "a client certificate" : "TLS"} or WebSocket`
+    if (this.version !== 5) return this.end(guess, code)
+    const reasonCode = ReasonCode.UnsupportedProtocolVersion
+    this.fail(new BrokerFailed(`${this.name}: ${guess}, or ${reasonText(reasonCode)}`, { _tag: "Refused", reasonCode }))
   }
 
   private end(reason: string, code: string): void {
@@ -337,6 +350,10 @@ export class BrokerClient {
   }
 
   onData(chunk: Buffer): void {
+    const expects = this.hasResponded ? undefined : otherProtocol(chunk)
+    if (expects !== undefined) {
+      this.fail(new BrokerFailed(`${this.name}: ${portExpects[expects]}`, { _tag: "WrongPort", expects }))
+    }
     this.hasResponded = true
     if (this.failure !== undefined) return
     try {

@@ -1,9 +1,12 @@
 // Describes why a connection to a broker failed: a line for the operator, and the reason as data for exit codes.
+import type { OtherProtocol } from "../../base/platform/outbound/otherProtocol.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 
 export type Failure =
   /** There was no connection. `code` is the system or TLS error code, such as ECONNREFUSED. */
   | { readonly _tag: "Unreachable"; readonly code: string }
+  /** The port has responded in another protocol. */
+  | { readonly _tag: "WrongPort"; readonly expects: OtherProtocol }
   /** The reason code of CONNACK. A value below 128 is a return code of MQTT 3. */
   | { readonly _tag: "Refused"; readonly reasonCode: number }
   /** The broker has sent DISCONNECT with this reason code. */

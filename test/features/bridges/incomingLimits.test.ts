@@ -143,3 +143,11 @@ it("reports a packet that is not valid as a failure", async () => {
   await link.receive("disconnect", { reasonCode: 0x82 })
   expect(remote.status?.connections[0]?.failure).toContain("the remote broker sent a packet that is not valid")
 })
+
+it("reports a TLS alert as a port that expects TLS", async () => {
+  const remote = await ScriptedRemote.start({ topics })
+  const link = await remote.next()
+  link.send(Buffer.from("15030100020246", "hex"))
+  await eventually("the attempt fails", () => Boolean(remote.status?.connections[0]?.failure))
+  expect(remote.status?.connections[0]?.failure).toBe("this port expects TLS. Use mqtts:// or wss://")
+})

@@ -9,6 +9,7 @@ import { type TcpHandlers, type TcpSocket, WrappedSocket } from "../Tcp.ts"
 import { closeFrame, pongFrame } from "../websocket/encodeFrame.ts"
 import { CloseCode, FrameDecoder, type StreamEnd } from "../websocket/FrameDecoder.ts"
 import type { DialFailure } from "./dialFailure.ts"
+import { otherProtocol, portExpects, schemeAdvice } from "./otherProtocol.ts"
 
 export interface WebSocketWish {
   /** For the header Host. */
@@ -109,6 +110,7 @@ class ClientSocket<S> extends WrappedSocket {
     const before = head.length
     head.append(chunk)
     const { bytes } = head
+    if (otherProtocol(bytes) === "TLS") return this.fail(invalidResponse, `${portExpects.TLS}. ${schemeAdvice.TLS}`)
     const end = endOfHead(bytes, before)
     if (end === 0 && bytes.length < longestHead) return
     const error = end === 0 ? notHttp : readUpgradeResponse(bytes.subarray(0, end), this.key)

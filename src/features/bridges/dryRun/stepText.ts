@@ -3,6 +3,7 @@
 import { dialRefusedCode } from "../../../base/platform/outbound/addressGuard.ts"
 import { certificateRequired } from "../../../base/platform/outbound/dialFailure.ts"
 import { dayOf, listedNames, type SeenCertificate, unknownCaCodes } from "../../../base/platform/outbound/dialTls.ts"
+import { schemeAdvice } from "../../../base/platform/outbound/otherProtocol.ts"
 import { bytesText } from "../../../base/std/text.ts"
 import type { ReceivedConnack } from "../../../mqtt/decodeConnack.ts"
 import { noMaximumPacketSize } from "../../../mqtt/Packet.ts"
@@ -118,13 +119,14 @@ const connackAdvice = (
   { clientId, isBridgesOwn }: Tried,
   asker: Asker
 ): string => {
+  if (code === "TLS" || code === "WebSocket") return `${schemeAdvice[code]} in ${table}.addresses.`
   if (reason === certificateRequired) return `Set ${table}.certificate and ${table}.key.`
   if (code === reasonName(ReasonCode.BadUserNameOrPassword)) return `Check ${table}.username and ${table}.password.`
   if (code === reasonName(ReasonCode.ServerBusy) || code === reasonName(ReasonCode.ServerUnavailable)) {
     return "Try again later."
   }
   if (code === reasonName(ReasonCode.UseAnotherServer)) return `Check ${table}.addresses.`
-  const port = code === "" ? "the port, " : ""
+  const port = code === "" ? "the port, whether it expects TLS or WebSocket, " : ""
   const login =
     `Check ${port}${table}.username and ${table}.password, and what the remote broker allows the client ${clientId}.`
   if (isBridgesOwn) return login

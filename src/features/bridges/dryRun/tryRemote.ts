@@ -9,6 +9,7 @@ import { dial, type DialWatch } from "../../../base/platform/outbound/dial.ts"
 import { type DialAddress, dialAddress } from "../../../base/platform/outbound/dialAddress.ts"
 import { dialFailure } from "../../../base/platform/outbound/dialFailure.ts"
 import type { SeenCertificate } from "../../../base/platform/outbound/dialTls.ts"
+import { portExpects } from "../../../base/platform/outbound/otherProtocol.ts"
 import type { TcpHandlers } from "../../../base/platform/Tcp.ts"
 import { InputError } from "../../../base/std/InputError.ts"
 import { remoteClientId } from "../../../config/sessionIds.ts"
@@ -61,7 +62,7 @@ export type StepName = "settings" | Step["step"]
 
 export class StepFailed extends Data.TaggedError("StepFailed")<{
   readonly step: StepName
-  /** The code of the system or of TLS, or the name of MQTT's reason code. "" = the remote broker gave none. */
+  /** The code of the system or of TLS, the name of MQTT's reason code, or an `OtherProtocol`. "" = none. */
   readonly code: string
   readonly reason: string
   readonly certificate?: SeenCertificate | undefined
@@ -236,6 +237,9 @@ const ask = <A>({ settings }: Attempt, step: StepName, prefix: string, request: 
     new StepFailed({ step, code: reasonCode === undefined ? "" : reasonName(reasonCode), reason: prefix + reason })
   const explain = (error: unknown): StepFailed => {
     const failure = error instanceof BrokerFailed ? error.failure : undefined
+    if (failure?._tag === "WrongPort") {
+      return new StepFailed({ step, code: failure.expects, reason: portExpects[failure.expects] })
+    }
     if (failure?._tag === "Ended") {
       return failed(`the remote broker ended the connection: ${reasonName(failure.reasonCode)}`, failure.reasonCode)
     }

@@ -142,6 +142,12 @@ describe("the client's side of a WebSocket", () => {
       "ERR_WEBSOCKET",
       "the response of the remote broker opens no WebSocket: its subprotocol is chat"
     ],
+    [
+      "a TLS alert",
+      (remote) => remote.write(Buffer.from("15030100020246", "hex")),
+      "ERR_WEBSOCKET",
+      "this port expects TLS. Use mqtts:// or wss://"
+    ],
     ["nothing", (remote) => remote.end(""), "ECONNRESET", "the remote broker closes the connection without a response"]
   ])("%s is a failure with a reason", async (_, respond, code, reason) => {
     const { dialed, remote, request } = await requested()

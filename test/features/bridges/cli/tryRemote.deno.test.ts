@@ -72,6 +72,15 @@ describe("tryRemote", () => {
     assert.deepStrictEqual(last, { step: "suback", topicFilter: "in/#", qos: 1, granted: 1 })
   })
 
+  it.each([
+    ["TLS", "15 03 01 00 02 02 46", "mqtts://"],
+    ["HTTP or WebSocket", Buffer.from("HTTP/1.1 400 Bad Request").toString("hex"), "ws://"]
+  ])("names a port that expects %s", async (protocol, response, scheme) => {
+    const { advice, failed } = await tried({ "connect 5": response })
+    assert.deepStrictEqual(failed, ["connack", `this port expects ${protocol}`])
+    assert.include(advice, `Use ${scheme}`)
+  })
+
   it("names the reason of a refused client", async () => {
     const refused = await tried({ "connect 5": "20 08 00 87 05 1f 00 02 6e 6f" })
     assert.deepStrictEqual(refused.failed, [
