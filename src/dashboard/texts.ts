@@ -75,6 +75,8 @@ export const texts = {
     next: "Next",
     number: (page: number) => `Page ${page}`,
     unreachable: "The broker does not respond.",
+    changeInDoubt: "The broker does not respond. The change may still take effect. Check that before you repeat it.",
+    waiting: (seconds: number, most?: number) => `Waiting: ${seconds} s${most ? ` of at most ${most} s` : ""}`,
     status: (status: number) => `The request has failed with status ${status}.`,
     noPath: "This name does not fit into the address of a request.",
     missing: (nodes: ReadonlyArray<string>) =>

@@ -5,9 +5,10 @@ import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { invariant } from "../base/std/invariant.ts"
 import { alone, type Combining } from "./combining.ts"
-import { combiningOf, declarationOf, isOpenToTenants } from "./endpoint.ts"
+import { combiningOf, declarationOf, isOpenToTenants, timeLimitsOf } from "./endpoint.ts"
 import { Invalid } from "./errors.ts"
 import { type CurrentPrincipal, Forbidden } from "./Principal.ts"
+import { type TimeLimits, timeLimits } from "./timeLimits.ts"
 
 /** Checks path, query and body before each endpoint. server/webHandler.ts implements it. */
 export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(
@@ -37,10 +38,15 @@ export interface ApiDefinition {
   /** A node refuses an unknown request alone. */
   readonly combiningAt: (method: string, path: string) => Combining<unknown>
   readonly isListOfCluster: (method: string, path: string) => boolean
+  readonly timeLimitsAt: (method: string, path: string) => TimeLimits
+  /** The seconds that a client waits for each endpoint that declares `waits`, such as "POST /api/v1/reload". */
+  readonly declaredWaits: () => Readonly<Record<string, number>>
   readonly openToTenants: () => ReadonlyArray<string>
 }
 
 const partsOf = (path: string): ReadonlyArray<string> => path.split("/").filter((part) => part !== "")
+
+const lineOf = ({ method, path }: HttpApiEndpoint.Top): string => `${method} /${partsOf(path).join("/")}`
 
 const isParameter = (part: string): boolean => part.startsWith(":")
 
@@ -56,8 +62,8 @@ export const defineApi = (groups: ReadonlyArray<HttpApiGroup.Constraint>): ApiDe
   const all = joined(groups)
   invariant(Arrays.isReadonlyArrayNonEmpty(all), "the API has a resource")
   const api = apiOf(all) as HttpApi.Constraint as HttpApi.Top
-  const routes = Object.values(api.groups).flatMap(endpointsOf)
-    .map((endpoint) => ({ endpoint, parts: partsOf(endpoint.path) }))
+  const endpoints = Object.values(api.groups).flatMap(endpointsOf)
+  const routes = endpoints.map((endpoint) => ({ endpoint, parts: partsOf(endpoint.path) }))
   const endpointsAt = (path: string) => {
     const asked = partsOf(path)
     return routes.filter(({ parts }) =>
@@ -80,8 +86,16 @@ export const defineApi = (groups: ReadonlyArray<HttpApiGroup.Constraint>): ApiDe
       const found = endpointAt(method, path)
       return found !== undefined && declarationOf(found).isListOfCluster === true
     },
-    openToTenants: () =>
-      routes.filter(({ endpoint }) => isOpenToTenants(endpoint))
-        .map(({ endpoint, parts }) => `${endpoint.method} /${parts.join("/")}`)
+    timeLimitsAt: (method, path) => {
+      const found = endpointAt(method, path)
+      return found === undefined ? timeLimits(method) : timeLimitsOf(found)
+    },
+    declaredWaits: () =>
+      Object.fromEntries(
+        endpoints.filter((one) => declarationOf(one).waits !== undefined).map((
+          one
+        ) => [lineOf(one), timeLimitsOf(one).clientSeconds])
+      ),
+    openToTenants: () => endpoints.filter(isOpenToTenants).map(lineOf)
   }
 }

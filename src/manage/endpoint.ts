@@ -6,6 +6,7 @@ import { type HttpApiEndpoint, HttpApiGroup, HttpApiSchema, OpenApi } from "effe
 import { alone, type Combining } from "./combining.ts"
 import { NotFound, Refused } from "./errors.ts"
 import { type PrincipalRole, rolesOfMethod } from "./Principal.ts"
+import { type TimeLimits, timeLimits, type Wait } from "./timeLimits.ts"
 
 /** /openapi.json and /docs show these texts. */
 interface About {
@@ -20,6 +21,8 @@ export interface Declaration<A> extends About {
   readonly combining: Combining<A>
   /** `emqttd ctl` asks one worker, which asks all members. Most other lists of ctl cover only the local node. */
   readonly isListOfCluster?: true
+  /** Declare it if the handler waits for a remote service, or takes long for another reason. */
+  readonly waits?: Wait
   /** By default viewers may use a GET, and administrators every method. */
   readonly roles?: ReadonlyArray<PrincipalRole>
   /**
@@ -87,6 +90,11 @@ export const declarationOf = <E extends Annotated>({ annotations }: E) =>
 
 export const combiningOf = <E extends Annotated>(endpoint: E): Combining<ResponseOf<E>> =>
   declarationOf(endpoint).combining
+
+export const timeLimitsOf = (endpoint: HttpApiEndpoint.Top): TimeLimits => {
+  const { combining, waits } = declarationOf(endpoint)
+  return timeLimits(endpoint.method, waits, combining._tag !== "Alone")
+}
 
 /** Returns the roles that may always use the endpoint, regardless of the settings. */
 export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<PrincipalRole> => {

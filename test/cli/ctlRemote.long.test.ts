@@ -1,7 +1,10 @@
 // `emqttd ctl --url` against real processes: nodes of a cluster, one that stands still, workers, keys and certificates.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { writeFileSync } from "node:fs"
+import { createServer } from "node:http"
 import { join } from "node:path"
+import { onTestFinished } from "vitest"
+import { nodeMarginMillis } from "../../src/manage/timeLimits.ts"
 import { NodeFarm } from "../cluster/ClusterNode.ts"
 import { eventually } from "../support/eventually.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
@@ -86,6 +89,26 @@ describe("emqttd ctl --url", () => {
     const leave = await ctl("cluster", "leave")
     assert.deepInclude(leave, { code: 1 })
     assert.match(leave.stderr, /Run "emqttd ctl cluster leave" on its machine/)
+  })
+
+  it("a worker waits for another one that tests a slow service", async () => {
+    const slow = createServer((_, response) => void setTimeout(() => response.end(), nodeMarginMillis + 1_000))
+    const [port, slowPort] = [await freePort(), await freePort()]
+    slow.listen(slowPort, "127.0.0.1")
+    onTestFinished(() => void slow.close())
+    const channel = ["--set", "channels.slow.type=webhook", "--set", `channels.slow.url=http://127.0.0.1:${slowPort}/`]
+    const node = workers = await WorkerNode.start(...httpOn(port), ...channel)
+    const { secret } = JSON.parse((await node.ctl("keys", "add", "k", "--json")).stdout)
+    const headers = { authorization: `Basic ${btoa(`k:${secret}`)}` }
+    const ask = async (method: string, path: string) =>
+      (await fetch(`http://127.0.0.1:${port}/api/v1/${path}`, { method, headers })).json()
+    let nodes: ReadonlyArray<{ readonly node: string }> = []
+    await eventually(
+      "both workers respond",
+      async () => (nodes = (await ask("GET", "status")).nodes ?? []).length === 2
+    )
+    const tests = nodes.map(({ node }) => ask("POST", `channels/slow/test?node=${encodeURIComponent(node)}`))
+    for (const result of await Promise.all(tests)) assert.isTrue(result.ok, JSON.stringify(result))
   })
 
   it.skipIf(opensslMissing !== undefined)("has one line and an exit code for each failure", async () => {

@@ -13,7 +13,7 @@ import { Command } from "../widgets/Copy.tsx"
 import { question } from "../widgets/Dialog.tsx"
 import { Switch } from "../widgets/Form.tsx"
 import { HelpLink } from "../widgets/HelpLink.tsx"
-import { Alert } from "../widgets/notices.tsx"
+import { Alert, Waiting } from "../widgets/notices.tsx"
 import { Paragraph, Text } from "../widgets/Text.tsx"
 import { useBasis } from "./basis.tsx"
 import { commandOf, hasSecret, tomlOf } from "./changeText.ts"
@@ -164,6 +164,7 @@ export const Editor = (
             {errors.filter((error) => !hasField(error) && (attempt !== undefined || !subject.isNew)).map((
               { key, message }
             ) => <Alert key={key + message} of={key === "" ? message : `${key}: ${message}`} />)}
+            {isBusy && <Waiting />}
             <div class="row">
               {isRemovable && (
                 <button

@@ -2,10 +2,10 @@
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import type { DryRunStep } from "../../manage/trials/api.ts"
-import { messageOf, send } from "../state/api.ts"
+import { messageOf, send, waitSeconds } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { Alert, Badge } from "../widgets/notices.tsx"
+import { Alert, Badge, Waiting } from "../widgets/notices.tsx"
 import { Paragraph, Text } from "../widgets/Text.tsx"
 import { useBasis } from "./basis.tsx"
 import { changeOf, type Draft } from "./draft.ts"
@@ -56,6 +56,7 @@ export const Tester = <A extends { readonly ok: boolean }>(
   return (
     <Card title={words.title} tools={tools}>
       {last === undefined && <p class="inset quiet small">{words.hint}</p>}
+      {isBusy && <Waiting most={waitSeconds("POST", path)} />}
       <Alert of={last?.error} />
       {last?.response && hasError && <Alert of={t.invalidForm} />}
       {last?.response && children(last.response, (response) => setLast({ asked, response }))}

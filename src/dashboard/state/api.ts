@@ -34,13 +34,18 @@ export const mayChange = (): boolean => login.value?.role === "administrator"
  * Whether the broker opens an endpoint to this login. `path` is below /api/v1/. The operator has all of them.
  * The page leaves out what needs a closed one.
  */
-export const isOpen = (path: string, method = "GET"): boolean => {
+export const isOpen = (path: string, method = "GET"): boolean =>
+  login.value?.endpoints?.some((endpoint) => fits(endpoint, method, path)) ?? true
+
+const fits = (endpoint: string, method: string, path: string): boolean => {
   const wanted = `${method} /api/v1/${path.split("?")[0]}`.split("/")
-  return login.value?.endpoints?.some((endpoint) => {
-    const parts = endpoint.split("/")
-    return parts.length === wanted.length && parts.every((part, at) => part.startsWith(":") || part === wanted[at])
-  }) ?? true
+  const parts = endpoint.split("/")
+  return parts.length === wanted.length && parts.every((part, at) => part.startsWith(":") || part === wanted[at])
 }
+
+/** Undefined if the endpoint declares no time. An upload, for example, takes as long as the network needs. */
+export const waitSeconds = (method: string, path: string): number | undefined =>
+  Object.entries(login.value?.waits ?? {}).find(([endpoint]) => fits(endpoint, method, path))?.[1]
 
 /** Whether this login may send a request that changes something. */
 export const mayUse = (method: string, path: string): boolean => mayChange() && isOpen(path, method)
@@ -65,15 +70,17 @@ export class RequestRefused extends Error {
 
 interface Options {
   readonly body?: unknown
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | null
   readonly headers?: Readonly<Record<string, string>>
   /** The message for the status 401. */
   readonly wrong?: string
+  /** The message if no response of the broker arrives. */
+  readonly lost?: string | undefined
 }
 
 /** Fails with a message for people, unless the status means success. */
 export const request = async (method: string, path: string, options: Options = {}): Promise<Response> => {
-  const { body, headers, signal = null, wrong = texts.login.wrong } = options
+  const { body, headers, lost = texts.page.unreachable, signal = null, wrong = texts.login.wrong } = options
   const response = await fetch(path, {
     method,
     signal,
@@ -82,8 +89,10 @@ export const request = async (method: string, path: string, options: Options = {
     referrerPolicy: "same-origin",
     headers: { "emqttd-token": keptToken(), "content-type": "application/json", ...headers },
     ...(body === undefined ? {} : { body: JSON.stringify(body) })
-  }).catch(() => Promise.reject(new Error(texts.page.unreachable)))
+  }).catch(() => Promise.reject(new Error(lost)))
   if (response.ok) return response
+  // A proxy has stopped waiting for the broker.
+  if (response.status === 504) throw new Error(lost)
   if (response.status === 401) {
     const { _tag, message } = await response.json().catch(() => ({}))
     if (_tag === "ProxyLoginRefused") proxyRefusal.set(message)
@@ -97,9 +106,16 @@ export const request = async (method: string, path: string, options: Options = {
 
 export const ask = async <A>(path: string): Promise<A> => (await request("GET", `api/v1/${path}`)).json()
 
+/** Sends any request but GET to an endpoint, and waits as long as that declares. */
+export const submit = (method: string, path: string, body: unknown, lost?: string): Promise<Response> => {
+  const seconds = waitSeconds(method, path)
+  const signal = seconds === undefined ? null : AbortSignal.timeout(seconds * 1000)
+  return request(method, withQuery("dashboard/change", { path }), { body, lost, signal })
+}
+
 /** Sends a request that has a body but changes nothing, such as a test. */
 export const send = async <A>(method: string, path: string, body: object): Promise<A> =>
-  (await request(method, withQuery("dashboard/change", { path }), { body })).json()
+  (await submit(method, path, body)).json()
 
 export const withQuery = (path: string, query: Readonly<Record<string, string | number | undefined>>): string => {
   const pairs = Object.entries(query).flatMap(([name, value]) => value === undefined ? [] : [[name, String(value)]])

@@ -4,7 +4,7 @@
 import { useLayoutEffect, useState } from "preact/hooks"
 import type { LiveEvent } from "../../manage/web/dashboard/liveResponses.ts"
 import { texts } from "../texts.ts"
-import { isOpen, messageOf, request, withQuery } from "./api.ts"
+import { isOpen, messageOf, request, submit } from "./api.ts"
 import { Shared } from "./Shared.ts"
 
 export interface Fetched<A> {
@@ -108,7 +108,7 @@ export const useLive = <A>(path: string): Fetched<A> => {
 
 /** Changes something in the broker. The page shows the effect at once. */
 export const change = async (method: string, path: string, body?: unknown): Promise<Response> => {
-  const response = await request(method, withQuery("dashboard/change", { path }), { body })
+  const response = await submit(method, path, body, texts.page.changeInDoubt)
   restart()
   return response
 }

@@ -5,7 +5,7 @@ import type { ManualSection } from "../manualSections.ts"
 import { messageOf } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { HelpLink } from "./HelpLink.tsx"
-import { Alert } from "./notices.tsx"
+import { Alert, Waiting } from "./notices.tsx"
 
 /** Returns the content of a field; "" for a box that is not checked. */
 export type Fields = (name: string) => string
@@ -48,6 +48,7 @@ export const Form = ({ cancel, cancelVerb, children, isDangerous, isDisabled, ma
         <button class={isDangerous ? "danger" : "primary"} disabled={isDisabled} aria-disabled={isBusy}>{verb}</button>
         {manual !== undefined && <HelpLink to={manual} />}
       </div>
+      {isBusy && <Waiting />}
       <Alert of={error} />
     </form>
   )

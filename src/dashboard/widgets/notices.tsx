@@ -1,8 +1,9 @@
 // The ways in which the page reports a state, an error or a success. Each has a word and a shape beside its colour.
 import type { ComponentChildren } from "preact"
-import { useEffect } from "preact/hooks"
+import { useEffect, useState } from "preact/hooks"
 import { messageOf } from "../state/api.ts"
 import { Shared, useShared } from "../state/Shared.ts"
+import { texts } from "../texts.ts"
 import { Paragraph } from "./Text.tsx"
 
 export type Tone = "good" | "warn" | "bad" | "idle"
@@ -13,6 +14,17 @@ export const Badge = ({ children, tone }: { readonly tone: Tone; readonly childr
 
 export const Alert = ({ of }: { readonly of: string | undefined }) =>
   of === undefined ? null : <Paragraph class="note bad" role="alert" of={of} />
+
+/** Counts the seconds of a request that takes long. `most` is its time limit. */
+export const Waiting = ({ most }: { readonly most?: number | undefined }) => {
+  const [seconds, setSeconds] = useState(0)
+  useEffect(() => {
+    const begun = performance.now()
+    const timer = setInterval(() => setSeconds(Math.round((performance.now() - begun) / 1000)), 1000)
+    return () => clearInterval(timer)
+  }, [])
+  return seconds < 3 ? null : <p class="note" role="timer">{texts.page.waiting(seconds, most)}</p>
+}
 
 const toast = new Shared<{ readonly text: string } | undefined>(undefined)
 

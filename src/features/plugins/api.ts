@@ -4,6 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, everyone, joinByName, merged, missing, sumByName } from "../../manage/combining.ts"
 import { changeByName, declared, group } from "../../manage/endpoint.ts"
+import { settingsWait } from "../../manage/timeLimits.ts"
 
 export const pluginStates = ["running", "unloaded", "off", "faulty"] as const
 
@@ -62,11 +63,13 @@ export const PluginsApi = group("plugins", {
   HttpApiEndpoint.post("load", "/:name/load", changeByName).pipe(declared({
     summary: "Load a plugin",
     description: "Reads its file in plugins.directory. A plugin that runs is replaced by the new version.",
+    waits: settingsWait,
     combining: everyone("workers")
   })),
   HttpApiEndpoint.post("unload", "/:name/unload", changeByName).pipe(declared({
     summary: "Unload a plugin",
     description: "It stays unloaded until it is loaded by its name.",
+    waits: settingsWait,
     combining: everyone("workers")
   }))
 ])

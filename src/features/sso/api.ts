@@ -3,6 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
+import { dryRunWait } from "../../manage/timeLimits.ts"
 import { aboutTrials, draft, error, SinkDryRun } from "../../manage/trials/api.ts"
 
 export const SsoDraft = Schema.Struct({
@@ -28,6 +29,7 @@ export const SsoTrialApi = group("trials", aboutTrials, [
     summary: "Test a login by single sign-on",
     description:
       "The first request returns the URL of the provider. The second one takes the provider's response, and returns the claims and the role. set and unset change the settings for this test only.",
+    waits: dryRunWait,
     combining: alone
   }))
 ])

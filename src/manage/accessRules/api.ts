@@ -4,6 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { alone, everyone } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
+import { dryRunWait } from "../timeLimits.ts"
 
 /** A rule with the same keys as `[[rules]]` in a rule file. */
 export const RuleTable = Schema.Record(Schema.String, Schema.Json)
@@ -87,6 +88,7 @@ export const RulesApi = group("rules", {
       summary: "Ask whether a client may publish or subscribe",
       description:
         "Asks all sources of rules, and names the rule that decides. By default the client is called client, has no user name, and comes from 127.0.0.1 to the listener tcp. claims is a JSON object with the claims of its token. Rules that come with a login, as in a JWT, are not known here.",
+      waits: dryRunWait,
       combining: alone
     })
   ),

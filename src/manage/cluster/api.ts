@@ -191,6 +191,7 @@ export const ClusterApi = group("cluster", {
   }).pipe(declared({
     summary: "Join a cluster",
     description: "address is the host:port of any member. The response comes when the link is up.",
+    waits: { seconds: 20, for: "the other nodes" },
     combining: everyone("workers")
   })),
   HttpApiEndpoint.post("leave", "/leave", {
@@ -201,6 +202,7 @@ export const ClusterApi = group("cluster", {
     summary: "Leave the cluster",
     description:
       "The node moves all its state to the other members, except those in not_to. If some of it cannot move, the node stays a member, unless force is true. After 8 s the response is 409, and the leave goes on.",
+    waits: { seconds: 20, for: "the other nodes" },
     combining: notWithWorkers("emqttd ctl cluster leave")
   })),
   HttpApiEndpoint.post("planLeave", "/leave/plan", {

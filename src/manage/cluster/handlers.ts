@@ -227,7 +227,7 @@ const memberOf = (
 
 /** The pause between two looks at a change that takes time. */
 export const pollMillis = 50
-/** `emqttd ctl` waits at most ten seconds for a response. */
+/** Shorter than any time limit of `emqttd ctl` (timeLimits.ts). */
 export const longestMillis = 8_000
 
 /** Runs `act` in the turn of the cluster's actor and returns its result. */

@@ -7,6 +7,7 @@ import { alone, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { Foreseen } from "../node/api.ts"
+import { settingsWait } from "../timeLimits.ts"
 
 const Lines = Schema.Array(Schema.String)
 
@@ -194,6 +195,7 @@ export const ConfigApi = group("config", {
     summary: "Change stored settings",
     description:
       "Makes one revision, and responds with its effect on each node. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
+    waits: settingsWait,
     combining: alone
   })),
   HttpApiEndpoint.get("schema", "/schema", { query: { table: optionalText }, success: ConfigSchema }).pipe(declared({

@@ -6,8 +6,10 @@ import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
 import { type HttpApi, HttpApiClient, type HttpApiGroup } from "effect/http-api"
 import { noNodeHint } from "../../base/platform/installation.ts"
 import { isDotName } from "../../base/platform/isDotName.ts"
+import { invariant } from "../../base/std/invariant.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
 import type { ApiDefinition, apiOf } from "../Api.ts"
+import { timeLimitsOf } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import type { ResourceLists } from "../Resource.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
@@ -15,6 +17,7 @@ import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } f
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
 import { tenantEndpoints } from "./tenantEndpoints.ts"
+import { withProgress } from "./withProgress.ts"
 
 /** Sends the requests of the call that runs. */
 const Transport = Context.Reference<HttpClient.HttpClient>("emqttd/ctl/Transport", {
@@ -99,7 +102,10 @@ export class NodeClient {
     this.remote = "url" in node ? node : undefined
     this.url = this.remote?.url
     this.workers = Array.map("url" in node ? Array.of(node.url) : node, (socket, at) => ({ worker: at + 1, socket }))
-    const api = Effect.map(makeApi(definition.api, this.url ?? "http://localhost"), refuseDotNames)
+    const api = Effect.map(
+      makeApi(definition.api, this.url ?? "http://localhost"),
+      (made) => refuseDotNames(this.timed(made))
+    )
     this.api = Effect.runSync(Effect.cached(this.url === undefined ? Effect.map(api, requireTenants) : api))
   }
 
@@ -130,6 +136,23 @@ export class NodeClient {
     })
   }
 
+  /** Adds the progress to each request, and the time limit of a remote node. Each local worker has its own limit. */
+  private timed(api: ApiClient): ApiClient {
+    for (const [group, endpoints] of Object.entries<object>(api) as Array<[string, Endpoints]>) {
+      for (const [key, send] of Object.entries(endpoints)) {
+        const endpoint = this.definition.api.groups[group]?.endpoints[key]
+        invariant(endpoint !== undefined, "the client has only the endpoints of its definition")
+        const limits = timeLimitsOf(endpoint)
+        endpoints[key] = (request) =>
+          withProgress(
+            this.remote === undefined ? send(request) : inTime(this.workers[0], limits, send(request)),
+            limits
+          )
+      }
+    }
+    return api
+  }
+
   private run<A, E>(workers: Array.NonEmptyReadonlyArray<Worker>, call: ApiCall<A, E>) {
     const { socket } = workers[0]
     const over = (transport: HttpClient.HttpClient) =>
@@ -141,7 +164,7 @@ export class NodeClient {
     if (remote === undefined) return over(this.overSockets(workers))
     // A refresh has its own time limit.
     const login = remote.key === undefined ? Effect.catch(remote.findLogin(remote.url), exitFor) : Effect.undefined
-    return Effect.flatMap(login, (found) => inTime(workers[0], Effect.flatMap(overHttp(remote, found), over)))
+    return Effect.flatMap(login, (found) => Effect.flatMap(overHttp(remote, found), over))
   }
 
   private overSockets(workers: ReadonlyArray<Worker>): HttpClient.HttpClient {
@@ -151,6 +174,7 @@ export class NodeClient {
         method,
         url,
         headers,
+        limits: this.definition.timeLimitsAt(method, url.pathname),
         body: body._tag === "Uint8Array" ? body.body : noBytes
       }).pipe(
         Effect.tap(({ missing }) => this.warnOf(missing)),
@@ -193,7 +217,7 @@ const explain = (error: unknown, address: string): Effect.Effect<never, ExitWith
   }
   const cause = error instanceof HttpClientError.HttpClientError && error.reason._tag === "TransportError"
     ? error.reason.cause
-    : undefined
+    : error
   if (cause instanceof WorkersMissing) return Effect.fail(cause)
   if (cause instanceof RemoteFailed) return exitFor(cause)
   return exitWith(ExitCode.Refused, [`emqttd: the node on ${address} did not respond as expected: ${String(error)}`])

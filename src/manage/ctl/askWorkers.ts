@@ -20,6 +20,7 @@ import {
 } from "../server/jointResponse.ts"
 import type { JointNodeResponse } from "../server/OtherNodes.ts"
 import { jsonOfBody } from "../server/readJsonBody.ts"
+import { mayStillHappen, type TimeLimits } from "../timeLimits.ts"
 
 export interface Worker {
   /** The first worker has the number 1. */
@@ -48,6 +49,7 @@ interface WorkerRequest {
   readonly url: URL
   readonly headers: Readonly<Record<string, string>>
   readonly body: Uint8Array
+  readonly limits: TimeLimits
 }
 
 interface Outcome {
@@ -56,13 +58,16 @@ interface Outcome {
   readonly missing: ReadonlyArray<MissingWorker>
 }
 
-const timeoutSeconds = 10
-
 /** Fails if the worker, or a remote node with its URL as `socket`, does not respond in time. */
-export const inTime = <A, E>({ socket, worker }: Worker, response: Effect.Effect<A, E>) => {
-  const reason = `the node on ${socket} did not respond within ${timeoutSeconds} seconds`
+export const inTime = <A, E>(
+  { socket, worker }: Worker,
+  { clientSeconds, isChange }: TimeLimits,
+  response: Effect.Effect<A, E>
+) => {
+  const outcome = isChange ? mayStillHappen : "This request changes nothing."
+  const reason = `the node on ${socket} did not respond within ${clientSeconds} seconds. ${outcome}`
   return Effect.timeoutOrElse(response, {
-    duration: `${timeoutSeconds} seconds`,
+    duration: `${clientSeconds} seconds`,
     orElse: () => new WorkersMissing({ missing: [{ worker, reason, isAway: false }] })
   })
 }
@@ -70,6 +75,7 @@ export const inTime = <A, E>({ socket, worker }: Worker, response: Effect.Effect
 const send = ({ socket, worker }: Worker, request: WorkerRequest): Effect.Effect<Response, WorkersMissing> =>
   inTime(
     { socket, worker },
+    request.limits,
     Effect.mapError(requestHttpSocket(socket, request.url, request), ({ code, message }) => {
       const isAway = code === "ENOENT" || code === "ECONNREFUSED"
       const reason = isAway

@@ -8,6 +8,7 @@ import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
+import { settingsWait } from "../timeLimits.ts"
 import { stateOf } from "./stateOf.ts"
 
 /** A limit that is reached. The node refuses new clients because of it. */
@@ -209,6 +210,7 @@ export const NodeApi = group("node", {
     summary: "Read the settings again",
     description:
       "Reads settings, access rules and certificates from their files, like SIGHUP. A part with an error keeps its former settings.",
+    waits: settingsWait,
     combining: merged("workers", combinedReloads)
   })),
   // A node of an earlier release would ignore a parameter on its socket, and reload.
@@ -217,6 +219,7 @@ export const NodeApi = group("node", {
     description:
       "Reads the files and changes nothing. Returns their errors, the listeners that would close, and the clients that would be disconnected.",
     unaudited: "it changes nothing",
+    waits: { ...settingsWait, for: "the check of the settings", isTest: true },
     combining: merged<ReloadPreviews>("workers", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
   }))
 ])

@@ -19,8 +19,8 @@ export interface OtherNodes {
   readonly workers: ReadonlyArray<string>
   /** True if the cluster counts this member as dead. */
   readonly isDead: (node: string) => boolean
-  /** Responds within about two seconds. */
-  readonly ask: (node: string, request: ApiRequest) => Promise<JointNodeResponse | Missing>
+  /** The default limit is two seconds. */
+  readonly ask: (node: string, request: ApiRequest, limitMillis?: number) => Promise<JointNodeResponse | Missing>
 }
 
 export interface WorkerResponses<A> {

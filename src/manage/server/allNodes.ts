@@ -9,6 +9,7 @@ import type { Among, Missing } from "../combining.ts"
 import { isOpenToTenants } from "../endpoint.ts"
 import { linesType } from "../pages.ts"
 import { type ApiHandler, closedToTenants, type Principal } from "../Principal.ts"
+import { mayStillHappen } from "../timeLimits.ts"
 import {
   asciiJson,
   type JointRequest,
@@ -30,7 +31,7 @@ export const allNodes = (
   nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
 ): ApiHandler =>
 async (request, principal) => {
-  const { combiningAt, endpointAt } = await node.api.definition()
+  const { combiningAt, endpointAt, timeLimitsAt } = await node.api.definition()
   const url = new URL(request.url)
   const name = url.searchParams.get("node")
   if (principal.tenant !== undefined) {
@@ -58,6 +59,8 @@ async (request, principal) => {
     body,
     ...passedPrincipal(principal)
   }
+  const { betweenNodesMillis, isChange } = timeLimitsAt(request.method, url.pathname)
+  const passOn = (to: string) => nodes.ask(to, passed, betweenNodesMillis)
   const ownRequest = (accept?: string) =>
     new Request(url, {
       method: request.method,
@@ -68,15 +71,14 @@ async (request, principal) => {
   const question: Omit<JointRequest, "nodes"> = {
     query: url.searchParams,
     body: () => jsonOfBody(body),
-    ask: async (one) =>
-      one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : nodes.ask(one, passed),
+    ask: async (one) => one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : passOn(one),
     isDead: nodes.isDead,
     inSlices: (work) => Effect.runPromise(runInSlices(node, work))
   }
   if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
     const [first = nodes.self] = "isNeverPassedOn" in combining ? [] : named ?? []
     // The response may be an endless stream, so this node passes its own response on unchanged.
-    return first === nodes.self ? own(ownRequest(), principal) : responseOf(relayed(await nodes.ask(first, passed)))
+    return first === nodes.self ? own(ownRequest(), principal) : responseOf(relayed(await passOn(first), isChange))
   }
   const among = "among" in combining ? combining.among : "members"
   const { response, missing } = await jointResponse(combining, {
@@ -146,11 +148,11 @@ const unknownNode = ({ members, self }: OtherNodes, name: string): ApiResponse =
     message: `There is no node ${name}. The cluster has ${[self, ...members()].join(", ")}.`
   })
 
-const relayed = (response: JointNodeResponse | Missing): JointNodeResponse =>
+const relayed = (response: JointNodeResponse | Missing, isChange: boolean): JointNodeResponse =>
   "reason" in response
     ? jsonResponse(503, {
       _tag: "NodesMissing",
-      message: `${response.node} has not responded: ${response.reason}`,
+      message: `${response.node} has not responded: ${response.reason}${isChange ? `. ${mayStillHappen}` : ""}`,
       missing: [response]
     })
     : response

@@ -11,10 +11,9 @@ import { otherWorkers } from "../../config/workerSettings.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import { type ApiHandler, inTenant, type Principal, roles } from "../Principal.ts"
+import { nodeMarginMillis } from "../timeLimits.ts"
 import { askerOf, type JointNodeResponse, type OtherNodes, requestOf } from "./OtherNodes.ts"
 
-/** The time limit for a response of another node. */
-const timeoutMillis = 2_000
 /** This many of the requests to a node are not for viewers. */
 const forAdministrators = 8
 
@@ -26,7 +25,7 @@ export const otherNodes = (
   const { self, table } = membership
   // A node serves only some requests of this one at a time. Viewers and tenants must leave room for others.
   const ofViewers = new Map<string, Tally<string>>()
-  const ask: OtherNodes["ask"] = async (node, request) => {
+  const ask: OtherNodes["ask"] = async (node, request, limitMillis = nodeMarginMillis) => {
     const principal = shareOf(askerOf(request))
     const waiting = principal.role === "viewer" ? ofViewers.get(node) ?? new Tally<string>() : undefined
     if (waiting !== undefined) {
@@ -36,7 +35,7 @@ export const otherNodes = (
       waiting.add(principal.name, 1)
       ofViewers.set(node, waiting)
     }
-    const response = await apiRequests.ask(node, request, timeoutMillis)
+    const response = await apiRequests.ask(node, request, limitMillis)
     waiting?.add(principal.name, -1)
     if (waiting?.total === 0) ofViewers.delete(node)
     return "reason" in response ? { node, ...response } : withStream(ask, node, response)

@@ -122,7 +122,7 @@ export const findSession = ({ sessions }: Parts<"sessions">, id: string): Effect
   return orNotFound(session?.isFinished ? undefined : session, noSession(id))
 }
 
-/** `emqttd ctl` waits at most ten seconds for a response. */
+/** Shorter than any time limit of `emqttd ctl` (timeLimits.ts). */
 const longestMillis = 8_000
 
 /** Waits for the response of a session. A session that ends at the same time may give none. */

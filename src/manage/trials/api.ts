@@ -7,6 +7,7 @@ import { alone } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
+import { dryRunWait } from "../timeLimits.ts"
 
 export const draft = { name: Schema.String, set: ConfigChange.fields.set, unset: ConfigChange.fields.unset }
 
@@ -84,6 +85,7 @@ export const TrialsApi = group("trials", aboutTrials, [
     summary: "Test the token of a client",
     description:
       "Checks a JWT as a login would, and returns its user, rights and claims. A refusal is part of the response. set and unset change the settings of tokens for this dry run only.",
+    waits: dryRunWait,
     combining: alone
   }))
 ])

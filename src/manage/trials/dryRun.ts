@@ -10,13 +10,12 @@ import { Invalid, refuse, Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import { dryRunWait } from "../timeLimits.ts"
 import type { ChannelDraft } from "./api.ts"
 
 type Needs = Parts<"currentSettings" | "nodeSettings" | "requestLimits" | "services">
 
 const maxDryRuns = 16
-
-const longestDryRunMillis = 60_000
 
 /** Somebody waits for the response, so no step takes longer. */
 export const longestStepMillis = 10_000
@@ -34,7 +33,7 @@ export const bounded = <A, E, R>(
       return refuse(message)
     })
   const inTime = Effect.timeoutOrElse(dryRun, {
-    duration: longestDryRunMillis,
+    duration: dryRunWait.seconds * 1000,
     orElse: () => refused("the dry run has taken more than a minute")
   })
   return Effect.acquireUseRelease(

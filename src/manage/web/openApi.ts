@@ -134,7 +134,8 @@ export const openApi = ({ api }: ApiDefinition): ApiDocument => {
 const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operation => {
   const roles = rolesFor(endpoint)
   const examples = declarationOf(endpoint).exampleQuery ?? {}
-  const { forTenants } = declarationOf(endpoint)
+  const { forTenants, waits } = declarationOf(endpoint)
+  const duration = waits === undefined ? "" : ` It may take ${waits.seconds} s.`
   const tenants = forTenants === undefined ? "" : ` Open to tenants. ${forTenants}`
   const keyRoles = roles.filter((role) => role !== "user")
   const allowed = [
@@ -144,7 +145,7 @@ const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operati
   ]
   return {
     ...operation,
-    description: `${operation.description ?? ""}\n\nFor ${allowed.join(" and for ")}.${tenants}`.trim(),
+    description: `${operation.description ?? ""}${duration}\n\nFor ${allowed.join(" and for ")}.${tenants}`.trim(),
     parameters: operation.parameters.map((parameter) => {
       const example = parameter.in === "query" ? examples[parameter.name] : undefined
       return {

@@ -16,7 +16,6 @@ export interface Setup {
   readonly within?: ReadonlyArray<string>
 }
 
-const noResponse = 69
 const storeIsInUse = 74
 
 export class Service {
@@ -111,14 +110,9 @@ ${tables}`
     return this.ctlWith({}, args)
   }
 
-  /** A busy node may miss the time-out of `ctl`. `config set` is idempotent, so it gets three tries. */
-  async ctlWith(options: Pick<SpawnOptions, "cwd" | "input">, args: ReadonlyArray<string>, tries = 3): Promise<string> {
+  async ctlWith(options: Pick<SpawnOptions, "cwd" | "input">, args: ReadonlyArray<string>): Promise<string> {
     const all = { ...this.setup, environment: {}, within: [], ...options }
     const { code, stderr, stdout } = await run(["ctl", ...args, "--data", this.data], all)
-    if (code === noResponse && tries > 1 && args[0] === "config" && args[1] === "set") {
-      console.warn(`${this.name}: repeating ctl config set: ${stderr.trim()}`)
-      return this.ctlWith(options, args, tries - 1)
-    }
     if (code !== 0) throw new Error(`${this.name}: ctl ${args.join(" ")}: ${stderr}${stdout}`)
     return stdout
   }

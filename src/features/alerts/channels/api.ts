@@ -4,6 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, joinByName, merged, missing } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../../manage/errors.ts"
+import { dryRunWait } from "../../../manage/timeLimits.ts"
 import { SinkDryRun } from "../../../manage/trials/api.ts"
 import { severities } from "../../../metrics/AlertKind.ts"
 
@@ -68,6 +69,7 @@ export const ChannelsApi = group("channels", {
     summary: "Send a test to a channel",
     description:
       "This node sends it. If the service refuses it, ok is false. POST /api/v1/trials/channel tests a draft.",
+    waits: dryRunWait,
     combining: alone
   }))
 ])

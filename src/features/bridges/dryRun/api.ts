@@ -3,6 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
+import { dryRunWait } from "../../../manage/timeLimits.ts"
 import { aboutTrials, draft, DryRunStep, error } from "../../../manage/trials/api.ts"
 
 export const BridgeDraft = Schema.Struct({
@@ -26,6 +27,7 @@ export const BridgeTrialApi = group("trials", aboutTrials, [
     summary: "Connect to the remote broker of a bridge step by step",
     description:
       "Does the same as emqttd bridge test, from this node. set and unset change the settings for this dry run only. A running bridge stays connected.",
+    waits: dryRunWait,
     combining: alone
   }))
 ])

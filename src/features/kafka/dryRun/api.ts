@@ -2,6 +2,7 @@
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
+import { dryRunWait } from "../../../manage/timeLimits.ts"
 import { aboutTrials, ChannelDraft, error, SinkDryRun } from "../../../manage/trials/api.ts"
 
 export const KafkaTrialApi = group("trials", aboutTrials, [
@@ -10,6 +11,7 @@ export const KafkaTrialApi = group("trials", aboutTrials, [
       summary: "Connect to the topic of a Kafka source",
       description:
         "Tries its templates on a recent record. It publishes and commits nothing. set and unset change the settings for this dry run only.",
+      waits: dryRunWait,
       combining: alone
     })
   )

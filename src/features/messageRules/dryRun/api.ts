@@ -4,6 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
+import { dryRunWait } from "../../../manage/timeLimits.ts"
 import { aboutTrials, draft, error } from "../../../manage/trials/api.ts"
 import { typesWithTables } from "../settings/sinks.ts"
 
@@ -112,18 +113,21 @@ export const RuleTrialApi = group("trials", aboutTrials, [
     description:
       "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. An error in the SQL is part of the response.",
     unaudited: "it changes nothing",
+    waits: dryRunWait,
     combining: merged("members", combinedDryRun, { addsMissing: false })
   })),
   HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }).pipe(declared({
     summary: "Propose a table for the results of a message rule",
     description: "Returns CREATE TABLE and the matching INSERT. The types follow from recent messages.",
     unaudited: "it changes nothing",
+    waits: dryRunWait,
     combining: merged("members", bestTable, { addsMissing: false })
   })),
   HttpApiEndpoint.post("createTable", "/create-table", { payload: NewTable, error }).pipe(declared({
     summary: "Create a proposed table in the database of a sink",
     description:
       "This is no dry run: the table stays. set and unset describe a sink that is not stored yet. The status is 409 if the table exists, or the database refuses.",
+    waits: { seconds: dryRunWait.seconds, for: "the database" },
     combining: alone
   }))
 ])

@@ -10,6 +10,7 @@ import { inTime } from "../../../manage/ctl/askWorkers.ts"
 import { exitFor, RemoteFailed } from "../../../manage/ctl/RemoteFailed.ts"
 import { overHttp, type RemoteNode, textOf } from "../../../manage/ctl/remoteNode.ts"
 import { nodeClient, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import { timeLimits } from "../../../manage/timeLimits.ts"
 import { logInAtProvider, revokeAtProvider } from "./deviceFlow.ts"
 import { hasLogin, readLogin, removeLogin, type StoredLogin, withLock, writeLogin } from "./StoredLogin.ts"
 
@@ -41,7 +42,7 @@ const get = <A>(node: RemoteNode, path: string, schema: Schema.Decoder<A>, login
     if (response.status === 404) return undefined
     return yield* Schema.decodeUnknownEffect(schema)(readRoundedJson(yield* response.text))
   })
-  return orExit(Effect.mapError(inTime({ socket: url, worker: 1 }, asked), (error) => {
+  return orExit(Effect.mapError(inTime({ socket: url, worker: 1 }, timeLimits("GET"), asked), (error) => {
     const cause = error instanceof HttpClientError.HttpClientError ? error.reason.cause : undefined
     const message = `the node on ${url} did not respond as expected`
     return cause instanceof RemoteFailed ? cause : new RemoteFailed({ message, exitCode: ExitCode.Unavailable })

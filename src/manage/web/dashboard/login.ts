@@ -33,6 +33,8 @@ export interface Login extends DashboardForms {
   readonly tenant?: string
   /** The endpoints that are open to tenants, such as "GET /api/v1/clients/:clientId". The role applies too. */
   readonly endpoints?: ReadonlyArray<string>
+  /** The seconds that the page waits for each endpoint that may take long. */
+  readonly waits?: Readonly<Record<string, number>>
   /** The CSRF token of this request, or "" if it is not that of the cookie. */
   readonly token: string
   readonly payloads: boolean
@@ -174,6 +176,7 @@ export const describeLogin = async (
   const login: Login = tenant === undefined
     ? {
       ...own,
+      waits: (await node.api.definition()).declaredWaits(),
       anonymous: links.includes("anonymous") ? access.anonymous : null,
       paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""])),
       ...forms
