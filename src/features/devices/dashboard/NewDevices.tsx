@@ -17,8 +17,8 @@ import { Pager, Table, usePages } from "../../../dashboard/widgets/Table.tsx"
 import { ClientTenantField, NoTenantWarning } from "../../../dashboard/widgets/Tenant.tsx"
 import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
 import { type ClientCertificateIssued, issueClient } from "../../certificates/dashboard/index.ts"
-import type { ImportPlan, PlannedRow, PlanRequest } from "../onboarding/api.ts"
-import { batchesOf, countOf, csvOf, devicesCsv, ignoredTenantError } from "../onboarding/importFiles.ts"
+import type { ColumnMapping, ImportPlan, PlannedRow, PlanRequest } from "../onboarding/api.ts"
+import { batchesOf, countOf, csvOf, devicesCsv, ignoredTenantError, meanings } from "../onboarding/importFiles.ts"
 import { ConnectPanel } from "./ConnectPanel.tsx"
 import { onboardingTexts as t } from "./onboardingTexts.ts"
 
@@ -157,7 +157,24 @@ const runImport = (plan: ImportPlan, { certificates, existing }: Options): Promi
   return attempt()
 }
 
-const showPlan = (plan: ImportPlan, options: Options): void => {
+const askForColumns = (file: Blob, columns: ColumnMapping, options: Options): void =>
+  question.set({
+    words: t.mapping,
+    manual,
+    run: (field) =>
+      checkFile(file, {
+        ...options,
+        columns: columns.map(({ heading }, at) => ({ heading, meaning: meanings.find((one) => one === field(`column${at}`)) ?? "ignore" }))
+      }),
+    children: columns.map(({ heading, meaning }, at) => (
+      <Field key={at} label={heading.slice(0, 40)} name={`column${at}`} options={t.meanings} defaultValue={meaning} />
+    ))
+  })
+
+const checkFile = (file: Blob, options: Options): Promise<void> => withPlan(file, options, (plan) => showPlan(file, plan, options))
+
+const showPlan = (file: Blob, plan: ImportPlan, options: Options): void => {
+  const { columns = [] } = plan
   const errors = countOf(plan, "error")
   const isRight = errors === 0 && plan.obstacles.length === 0
   const effect = t.summary(countOf(plan, "add"), countOf(plan, "update"), countOf(plan, "skip"))
@@ -168,6 +185,12 @@ const showPlan = (plan: ImportPlan, options: Options): void => {
     run: isRight ? () => runImport(plan, options) : () => askForFile(options.tenant),
     children: (
       <>
+        {columns.length > 0 && (
+          <div class="wide onboarding">
+            <Paragraph most={2_000} of={columns.map(({ heading, meaning }) => `${heading}: ${t.meanings[meaning]}`).join(" · ")} />
+            <button type="button" onClick={() => askForColumns(file, columns, options)}>{t.changeColumns}</button>
+          </div>
+        )}
         <Rows {...plan} />
         <Progress />
       </>
@@ -183,7 +206,7 @@ const askForFile = (tenant: string | undefined): void => {
     run: (field) => {
       const existing = (["skip", "update"] as const).find((one) => one === field("existing"))
       const options = { existing, certificates: field("certificates") !== "", tenant: field("tenant") || undefined }
-      return file && withPlan(file, options, (plan) => showPlan(plan, options))
+      return file && checkFile(file, options)
     },
     children: (
       <>

@@ -13,6 +13,11 @@ export const onboardingTexts = {
   existing: "Users that exist",
   choices: { "": "are errors", skip: "are skipped", update: "are updated" },
   certificates: "Issue a client certificate for each device",
+  changeColumns: "Change columns",
+  mapping: { verb: "Check again", title: "Choose the meaning of each column" },
+  meanings: {
+    name: "login name", password: "password", client_id: "the only client id", tags: "tags", topics: "topics", display_name: "display name", note: "note", generated: "password is generated", ignore: "ignored"
+  },
   results: { add: "add", update: "update", skip: "skip", error: "error" },
   line: "Line",
   result: "Result",

@@ -6,6 +6,11 @@ import { alone } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { NotFound, Refused } from "../../../manage/errors.ts"
 import { tenantOfRow, tenantQuery } from "../../../manage/pages.ts"
+import { maxColumns, meanings } from "./importFiles.ts"
+
+const ColumnMapping = Schema.Array(Schema.Struct({ heading: Schema.String, meaning: Schema.Literals(meanings) }))
+  .check(Schema.isMaxLength(maxColumns))
+export type ColumnMapping = typeof ColumnMapping.Type
 
 /** A missing field keeps its value if the user exists. */
 export const NewDevice = Schema.Struct({
@@ -37,6 +42,8 @@ const PlannedRow = Schema.Struct({
 export const ImportPlan = Schema.Struct({
   ...tenantOfRow,
   rows: Schema.Array(PlannedRow),
+  /** The meaning of each column. A node of 0.4.0 does not send it, and ignores `columns` in the request. */
+  columns: Schema.optional(ColumnMapping),
   warnings: Schema.Array(Schema.String),
   /** Why the import would be refused, although its rows may be right. */
   obstacles: Schema.Array(Schema.String),
@@ -48,6 +55,8 @@ const PlanRequest = Schema.Struct({
   ...tenantQuery,
   /** The bytes of the file in base64. They may be compressed with gzip. */
   file: Schema.String,
+  /** The meanings of these columns. The others are recognized by their headings. */
+  columns: Schema.optional(ColumnMapping),
   /** The policy for a row whose user exists. By default it is an error. */
   existing: Schema.optional(Schema.Literals(["skip", "update"])),
   /** True if each name has to fit a client certificate. */
@@ -80,7 +89,7 @@ export const OnboardingApi = group("onboarding", {
   }).pipe(declared({
     summary: "Check a CSV file of devices",
     description:
-      "Changes nothing. Returns the result of each row, with a generated password where one is missing. Save the passwords, and then import the devices of each batch.",
+      "Changes nothing. Returns the meaning of each column, which columns in the request overrides, and the result of each row, with a generated password where one is missing. Save the passwords, and then import the devices of each batch.",
     forTenants,
     combining: alone
   })),

@@ -1,11 +1,11 @@
 // `emqttd ctl devices import`. Invariant: the generated passwords are on disk before the first user exists.
 import { Console, Effect, Struct } from "effect"
-import { Command } from "effect/cli"
+import { Command, Flag } from "effect/cli"
 import * as fs from "node:fs"
 import { counted } from "../../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../../base/terminal/fileErrorReason.ts"
-import { choiceFlag, namedArgument, switchFlag, tenantFlag, textFlag } from "../../../base/terminal/flags.ts"
+import { choiceFlag, namedArgument, requiredFlag, switchFlag, tenantFlag, textFlag } from "../../../base/terminal/flags.ts"
 import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { aligned, plain } from "../../../base/terminal/render.ts"
 import { parseName } from "../../../config/tenantNames.ts"
@@ -13,7 +13,7 @@ import { enableFlag, offerActivation } from "../../../manage/activation/ctl.ts"
 import { ask, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { hasClientFiles, onFile, saveClientFiles } from "../../certificates/cli/index.ts"
 import type { ImportPlan } from "./api.ts"
-import { batchesOf, countOf, devicesCsv, ignoredTenantError } from "./importFiles.ts"
+import { batchesOf, countOf, devicesCsv, ignoredTenantError, meanings } from "./importFiles.ts"
 
 /** A request has at most 1 MiB, so the file goes compressed. */
 const readPacked = Effect.fnUntraced(function* (file: string) {
@@ -25,6 +25,22 @@ const readPacked = Effect.fnUntraced(function* (file: string) {
   return gzipSync(bytes).toString("base64")
 })
 
+const readMapping = Effect.fnUntraced(function* (text: string) {
+  const at = text.lastIndexOf("=")
+  const meaning = meanings.find((one) => one === text.slice(at + 1).trim())
+  if (at > 0 && meaning !== undefined) return { heading: text.slice(0, at), meaning }
+  return yield* wrongUsage(`--column: expected HEADING=MEANING, where the meaning is one of ${meanings.join(", ")}`)
+})
+
+const mappingHint = "to give a column another meaning, add --column HEADING=MEANING, such as --column Serial=name"
+
+/** Without a column of names the first line may be a device with its password, so it is not shown. */
+const columnLines = ({ columns = [] }: ImportPlan): ReadonlyArray<string> =>
+  !columns.some(({ meaning }) => meaning === "name") ? [] : aligned([
+    ["COLUMN", "READ AS"],
+    ...columns.map(({ heading, meaning }) => [plain(heading.slice(0, 40)), meaning === "name" ? "name (the login)" : meaning])
+  ])
+
 const printRows = (plan: ImportPlan) => {
   const { obstacles, rows, warnings } = plan
   const shown = rows.map(({ device, error, line, result }) => ({
@@ -35,6 +51,7 @@ const printRows = (plan: ImportPlan) => {
   }))
   const counts = (["add", "update", "skip"] as const).map((result) => `${countOf(plan, result)} to ${result}`)
   return print({ rows: shown, warnings, obstacles }, () => [
+    ...columnLines(plan),
     ...aligned([
       ["LINE", "RESULT", "NAME", "PASSWORD", "CLIENT ID", "TAGS", "TOPICS"],
       ...rows.map(({ device: { client_id, generated, name, password, tags, topics }, line, result }) =>
@@ -99,21 +116,27 @@ export const importCommand = Command.make(
   {
     file: namedArgument("file", `A CSV file with the column name, or "-" for standard input`),
     output: textFlag("output", "FILE", "Write the devices with their passwords to this new CSV file"),
+    mapped: requiredFlag("column", "HEADING=MEANING", "Read this column as name, password and so on, or ignore it. Can be repeated").pipe(Flag.atLeast(0)),
     dryRun: switchFlag("dry-run", "Show the result of each row, and change nothing"),
     existing: choiceFlag("existing", ["skip", "update"], "Skip or update users that exist. By default they are errors"),
     certificates: textFlag("certificates", "FOLDER", "Issue a client certificate for each device, into this folder"),
     tenant: tenantFlag("Import the devices for this tenant"),
     enable: enableFlag
   },
-  Effect.fnUntraced(function* ({ certificates, dryRun, enable, existing, file, output, tenant }) {
-    const payload = { file: yield* readPacked(file), existing, certificates: certificates !== undefined, tenant }
+  Effect.fnUntraced(function* ({ certificates, dryRun, enable, existing, file, mapped, output, tenant }) {
+    const columns = yield* Effect.forEach(mapped, readMapping)
+    const payload = { columns, file: yield* readPacked(file), existing, certificates: certificates !== undefined, tenant }
     const makePlan = ask((api) => api.onboarding.plan({ payload })).pipe(Effect.tap((made) => {
-      const error = ignoredTenantError(made, tenant)
+      const isUnmapped = columns.length > 0 && made.columns === undefined
+      const error = isUnmapped ? "--column needs release 0.5.0 on the node" : ignoredTenantError(made, tenant)
       return error === undefined ? Effect.void : exitWith(ExitCode.Refused, [`emqttd: ${error}`])
     }))
     let plan = yield* makePlan
     if (dryRun) yield* printRows(plan)
     for (const warning of plan.warnings) yield* Console.error(`emqttd: ${plain(warning)}`)
+    const read = plan.columns?.map(({ meaning }) => meaning) ?? []
+    const isUnclear = read.includes("ignore") || new Set(read).size < read.length
+    if (isUnclear && columns.length === 0) yield* Console.error(`emqttd: ${mappingHint}`)
     const stopAtErrors = () => {
       const errors = errorLines(file, plan)
       return errors.length === 0 ? Effect.void : exitWith(ExitCode.Usage, [...errors, "emqttd: nothing was imported"])
@@ -151,6 +174,7 @@ export const importCommand = Command.make(
     let done = 0
     const progress = progressOf("devices", devices.length)
     const again = `emqttd ctl devices import ${plain(output ?? file)} --existing ${existing ?? "skip"}` +
+      (output === undefined ? mapped.map((one) => ` --column "${plain(one)}"`).join("") : "") +
       (tenant === undefined ? "" : ` --tenant "${plain(tenant)}"`)
     const issued = yield* Effect.gen(function* () {
       for (const devices of batches) {
@@ -167,6 +191,7 @@ export const importCommand = Command.make(
     const [added, updated, skipped] = [countOf(plan, "add"), countOf(plan, "update"), countOf(plan, "skip")]
     yield* print({ added, updated, skipped, certificates: issued, output: output ?? null }, () => [
       `${added} added, ${updated} updated, ${skipped} skipped`,
+      ...columnLines(plan),
       ...output === undefined || devices.every(({ password }) => password === undefined)
         ? []
         : [`The passwords are in ${plain(output)}. The broker keeps only their hashes.`],
@@ -181,6 +206,7 @@ export const importCommand = Command.make(
   Command.withShortDescription("Import devices from a CSV file"),
   Command.withExamples([
     { command: "emqttd ctl devices import devices.csv --dry-run" },
+    { command: "emqttd ctl devices import devices.csv --column Serial=name --column Room=tags --dry-run" },
     { command: "emqttd ctl devices import devices.csv --output passwords.csv" }
   ])
 )

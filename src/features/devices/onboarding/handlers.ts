@@ -85,7 +85,7 @@ const topicsError = (node: Parts<"builtIn">, scope: Scope, { name, topics = [] }
 }
 
 /**
- * A user that is not bound is expected to connect with its name as client id. A device without a label gets its name as
+ * The label of a user that is not bound has its name as key, which its login finds. A device without a label gets its name as
  * display name, so that the list has it before its first connection. Undefined if there is nothing to write.
  */
 const labelOf = (node: Parts<"builtIn" | "extensions">, scope: Scope, device: NewDevice): DeviceLabel | undefined => {
@@ -206,12 +206,12 @@ const weightOf = ({ builtIn }: Parts<"builtIn">, device: NewDevice): number => {
 function* planImport(
   node: Parts<"builtIn" | "clusteredNode" | "extensions">,
   scope: Scope,
-  { certificates, existing, file }: PlanRequest
+  { certificates, columns, existing, file }: PlanRequest
 ): Steps<ImportPlan> {
-  const read = readDevices(Buffer.from(file, "base64"), scope.isConfined ? "tenant" : "operator")
+  const read = readDevices(Buffer.from(file, "base64"), scope.isConfined ? "tenant" : "operator", columns)
   if ("message" in read) {
     const row = { line: read.line, result: "error", error: read.message, device: { name: "" } } as const
-    return { rows: [row], warnings: [], obstacles: [], separator: "," }
+    return { rows: [row], columns: read.columns ?? [], warnings: [], obstacles: [], separator: "," }
   }
   const rows: Array<PlannedRow> = []
   const lineOfName = new Map<string, number>()
@@ -265,7 +265,7 @@ function* planImport(
     counted(bound, "existing user")
   } to the client id in the file, and no other one will work. To avoid that, delete the column client_id.`
   const warnings = [...read.warnings, ...earlier.length === 0 ? [] : [denials], ...bound === 0 ? [] : [binding]]
-  return { rows, warnings, obstacles: obstaclesTo(node, scope, batches), separator: read.separator === ";" ? ";" : "," }
+  return { rows, columns: read.columns, warnings, obstacles: obstaclesTo(node, scope, batches), separator: read.separator === ";" ? ";" : "," }
 }
 
 const importDevices = Effect.fnUntraced(function* (node: Needs, scope: Scope, request: ImportRequest) {

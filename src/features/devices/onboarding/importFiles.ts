@@ -3,6 +3,9 @@ import type { ImportPlan, NewDevice, PlannedRow } from "./api.ts"
 
 export const columns = ["name", "password", "client_id", "tags", "topics", "display_name", "note", "generated"] as const
 export type Column = typeof columns[number]
+export const meanings = [...columns, "ignore"] as const
+/** The columns of a file that are shown, and can be mapped. */
+export const maxColumns = 200
 
 /** No field gets a guard against formulas, because that would change a name or a password. */
 export const csvOf = (rows: ReadonlyArray<ReadonlyArray<string>>, separator = ","): string => {

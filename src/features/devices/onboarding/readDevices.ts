@@ -4,8 +4,9 @@ import { Result } from "effect"
 import { gunzipSync } from "node:zlib"
 import { decodeText, decodeWindows1252 } from "../../../base/platform/decodeText.ts"
 import { type CsvError, type CsvRow, damageOf, readCsv } from "../../../base/platform/readCsv.ts"
-import type { NewDevice } from "./api.ts"
-import { type Column, columns } from "./importFiles.ts"
+import type { ColumnMapping, NewDevice } from "./api.ts"
+import { type Column, columns, maxColumns } from "./importFiles.ts"
+import { isSameHeading, meaningsOf } from "./meaningsOf.ts"
 
 export interface DeviceRow {
   readonly line: number
@@ -17,6 +18,7 @@ export interface DeviceFile {
   readonly rows: ReadonlyArray<DeviceRow>
   readonly warnings: ReadonlyArray<string>
   readonly separator: string
+  readonly columns: ColumnMapping
 }
 
 const maxRows = 20_000
@@ -25,30 +27,20 @@ const fileLimits = { operator: { mebibytes: 4, fields: Infinity }, tenant: { meb
 /** The header is among these first lines. */
 const headLines = 20
 
-const otherNames: Partial<Record<Column, ReadonlyArray<string>>> = {
-  name: ["user", "username", "userid", "device", "devicename"],
-  tags: ["tag"],
-  topics: ["topic"],
-  note: ["notes"]
-}
-
-const columnOf = (heading: string): Column | undefined => {
-  const word = heading.toLowerCase().replace(/[\s_"-]/g, "")
-  return columns.find((column) => column.replace("_", "") === word || otherNames[column]?.includes(word))
-}
-
-/** A title above the header may contain any separator. So the header is the line that names the most columns. */
-const findHeader = (text: string) => {
-  const lines = text.split("\n", headLines)
-  const candidates = lines.flatMap((line, index) =>
+/**
+ * A title above the header may contain any separator. So the header is the line that names the most columns. If no line
+ * names one, it is the first with the most fields.
+ */
+const findHeader = (text: string, mapping: ColumnMapping) => {
+  const candidates = text.split("\n", headLines).flatMap((line, index) =>
     [",", ";", "\t", "|"].map((separator) => {
-      const cells = line.slice(0, 2_000).split(separator).map(columnOf)
-      const score = cells.includes("name") ? new Set(cells.filter(Boolean)).size : 0
+      const cells = line.slice(0, 2_000).split(separator).filter((cell) => cell.trim() !== "")
+      const known = new Set(meaningsOf(cells, mapping).filter(Boolean))
+      const score = (known.has("name") ? 100 : 0) + (known.size || cells.length / 2_000)
       return { line: index + 1, separator, score }
     })
   )
-  const best = candidates.reduce((one, other) => other.score > one.score ? other : one)
-  return best.score === 0 ? undefined : best
+  return candidates.reduce((one, other) => other.score > one.score ? other : one)
 }
 
 const unpacked = (bytes: Uint8Array, maxBytes: number): Uint8Array | undefined =>
@@ -60,7 +52,7 @@ const unpacked = (bytes: Uint8Array, maxBytes: number): Uint8Array | undefined =
 const isWorkbook = (bytes: Uint8Array): boolean =>
   /^(?:504b0304|d0cf11e0)/.test(Buffer.from(bytes.subarray(0, 4)).toString("hex"))
 
-export const readDevices = (file: Uint8Array, by: keyof typeof fileLimits = "operator"): DeviceFile | CsvError => {
+export const readDevices = (file: Uint8Array, by: keyof typeof fileLimits = "operator", mapping: ColumnMapping = []): DeviceFile | (CsvError & { readonly columns?: ColumnMapping }) => {
   const { fields: maxFields, mebibytes } = fileLimits[by]
   const maxBytes = mebibytes * 2 ** 20
   const bytes = unpacked(file, maxBytes)
@@ -77,40 +69,43 @@ export const readDevices = (file: Uint8Array, by: keyof typeof fileLimits = "ope
   const decoded = decodeText(bytes)
   const text = Result.isSuccess(decoded) ? decoded.success : decodeWindows1252(bytes) ?? decoded.failure
   if (typeof text !== "string") return text
-  const header = findHeader(text)
-  if (header === undefined) {
-    return {
-      line: 1,
-      message:
-        `no column has the heading "name". Rename that of the devices' names, or add a header: name,password,tags`
-    }
-  }
+  const header = findHeader(text, mapping)
   // One field takes some 100 bytes of memory, and can be as short as its separator.
   if (text.split("\n", 5 * maxRows + 1).length > 5 * maxRows) return tooMany
   const table = readCsv(text, header.separator, maxFields)
   if ("message" in table) return table
   const [head, ...others] = table.filter(({ line }) => line >= header.line)
-  const names = head?.fields.map((field) => columnOf(field.text)) ?? []
-  const inHead = (message: string): CsvError => ({ line: header.line, message })
-  if (head === undefined || !names.includes("name")) return inHead("the header does not use the separator of its file.")
+  const headings = head?.fields.map((field) => field.text.trim()) ?? []
+  const names = meaningsOf(headings, mapping)
+  const understood = headings.slice(0, maxColumns).map((heading, at) => ({ heading, meaning: names[at] ?? "ignore" as const }))
+    .filter(({ heading }) => heading !== "")
+  const inHead = (message: string) => ({ line: header.line, message, columns: understood })
+  const absent = mapping.find((given) => !understood.some(({ heading }) => isSameHeading(heading, given.heading)))
+  if (absent !== undefined) return inHead(`no column has the heading ${JSON.stringify(absent.heading.slice(0, 40))}.`)
+  if (head === undefined || !names.includes("name")) {
+    return inHead(`no column has the heading "name". Map or rename that of the logins, or add a header: name,password,tags`)
+  }
   const twice = columns.find((column) => names.indexOf(column) !== names.lastIndexOf(column))
-  if (twice !== undefined) return inHead(`two columns mean ${twice}. Rename one of them.`)
+  if (twice !== undefined) return inHead(`two columns mean ${twice}. Map or rename one of them.`)
   if (others.length === 0) return inHead("there are no devices below the header.")
   if (others.length > maxRows) return tooMany
-  const unknown = head.fields.filter(({ text }, at) => names[at] === undefined && text.trim() !== "")
+  const guessed = understood.filter(({ heading }) => !mapping.some((given) => isSameHeading(heading, given.heading)))
+  const unknown = guessed.filter(({ meaning }) => meaning === "ignore")
   const titles = table.length - others.length - 1
   const warnings = [
     Result.isFailure(decoded) &&
     `The file was read as Windows-1252. If letters look wrong, save it as "CSV UTF-8".`,
     titles > 0 && `The header is in line ${header.line}. The lines above it are ignored.`,
+    guessed.some(({ heading, meaning }) => isSameHeading(heading, "name") && meaning === "display_name") &&
+    `The column "Name" is taken as the display name, because another column has the logins.`,
     unknown.length > 0 &&
     `These columns are ignored: ${
-        unknown.slice(0, 20).map(({ text }) => JSON.stringify(text.slice(0, 40))).join(", ")
+        unknown.slice(0, 20).map(({ heading }) => JSON.stringify(heading.slice(0, 40))).join(", ")
       }. ` +
       `The known ones are ${columns.join(", ")}.`
   ]
   const rows = others.map((row) => rowOf(row, head, names))
-  return { rows, warnings: warnings.filter((one) => one !== false), separator: header.separator }
+  return { rows, warnings: warnings.filter((one) => one !== false), separator: header.separator, columns: understood }
 }
 
 const tooMany: CsvError = { line: 1, message: "a file has at most 20,000 devices. Split it." }

@@ -27,8 +27,12 @@ it.skipIf(chromiumMissing !== undefined)(
     await ui.sees("line 2 has the same name")
     await ui.press("Choose another file")
     await ui.page.getByLabel("Issue a client certificate").check()
-    await check("Name;Tags;Topics\nm1;hall;plant/m1/#\nm2;hall;plant/m2/#\n")
+    await check("Name;Room;Topics\nm1;hall;plant/m1/#\nm2;hall;plant/m2/#\n")
     await ui.press("Turn on")
+    await ui.sees("Room: ignored")
+    await ui.press("Change columns")
+    await dialog.getByLabel("Room").selectOption("tags")
+    await ui.press("Check again")
     await ui.sees("2 to add")
     await ui.checkAccessibility("the plan of an import", { isNarrow: true })
     // The broker imports the batch, but its response is lost.

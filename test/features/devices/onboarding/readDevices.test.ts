@@ -50,3 +50,15 @@ it("reads its own output unchanged, also what looks like a formula", () => {
   }]
   for (const separator of [",", ";"]) assert.deepStrictEqual(read(devicesCsv(devices, separator)), devices)
 })
+
+it("takes the login from a column of ids, and lets a mapping decide", () => {
+  const file = "Device ID,Name,Passwort,Room\nth-1,Freezer 1,x,cellar"
+  assert.deepStrictEqual(read(file), [{ name: "th-1", password: "x", display_name: "Freezer 1" }])
+  const mapped = (heading, meaning) => readDevices(Buffer.from(file), "operator", [{ heading, meaning }])
+  const meanings = (heading, meaning) => mapped(heading, meaning).columns.map((one) => one.meaning).join()
+  assert.equal(meanings("room", "tags"), "name,display_name,password,tags")
+  assert.equal(meanings("Name", "name"), "ignore,name,password,ignore")
+  assert.equal(mapped("Raum", "tags").message, 'no column has the heading "Raum".')
+  const unknown = readDevices(Buffer.from("Site A\nSerial;Key\n1;2"))
+  assert.deepStrictEqual(unknown.columns.map(({ heading }) => heading), ["Serial", "Key"])
+})
