@@ -121,6 +121,7 @@ export const Silence = Schema.Struct({
   kind: Schema.NullOr(Schema.String),
   /** Null for all subjects. */
   subject: Schema.NullOr(Schema.String),
+  is_pattern: Schema.optionalKey(Schema.Boolean),
   note: Schema.String,
   /** The principal, such as "ctl" or "account alice". */
   by: Schema.String,
@@ -133,9 +134,13 @@ export type Silence = typeof Silence.Type
 export const Silences = Schema.Struct({ silences: Schema.Array(Silence) })
 export type Silences = typeof Silences.Type
 
+const SilenceMatches = Schema.Struct({ alerts: Schema.Int, devices: Schema.Int, missing })
+
 export const NewSilence = Schema.Struct({
   kind: Schema.optional(Schema.NullOr(Schema.String)),
   subject: Schema.optional(Schema.NullOr(Schema.String)),
+  /** True if * in the subject stands for any text. */
+  is_pattern: Schema.optional(Schema.Boolean),
   note: Schema.optional(Schema.String),
   /** Null for a silence without end. */
   milliseconds: Schema.NullOr(Schema.Finite)
@@ -193,6 +198,17 @@ export const AlertsApi = group("alerts", {
     description: "Returns the silences in force, the oldest first. All nodes have the same ones.",
     combining: alone
   })),
+  HttpApiEndpoint.get("matches", "/silences/matches", {
+    query: { ...selection, is_pattern: Schema.optional(Schema.Literals(["true", "false"])) },
+    success: SilenceMatches
+  }).pipe(declared({
+    summary: "Count what a silence would match",
+    description: "Returns the number of active alerts with this kind and subject, and of devices with this subject.",
+    combining: merged<typeof SilenceMatches.Type>("members", (all) => ({
+      alerts: sumOf(all, ({ alerts }) => alerts),
+      devices: sumOf(all, ({ devices }) => devices)
+    }))
+  })),
   HttpApiEndpoint.post("silence", "/silences", {
     payload: NewSilence.annotate({ examples: [{ subject: "example-subject", milliseconds: 3_600_000 }] }),
     success: Silence,
@@ -201,7 +217,7 @@ export const AlertsApi = group("alerts", {
     .pipe(declared({
       summary: "Silence a kind of alert, a subject, or both",
       description:
-        "Silenced alerts are still listed, but reach no channel and do not degrade health. A silence of the same kind and subject is replaced. milliseconds is null for a silence without end.",
+        "Silenced alerts are still listed, but reach no channel and do not degrade health. A silence of the same kind and subject is replaced. With is_pattern, * in the subject stands for any text. milliseconds is null for a silence without end.",
       combining: alone
     })),
   HttpApiEndpoint.delete("unsilence", "/silences", { query: selection, ...changeOfOne }).pipe(declared({

@@ -1,8 +1,10 @@
 // `emqttd ctl alerts`.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
+import { counted } from "../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { listFlags, numberFlag, onlyTenant, readLifetime, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import { printNotice } from "../../base/terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
 import { defaultNodeName } from "../../config/defaultNodeName.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
@@ -152,14 +154,35 @@ const durations = '"30m", "12h" or "7d"'
 
 const silence = Command.make("silence", {
   ...selection,
+  exact: switchFlag("exact", "Take a * in the subject as it stands. By default it stands for any text"),
   lifetime: textFlag("for", "DURATION", `End the silence after this time, as in ${durations} (default: never)`),
   note: textFlag("note", "TEXT", "Note the reason. `alerts silences` shows it.")
-}, ({ lifetime, ...rest }) =>
+}, ({ exact, lifetime, ...rest }) =>
   Effect.gen(function* () {
     yield* requireSelection(rest)
-    const payload = { ...rest, milliseconds: yield* readLifetime(lifetime, durations) }
+    const { kind, subject } = rest
+    const is_pattern = !exact && subject?.includes("*") === true
+    const payload = { ...rest, is_pattern, milliseconds: yield* readLifetime(lifetime, durations) }
     const added = yield* ask((api) => api.alerts.silence({ payload }))
-    yield* print(added, () => [`silenced: ${[...selectionCells(added), untilText(added)].join(", ")}`])
+    // The silence is stored, so a node of 0.4.0, which cannot count, must not fail the command.
+    const found = yield* ask((api) =>
+      Effect.orElseSucceed(
+        api.alerts.matches({ query: { kind, subject, is_pattern: `${is_pattern}` } }),
+        () => undefined
+      )
+    )
+    const matches = found === undefined
+      ? "not counted"
+      : counted(found.alerts, "active alert") + (subject === undefined ? "" : `, ${counted(found.devices, "device")}`)
+    yield* print(
+      added,
+      () => [`silenced: ${[...selectionCells(added), untilText(added)].join(", ")}`, `matches now: ${matches}`]
+    )
+    if (is_pattern && !added.is_pattern) {
+      printNotice("emqttd: this node takes the * as it stands. Patterns need release 0.5.0")
+    } else if (found?.alerts === 0 && found.devices === 0) {
+      printNotice("emqttd: the silence matches nothing yet. Compare it with: emqttd ctl alerts list")
+    }
   })).pipe(
     Command.withDescription("Keep alerts from the channels and from health. They are still listed."),
     Command.withShortDescription("Silence a kind of alert, a subject, or both"),

@@ -1,11 +1,14 @@
 // Responds to the requests about the alerts of this node, and about the silences of the cluster.
-import { Effect } from "effect"
+import { Effect, Struct } from "effect"
 import { latestTime } from "../../access/latestTime.ts"
 import { atOnce } from "../../base/otp/inSlices.ts"
 import { sumOf } from "../../base/std/collections.ts"
+import { shownClient } from "../../config/sessionIds.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { KnownDevices } from "../../manage/clients/KnownDevices.ts"
 import { Invalid, refuse } from "../../manage/errors.ts"
-import { alertRow, rowsIn, systemNow } from "../../manage/health/alertRows.ts"
-import { isInForce, type Silence, silenceKind, silenceName } from "../../manage/health/Silence.ts"
+import { activeRows, alertRow, rowsIn, systemNow } from "../../manage/health/alertRows.ts"
+import { fitsSubject, isInForce, type Silence, silenceKind, silenceName } from "../../manage/health/Silence.ts"
 import { withinLimit } from "../../manage/pages.ts"
 import { Author } from "../../manage/Principal.ts"
 import { scopeOf } from "../../manage/Scope.ts"
@@ -19,14 +22,16 @@ import {
   orNotFound,
   requireWritable
 } from "../../manage/server/Handlers.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
+import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { checkCursor, makePage } from "../../manage/server/pageResponse.ts"
 import { healthOf } from "../../metrics/AlertRow.ts"
 import { isLoss } from "../../metrics/Alerts.ts"
 import type { Acknowledgement, AlertsApi, NewSilence } from "./api.ts"
 import { combinedActive, maxListed } from "./combineAlerts.ts"
 
-type Needs = Parts<"alertKinds" | "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "monitor" | "services">
+type Needs = Parts<
+  "alertKinds" | "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "monitor" | "services"
+>
 
 export const handlers: Handlers<typeof AlertsApi, Needs> = (node) => ({
   active: Effect.fnUntraced(function* ({ query }) {
@@ -69,6 +74,21 @@ export const handlers: Handlers<typeof AlertsApi, Needs> = (node) => ({
       silences: [...node.builtIn.records.of(silenceKind).all()].filter((one) => isInForce(one, systemNow(node)))
         .sort((one, other) => one.since - other.since).map(asListed)
     })),
+  matches: ({ query: { is_pattern, kind, subject } }) =>
+    runInSlices(node, function* () {
+      const fits = (one: string) =>
+        subject === undefined || one === subject || (is_pattern === "true" && fitsSubject(subject, one))
+      let devices = 0
+      for (const device of subject === undefined ? [] : node.extensions.get(KnownDevices)?.all() ?? []) {
+        if (device !== undefined && fits(shownClient(device.clientId))) devices++
+        yield 2
+      }
+      const alerts = activeRows(node).filter((row) =>
+        row.kind === (kind ?? row.kind) &&
+        (fits(row.subject) || (row.subject === row.node && fits(nodeOfWorker(row.node) ?? row.node)))
+      )
+      return { alerts: alerts.length, devices }
+    }),
   silence: ({ payload }) => addSilence(node, payload),
   unsilence: Effect.fnUntraced(function* ({ query: { kind, subject } }) {
     yield* requireWritable(node)
@@ -130,7 +150,16 @@ const addSilence = Effect.fnUntraced(function* (node: Needs, wanted: NewSilence)
   const silences = node.builtIn.records.of(silenceKind)
   // An ended silence has no effect, so it needs no timer.
   for (const old of [...silences.all()]) if ((old.until ?? Infinity) <= since) silences.remove(old.name)
-  const silence = { name: silenceName(kind, subject), kind, subject, note, by: yield* Author, since, until }
+  const silence = {
+    name: silenceName(kind, subject),
+    kind,
+    subject,
+    ...wanted.is_pattern && { is_pattern: true },
+    note,
+    by: yield* Author,
+    since,
+    until
+  }
   if (!silences.hasRoomFor(silence.name)) return yield* refuse(`there are ${silences.limit} silences already`)
   yield* commitChange(node, "silence added", {
     kind: kind ?? undefined,
@@ -141,4 +170,4 @@ const addSilence = Effect.fnUntraced(function* (node: Needs, wanted: NewSilence)
   return asListed(silence)
 })
 
-const asListed = ({ by, kind, note, since, subject, until }: Silence) => ({ kind, subject, note, by, since, until })
+const asListed = (silence: Silence) => Struct.omit(silence, ["name"])

@@ -5,6 +5,8 @@ import type { EventInfo } from "../../metrics/ClientEvents.ts"
 export class KnownDevices extends Context.Service<KnownDevices, {
   /** The times are those of the broker's clock. */
   find(clientId: string): { readonly connectedAt: number; readonly lastSeenAt: number } | undefined
+  /** For work in slices. Undefined stands for a step that found no device. */
+  all(): Iterable<{ readonly clientId: string } | undefined>
   /** Also finds a client that is listed under its login. */
   findClient(clientId: string): { readonly connectedAt: number } | undefined
   /** True if this client id has last logged in from the network of that address. */

@@ -7,7 +7,7 @@ import { otherSubjects } from "../../metrics/AlertSlots.ts"
 import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 import type { Scope } from "../Scope.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
-import { isInForce, silenceKind, silenceName } from "./Silence.ts"
+import { silenceKind, silenceOf } from "./Silence.ts"
 
 const subjectOf = (node: Parts<"services">, { subject }: Alert): string =>
   subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : subject
@@ -22,10 +22,7 @@ const isSilenced = (node: Parts<"builtIn" | "services">, alert: Alert): boolean 
   if (silences.size === 0) return false
   const subject = subjectOf(node, alert)
   const subjects = [null, subject, alert.subject === thisNode ? nodeOfWorker(subject) : null]
-  return subjects.flatMap((one) => [silenceName(alert.kind.name, one), silenceName(null, one)]).some((name) => {
-    const silence = silences.find(name)
-    return silence !== undefined && isInForce(silence, systemNow(node))
-  })
+  return subjects.some((one) => silenceOf(silences, alert.kind.name, one ?? null, systemNow(node)) !== undefined)
 }
 
 export const alertRow = (node: Parts<"builtIn" | "services">, alert: Alert): AlertRow => {

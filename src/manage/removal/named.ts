@@ -72,7 +72,9 @@ export const namingTenant = Effect.fnUntraced(
     const isOwn = (userName: string) =>
       userName.startsWith(qualifiedUserName(name, "")) && (users.find(userName) ?? { tenant: key }).tenant !== undefined
     const silences = records.of(silenceKind)
-    const isSilenced = (subject: string) => subject === `tenant ${name}` || subject.endsWith(` (tenant ${name})`)
+    const isSilenced = (subject: string) =>
+      subject === `tenant ${name}` || subject.endsWith(` (tenant ${name})`) ||
+      (subject.startsWith(`${name}/`) && subject.includes("*"))
     const bans = yield* banChanges(node, isOwn)
     return [
       ...bans,

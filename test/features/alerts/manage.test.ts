@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { activeRows } from "../../../src/manage/health/alertRows.ts"
 import { combinedActive, maxListed } from "../../../src/features/alerts/combineAlerts.ts"
-import { isInForce, silenceKind } from "../../../src/manage/health/Silence.ts"
+import { fitsSubject, isInForce, silenceKind } from "../../../src/manage/health/Silence.ts"
 import { ctlPrincipal } from "../../../src/manage/Principal.ts"
 import { allNodes } from "../../../src/manage/server/allNodes.ts"
 import { isLoss } from "../../../src/metrics/Alerts.ts"
@@ -61,6 +61,7 @@ it("a silence covers a kind, a subject or both, and ends", async () => {
     const [selection, expected] of [
       ["--kind queue_full", ["queue_full a", "queue_full b"]],
       ["--subject a", ["queue_full a", "defect a"]],
+      ["--kind defect --subject a*", ["defect a"]],
       ["--kind defect --subject b", ["defect b"]]
     ] as const
   ) {
@@ -70,6 +71,10 @@ it("a silence covers a kind, a subject or both, and ends", async () => {
     expect((await ctl(`alerts unsilence ${selection}`)).code).toBe(0)
     expect((await ctl(`alerts unsilence ${selection}`)).code).toBe(1)
   }
+  await ctl("alerts silence --subject * --exact")
+  expect(silenced(), "a * without the mark of a pattern, as 0.4.0 stored it").toEqual([])
+  await ctl("alerts unsilence --subject *")
+  expect(["acme/th-*", "th-*"].map((one) => fitsSubject(one, "th-1 (tenant acme)"))).toEqual([true, false])
   for (const body of [{}, { kind: "none" }, { subject: "" }, { subject: "\0" }, { subject: "a", milliseconds: 0 }]) {
     expect((await adminCall(node, "POST", "/api/v1/alerts/silences", { milliseconds: 1, ...body })).status).toBe(400)
   }

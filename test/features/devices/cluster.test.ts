@@ -1,7 +1,7 @@
 // A device is in the list of one node: after a move, a split, a restart and a leave.
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
-import { leave } from "../alerts/logins.ts"
+import { leave, login } from "../alerts/logins.ts"
 import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
@@ -71,4 +71,26 @@ it("a leave moves the devices, also the connected ones", async () => {
   await isOnlyOn("b")
   await cluster.kill("b")
   expect(devicesOn((await cluster.startOne("b")).broker).find("meter").isOnline).toBe(false)
+})
+
+it("a device that is known by its login moves with a new id, and leaves no row of a former one", async () => {
+  const cluster = new BrokerCluster((all) => ({
+    ...withHttp(all),
+    authentication: { ...all.authentication, links: ["users"] }
+  }))
+  onTestFinished(() => cluster.stop())
+  const [a, b] = await cluster.start("a", "b")
+  const api = new ApiClient(a.broker)
+  const [{ password }] = (await api.call("POST", "/api/v1/users/generate", { body: { names: ["th-1"] } })).body.users
+  await until("b has the user", () => b.broker.builtIn.users.size === 1)
+  const connect = (node, id) => node.connect(5, login(id, "th-1", password))
+  const lists = () =>
+    [a, b].map(({ broker }) => [...devicesOn(broker).all()].flatMap((one) => one?.clientId ?? [])).join("|")
+  await leave(a, await connect(a, "factory"))
+  await api.call("PUT", "/api/v1/devices/th-1", { body: { display_name: "Freezer" } })
+  const first = await connect(b, "factory")
+  await until("only b has it", () => lists() === "|th-1")
+  await connect(a, "random")
+  await leave(b, first)
+  await until("only a has it", () => lists() === "th-1|")
 })

@@ -90,3 +90,18 @@ it("folds the ids that came once, but not for programs", async () => {
   for (const flag of ["--all", "--json"]) expect((await ctl("devices", "list", flag)).stdout).toContain("r4")
   expect([(await rows()).length, (await rows("one_time=only")).length]).toEqual([5, 4])
 })
+
+it("counts what a pattern matches, and warns of one that matches nothing", async () => {
+  const { connect, ctl, name } = await start()
+  await name()
+  await (await connect("a")).publish("house/kitchen", "21", { qos: 1, retain: true })
+  const watch = (name, topic) => ctl("watches", "add", name, "--topic", topic, "--no-message-for", "1h")
+  const wrong = await watch("star", "house/*")
+  expect(wrong.stdout).toMatch(/^warning: .*Use \+/m)
+  expect(wrong.stderr).toContain("covers no topic yet")
+  expect((await watch("plus", "house/+")).stdout).toContain("matches now: 1 topic")
+  expect((await ctl("alerts", "silence", "--subject", "th-*")).stdout).toContain("0 active alerts, 1 device")
+  expect((await ctl("devices", "show", "th-1")).stdout).toContain("maintenance")
+  expect((await ctl("alerts", "silence", "--subject", "ht-*")).stderr).toContain("matches nothing")
+  expect((await ctl("users", "list", "--search", "t*1")).stdout).toContain("th-1")
+})

@@ -39,6 +39,8 @@ const addSilence = (kind: string | undefined, subject: string | undefined, field
   change("POST", "alerts/silences", {
     kind: kind || null,
     subject: subject || null,
+    // Only a typed subject is a pattern. That of an alert may come from a client.
+    is_pattern: field("subject").includes("*"),
     note: field("note"),
     milliseconds: Number(field("minutes")) * 60_000 || null
   })

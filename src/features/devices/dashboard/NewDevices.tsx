@@ -164,14 +164,18 @@ const askForColumns = (file: Blob, columns: ColumnMapping, options: Options): vo
     run: (field) =>
       checkFile(file, {
         ...options,
-        columns: columns.map(({ heading }, at) => ({ heading, meaning: meanings.find((one) => one === field(`column${at}`)) ?? "ignore" }))
+        columns: columns.map(({ heading }, at) => ({
+          heading,
+          meaning: meanings.find((one) => one === field(`column${at}`)) ?? "ignore"
+        }))
       }),
     children: columns.map(({ heading, meaning }, at) => (
       <Field key={at} label={heading.slice(0, 40)} name={`column${at}`} options={t.meanings} defaultValue={meaning} />
     ))
   })
 
-const checkFile = (file: Blob, options: Options): Promise<void> => withPlan(file, options, (plan) => showPlan(file, plan, options))
+const checkFile = (file: Blob, options: Options): Promise<void> =>
+  withPlan(file, options, (plan) => showPlan(file, plan, options))
 
 const showPlan = (file: Blob, plan: ImportPlan, options: Options): void => {
   const { columns = [] } = plan
@@ -187,7 +191,10 @@ const showPlan = (file: Blob, plan: ImportPlan, options: Options): void => {
       <>
         {columns.length > 0 && (
           <div class="wide onboarding">
-            <Paragraph most={2_000} of={columns.map(({ heading, meaning }) => `${heading}: ${t.meanings[meaning]}`).join(" · ")} />
+            <Paragraph
+              most={2_000}
+              of={columns.map(({ heading, meaning }) => `${heading}: ${t.meanings[meaning]}`).join(" · ")}
+            />
             <button type="button" onClick={() => askForColumns(file, columns, options)}>{t.changeColumns}</button>
           </div>
         )}

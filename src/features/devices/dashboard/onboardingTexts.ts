@@ -16,7 +16,15 @@ export const onboardingTexts = {
   changeColumns: "Change columns",
   mapping: { verb: "Check again", title: "Choose the meaning of each column" },
   meanings: {
-    name: "login name", password: "password", client_id: "the only client id", tags: "tags", topics: "topics", display_name: "display name", note: "note", generated: "password is generated", ignore: "ignored"
+    name: "login name",
+    password: "password",
+    client_id: "the only client id",
+    tags: "tags",
+    topics: "topics",
+    display_name: "display name",
+    note: "note",
+    generated: "password is generated",
+    ignore: "ignored"
   },
   results: { add: "add", update: "update", skip: "skip", error: "error" },
   line: "Line",

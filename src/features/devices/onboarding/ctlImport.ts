@@ -5,7 +5,14 @@ import * as fs from "node:fs"
 import { counted } from "../../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../../base/terminal/fileErrorReason.ts"
-import { choiceFlag, namedArgument, requiredFlag, switchFlag, tenantFlag, textFlag } from "../../../base/terminal/flags.ts"
+import {
+  choiceFlag,
+  namedArgument,
+  requiredFlag,
+  switchFlag,
+  tenantFlag,
+  textFlag
+} from "../../../base/terminal/flags.ts"
 import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { aligned, plain } from "../../../base/terminal/render.ts"
 import { parseName } from "../../../config/tenantNames.ts"
@@ -38,7 +45,9 @@ const mappingHint = "to give a column another meaning, add --column HEADING=MEAN
 const columnLines = ({ columns = [] }: ImportPlan): ReadonlyArray<string> =>
   !columns.some(({ meaning }) => meaning === "name") ? [] : aligned([
     ["COLUMN", "READ AS"],
-    ...columns.map(({ heading, meaning }) => [plain(heading.slice(0, 40)), meaning === "name" ? "name (the login)" : meaning])
+    ...columns.map((
+      { heading, meaning }
+    ) => [plain(heading.slice(0, 40)), meaning === "name" ? "name (the login)" : meaning])
   ])
 
 const printRows = (plan: ImportPlan) => {
@@ -116,7 +125,11 @@ export const importCommand = Command.make(
   {
     file: namedArgument("file", `A CSV file with the column name, or "-" for standard input`),
     output: textFlag("output", "FILE", "Write the devices with their passwords to this new CSV file"),
-    mapped: requiredFlag("column", "HEADING=MEANING", "Read this column as name, password and so on, or ignore it. Can be repeated").pipe(Flag.atLeast(0)),
+    mapped: requiredFlag(
+      "column",
+      "HEADING=MEANING",
+      "Read this column as name, password and so on, or ignore it. Can be repeated"
+    ).pipe(Flag.atLeast(0)),
     dryRun: switchFlag("dry-run", "Show the result of each row, and change nothing"),
     existing: choiceFlag("existing", ["skip", "update"], "Skip or update users that exist. By default they are errors"),
     certificates: textFlag("certificates", "FOLDER", "Issue a client certificate for each device, into this folder"),
@@ -125,7 +138,13 @@ export const importCommand = Command.make(
   },
   Effect.fnUntraced(function* ({ certificates, dryRun, enable, existing, file, mapped, output, tenant }) {
     const columns = yield* Effect.forEach(mapped, readMapping)
-    const payload = { columns, file: yield* readPacked(file), existing, certificates: certificates !== undefined, tenant }
+    const payload = {
+      columns,
+      file: yield* readPacked(file),
+      existing,
+      certificates: certificates !== undefined,
+      tenant
+    }
     const makePlan = ask((api) => api.onboarding.plan({ payload })).pipe(Effect.tap((made) => {
       const isUnmapped = columns.length > 0 && made.columns === undefined
       const error = isUnmapped ? "--column needs release 0.5.0 on the node" : ignoredTenantError(made, tenant)

@@ -265,7 +265,13 @@ function* planImport(
     counted(bound, "existing user")
   } to the client id in the file, and no other one will work. To avoid that, delete the column client_id.`
   const warnings = [...read.warnings, ...earlier.length === 0 ? [] : [denials], ...bound === 0 ? [] : [binding]]
-  return { rows, columns: read.columns, warnings, obstacles: obstaclesTo(node, scope, batches), separator: read.separator === ";" ? ";" : "," }
+  return {
+    rows,
+    columns: read.columns,
+    warnings,
+    obstacles: obstaclesTo(node, scope, batches),
+    separator: read.separator === ";" ? ";" : ","
+  }
 }
 
 const importDevices = Effect.fnUntraced(function* (node: Needs, scope: Scope, request: ImportRequest) {

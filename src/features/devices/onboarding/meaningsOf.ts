@@ -31,7 +31,10 @@ const wordOf = (heading: string): string => heading.slice(0, 200).normalize().to
 export const isSameHeading = (one: string, other: string): boolean => wordOf(one) === wordOf(other)
 
 /** Undefined stands for a column that is ignored. */
-export const meaningsOf = (headings: ReadonlyArray<string>, mapping: ColumnMapping): ReadonlyArray<Column | undefined> => {
+export const meaningsOf = (
+  headings: ReadonlyArray<string>,
+  mapping: ColumnMapping
+): ReadonlyArray<Column | undefined> => {
   const words = headings.map(wordOf)
   const given = new Map(mapping.map(({ heading, meaning }) => [wordOf(heading), meaning]))
   const meanings = words.map((word) => given.get(word))

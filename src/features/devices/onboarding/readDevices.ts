@@ -52,7 +52,11 @@ const unpacked = (bytes: Uint8Array, maxBytes: number): Uint8Array | undefined =
 const isWorkbook = (bytes: Uint8Array): boolean =>
   /^(?:504b0304|d0cf11e0)/.test(Buffer.from(bytes.subarray(0, 4)).toString("hex"))
 
-export const readDevices = (file: Uint8Array, by: keyof typeof fileLimits = "operator", mapping: ColumnMapping = []): DeviceFile | (CsvError & { readonly columns?: ColumnMapping }) => {
+export const readDevices = (
+  file: Uint8Array,
+  by: keyof typeof fileLimits = "operator",
+  mapping: ColumnMapping = []
+): DeviceFile | (CsvError & { readonly columns?: ColumnMapping }) => {
   const { fields: maxFields, mebibytes } = fileLimits[by]
   const maxBytes = mebibytes * 2 ** 20
   const bytes = unpacked(file, maxBytes)
@@ -77,13 +81,18 @@ export const readDevices = (file: Uint8Array, by: keyof typeof fileLimits = "ope
   const [head, ...others] = table.filter(({ line }) => line >= header.line)
   const headings = head?.fields.map((field) => field.text.trim()) ?? []
   const names = meaningsOf(headings, mapping)
-  const understood = headings.slice(0, maxColumns).map((heading, at) => ({ heading, meaning: names[at] ?? "ignore" as const }))
+  const understood = headings.slice(0, maxColumns).map((heading, at) => ({
+    heading,
+    meaning: names[at] ?? "ignore" as const
+  }))
     .filter(({ heading }) => heading !== "")
   const inHead = (message: string) => ({ line: header.line, message, columns: understood })
   const absent = mapping.find((given) => !understood.some(({ heading }) => isSameHeading(heading, given.heading)))
   if (absent !== undefined) return inHead(`no column has the heading ${JSON.stringify(absent.heading.slice(0, 40))}.`)
   if (head === undefined || !names.includes("name")) {
-    return inHead(`no column has the heading "name". Map or rename that of the logins, or add a header: name,password,tags`)
+    return inHead(
+      `no column has the heading "name". Map or rename that of the logins, or add a header: name,password,tags`
+    )
   }
   const twice = columns.find((column) => names.indexOf(column) !== names.lastIndexOf(column))
   if (twice !== undefined) return inHead(`two columns mean ${twice}. Map or rename one of them.`)

@@ -1,7 +1,7 @@
 // Declares the settings of devices and their watches.
 import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
 import { devices } from "./devices.ts"
-import { watchErrors } from "./watchErrors.ts"
+import { watchErrors, watchWarnings } from "./watchErrors.ts"
 import { watches } from "./watches.ts"
 
 declare module "../../../config/Settings.ts" {
@@ -16,5 +16,6 @@ export const settings: SettingsDeclaration = {
     devices: { ...devices, category: "Clients and sessions", place: ["sparkplug", 10] },
     watches: { ...watches, category: "Operation", place: ["store", 40] }
   }),
+  warnings: ({ watches }) => watches.flatMap(watchWarnings),
   errors: ({ watches }) => watchErrors(watches)
 }

@@ -25,3 +25,16 @@ export const watchErrors = (all: ReadonlyArray<WatchSettings>): ReadonlyArray<Cr
     const table = ["watches", watch.name]
     return message === undefined ? [] : { paths: [...(keys ?? []).map((key) => [...table, key]), table], message }
   })
+
+/** Finds a wildcard of the wrong kind. It is valid, but stands only for itself. */
+export const watchWarnings = ({ devices, except, name, tags, topics }: WatchSettings): ReadonlyArray<string> => {
+  const about = (key: string, values: ReadonlyArray<string>, wrong: RegExp, advice: string) =>
+    values.filter((one) => wrong.test(one)).map((one) => `watches.${name}.${key}: in ${JSON.stringify(one)}, ${advice}`)
+  const forTopics = "* is no wildcard. Use + for one whole level of a topic, or # for all further levels"
+  return [
+    ...about("topics", topics, /\*/, forTopics),
+    ...about("except", topics.length > 0 ? except : [], /\*/, forTopics),
+    ...about("tags", tags, /\*/, "* is no wildcard. Name each tag"),
+    ...about("devices", devices, /(?:^|[/_-])[+#]$/, "+ and # are no wildcards. Use * for any text")
+  ]
+}

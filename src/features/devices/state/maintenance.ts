@@ -1,6 +1,6 @@
 // A device is in maintenance while a silence names it. A silence without a subject leaves all states visible.
 import { shownClient } from "../../../config/sessionIds.ts"
-import { isInForce, silenceKind, silenceName } from "../../../manage/health/Silence.ts"
+import { silenceKind, silenceOf } from "../../../manage/health/Silence.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { deviceMissing } from "../watches/alerts.ts"
 
@@ -9,7 +9,6 @@ export const maintenanceSince = (node: Parts<"builtIn" | "services">, clientId: 
   const silences = node.builtIn.records.of(silenceKind)
   if (silences.size === 0) return undefined
   const { clock, now } = node.services.scheduler
-  const silence = [deviceMissing.name, null].map((kind) => silences.find(silenceName(kind, shownClient(clientId))))
-    .find((one) => one !== undefined && isInForce(one, clock.toSystemTime(now)))
+  const silence = silenceOf(silences, deviceMissing.name, shownClient(clientId), clock.toSystemTime(now))
   return silence && Math.min(now, silence.since - clock.behind)
 }

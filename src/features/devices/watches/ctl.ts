@@ -1,13 +1,14 @@
 // `emqttd ctl watches`.
-import { Effect } from "effect"
+import { Console, Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { formatDuration } from "../../../base/std/Quantity.ts"
+import { counted } from "../../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { listFlags, namedArgument, requiredFlag, switchFlag, textFlag } from "../../../base/terminal/flags.ts"
 import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../../base/terminal/render.ts"
 import { changeSettings } from "../../../manage/config/ctl.ts"
-import { ask, askAndPrint, askForPage, inHelp, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, printsJson, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import type { ListedWatch, WatchList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the watch, as in [watches.<name>]")
@@ -70,8 +71,14 @@ const add = Command.make(
     )
     yield* changeSettings({ set: Object.fromEntries(values) })
     const { watches } = yield* ask((api) => api.watches.list())
-    // A topic is covered only from its first message on.
-    if (given.topics.length === 0 && watches.find((one) => one.name === name)?.covered === 0) {
+    const covered = watches.find((one) => one.name === name)?.covered ?? 0
+    const noun = given.devices.length + given.tags.length > 0 ? "device" : "topic"
+    if (!(yield* printsJson)) yield* Console.log(`matches now: ${counted(covered, noun)}`)
+    if (covered === 0 && noun === "topic") {
+      printNotice(
+        "emqttd: the watch covers no topic yet. A topic counts from its next message. Check later with: emqttd ctl watches topics"
+      )
+    } else if (covered === 0) {
       printNotice("emqttd: the watch covers no device yet. Check its client ids and tags with: emqttd ctl devices list")
     }
     if ((yield* ask((api) => api.channels.list())).channels.length === 0) {
