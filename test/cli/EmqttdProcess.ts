@@ -15,7 +15,7 @@ export interface SpawnOptions {
   /** A source file to run instead of the broker. The path is relative to the project's root. */
   readonly program?: string
   /** Another build of the broker. */
-  readonly executable?: string
+  readonly executable?: string | undefined
   /** Runs without root's right to read and write all files. */
   readonly unprivileged?: boolean
   /** A wrapper command with its arguments. The wrapper must replace itself with the program. */

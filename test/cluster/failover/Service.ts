@@ -110,7 +110,10 @@ ${tables}`
     return this.ctlWith({}, args)
   }
 
-  async ctlWith(options: Pick<SpawnOptions, "cwd" | "input">, args: ReadonlyArray<string>): Promise<string> {
+  async ctlWith(
+    options: Pick<SpawnOptions, "cwd" | "executable" | "input">,
+    args: ReadonlyArray<string>
+  ): Promise<string> {
     const all = { ...this.setup, environment: {}, within: [], ...options }
     const { code, stderr, stdout } = await run(["ctl", ...args, "--data", this.data], all)
     if (code !== 0) throw new Error(`${this.name}: ctl ${args.join(" ")}: ${stderr}${stdout}`)

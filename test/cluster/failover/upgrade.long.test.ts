@@ -53,7 +53,12 @@ for (const [name, makeSetup] of Object.entries(modes)) {
       const changeSettings = async () => {
         for (const node of site.nodes) {
           zones.push(`zone${zones.length}of${node.name}`)
-          await node.ctl("config", "set", `zones.${zones.at(-1)}.session.max_inflight=7`)
+          // The ctl of 0.4.0 gives a busy node only 10 s, so this release asks.
+          await node.ctlWith({ executable: undefined }, [
+            "config",
+            "set",
+            `zones.${zones.at(-1)}.session.max_inflight=7`
+          ])
         }
       }
       await site.begin({ ...setup, executable })
