@@ -176,7 +176,7 @@ export const tenantsCreated: AlertKind = {
 export const grantMissing: AlertKind = {
   name: "grant_missing",
   severity: "warning",
-  title: "A source of logins has no access to tenants",
+  title: "A source of logins lacks a grant",
   advice:
     "Decide whether it needs the access, and set the line in the message. See all with: emqttd ctl tenants access",
   manual: "docs/reference/tenants.md#access-across-tenants",
