@@ -1,6 +1,6 @@
 // The setting `body` of a webhook: JSON with placeholders such as ${title} or ${text:1024}. Pure.
 // Invariant: a template is valid JSON, so each placeholder stands in a string, and its escaped value cannot leave it.
-import { Result } from "effect"
+import { JsonError, readJson } from "../../../base/platform/json/readJson.ts"
 
 const names = ["title", "text", "severity", "id", "node", "token", "password"] as const
 type Name = (typeof names)[number]
@@ -11,7 +11,7 @@ const known = new RegExp(`^(?:${names.join("|")}|(?:title|text):[1-9]\\d{1,4})$`
 export const bodyHas = (body: string, name: "password" | "token"): boolean => body.includes(`\${${name}}`)
 
 export const bodyError = (body: string): string | undefined => {
-  if (Result.isFailure(Result.try(() => JSON.parse(body)))) {
+  if (readJson(body) instanceof JsonError) {
     return `expected JSON with each placeholder inside a string, as in {"message": "\${text}"}`
   }
   const unknown = [...body.matchAll(placeholder)].find(([, inner = ""]) => !known.test(inner))
