@@ -3,7 +3,7 @@ import { Console, Effect } from "effect"
 import { counted } from "../../base/std/text.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain } from "../../base/terminal/render.ts"
-import { ask, printPage, printsJson, type Table } from "../../manage/ctl/subcommand.ts"
+import { ask, printPage, printsJson, type Table, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import type { DeviceRow, DevicesQuery } from "./api.ts"
 
 /** So few ids bury nothing, and are often the first devices of a new broker. */
@@ -21,10 +21,15 @@ const sharedLogins = (rows: ReadonlyArray<DeviceRow>): ReadonlyArray<string> => 
 
 export const printDevices = Effect.fnUntraced(
   function* ({ all, ...query }: DevicesQuery & { readonly all: boolean }, table: Table<DeviceRow>) {
-    const list = (more: DevicesQuery) => ask((api) => api.devices.list({ query: { ...query, ...more } }))
     const isForPeople = !(yield* printsJson)
+    const failures_first = isForPeople && (query.sort ?? query.order) === undefined ? "true" : undefined
+    const list = (more: DevicesQuery) =>
+      ask((api) => api.devices.list({ query: { ...query, failures_first, ...more } }))
     const isSearch = (query.search ?? query.prefix ?? query.tag) !== undefined
     const whole = yield* list({})
+    if (query.status !== undefined && whole.devices.some(({ status }) => status === undefined)) {
+      return yield* wrongUsage("the release of this node cannot filter by --status. Use --state")
+    }
     // A node of 0.4.0 ignores `one_time`, so only the difference counts the hidden ids.
     const rest = isForPeople && !all && !isSearch ? yield* list({ one_time: "hide" }) : whole
     const folded = whole.total - rest.total

@@ -7,6 +7,7 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
 import { defaultListener, type ListenerSettings, type Settings } from "../../../src/config/Settings.ts"
+import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { opensslMissing } from "../../support/certificates.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -82,6 +83,8 @@ describe("a change of trust in the settings", () => {
       await client.mqtt?.receive("disconnect", { reasonCode: 0x87 })
       assert.match(JSON.stringify((await adminCall(inner, "GET", `/api/v1/devices/${client.clientId}`)).body), reason)
     }
+    const facts = (systemNow: number) => devicesOn(broker).find(ofFirst.clientId)?.facts(0, systemNow)
+    assert.deepStrictEqual([Date.now(), 2 ** 48].map((at) => facts(at)?.hasExpiredCertificate), [false, true])
     await Effect.runPromise(broker.reload(changed(strict)))
     await ofSecond.mqtt?.ping()
     assert.strictEqual(broker.counters.connections_revoked_total, 2)

@@ -94,3 +94,25 @@ it("a device that is known by its login moves with a new id, and leaves no row o
   await leave(b, first)
   await until("only a has it", () => lists() === "th-1|")
 })
+
+it("twins on two nodes flap, and their timeline moves with them", async () => {
+  const { isOnlyOn, nodes: [a, b] } = await start("a", "b")
+  const api = new ApiClient(a.broker)
+  const get = async (path) => (await api.call("GET", `/api/v1/devices${path}`)).body
+  await api.call("PUT", "/api/v1/devices/meter", { body: { note: "twin" } })
+  await a.connect(5, { clientId: "lamp" })
+  for (const node of [a, b, a, b, a, b]) {
+    expect((await get("?status=flapping")).devices).toEqual([])
+    await node.connect(5, { clientId: "meter" })
+    await isOnlyOn(node.name)
+  }
+  expect(await get("?status=flapping")).toMatchObject({ devices: [{ cause: "taken_over" }], missing: [] })
+  expect((await get("/status/counts")).counts).toMatchObject({ flapping: 1, online: 1 })
+  const { devices: [first], next } = await get("?failures_first=true&limit=1")
+  expect([first, ...(await get(`?failures_first=true&after=${next}`)).devices]).toMatchObject([{ client_id: "meter" }, {
+    client_id: "lamp"
+  }])
+  const { changes } = (await get("/meter")).timeline
+  expect(changes.filter(({ status }) => status === "online").length).toBeGreaterThanOrEqual(5)
+  expect(changes[0].status).toBe("flapping")
+})

@@ -187,6 +187,78 @@ describe("the list", () => {
   })
 })
 
+const show = async (inner, clientId) => (await adminCall(inner, "GET", `/api/v1/devices/${clientId}`)).body
+const causesOf = async (inner, clientId) =>
+  (await show(inner, clientId)).timeline.changes.map(({ cause }) => cause).reverse()
+
+describe("the states", () => {
+  it("have their causes, and the list counts, filters and sorts by them", async () => {
+    const inner = await start(withUsers())
+    const password = await addUser(inner, "user")
+    const connect = (clientId, keepalive = 0) =>
+      connectFrom(inner, lan, { ...login(clientId, "user", password), keepalive })
+    for (const clientId of ["b", "h", "i"]) await label(inner, clientId, { note: "new" })
+    for (const clientId of "acdddddd") {
+      await connect(clientId)
+      await pass(inner, 1_000)
+    }
+    await adminCall(inner, "POST", "/api/v1/alerts/silences", { subject: "c", milliseconds: 7 * day })
+    for (let left = 6; left > 0; left--) await leave(inner, await connect("e"))
+    ;(await connect("f")).drop()
+    await connect("g", 1)
+    await refusedFrom(inner, lan, login("h", "user", "typo"))
+    await refusedFrom(inner, lan, login("i", "typo", password))
+    await pass(inner, 2_000)
+    await eventually("three are offline", async () => (await ids(inner, "status=offline")).length === 3)
+    expect((await list(inner, "failures_first=true")).map((one) => `${one.client_id} ${one.status} ${one.cause}`))
+      .toEqual([
+        "h refused wrong_password",
+        "i refused unknown_login",
+        "e offline clean_disconnect",
+        "f offline connection_lost",
+        "g offline keep_alive_missed",
+        "d flapping taken_over",
+        "a online null",
+        "b never_connected not_installed",
+        "c maintenance silenced"
+      ])
+    expect((await ids(inner, "failures_first=true&order=desc")).join("")).toBe("ihgfedcba")
+    expect((await ids(inner, "failures_first=true&sort=first_seen")).join("")).toBe("hiefgdbac")
+    expect((await adminCall(inner, "GET", "/api/v1/devices/status/counts")).body.counts)
+      .toEqual({ refused: 2, offline: 3, silent: 0, flapping: 1, maintenance: 1, never_connected: 1, online: 1 })
+    await pass(inner, 10 * minute)
+    await refusedFrom(inner, lan, login("h", "user", "typo"))
+    const { refused_at, status_since } = await show(inner, "h")
+    expect(refused_at - status_since).toBeGreaterThan(10 * minute)
+    expect(await show(inner, "d")).toMatchObject({ status: "online", timeline: null })
+  })
+
+  it("make a timeline in which maintenance does not count", async () => {
+    const inner = await start()
+    await label(inner, "pump", { note: "keep" })
+    const client = await connectFrom(inner, lan, { clientId: "pump", keepalive: 0 })
+    await pass(inner, 3 * day)
+    await leave(inner, client)
+    await pass(inner, day)
+    await adminCall(inner, "POST", "/api/v1/alerts/silences", { subject: "pump", milliseconds: 7 * day })
+    await pass(inner, minute)
+    await connectFrom(inner, lan, { clientId: "pump", keepalive: 0 })
+    await pass(inner, 2 * day)
+    expect(await causesOf(inner, "pump")).toEqual([null, "clean_disconnect", "silenced"])
+    const { stdout } = await runInProcess([
+      "ctl",
+      "--data",
+      inner.broker.services.settings.node.dataDir,
+      "devices",
+      "show",
+      "pump"
+    ])
+    expect(stdout).toMatch(
+      /^last 30 days +·{23}███▇▁·· now\ntime online +7[45].*%\noutage .* offline for .*by itself$/m
+    )
+  })
+})
+
 describe("the store", () => {
   const durable = async (toml = "") => {
     const node = await new DurableBroker(fromToml(`http.enabled = false\nlisteners.ws.enabled = false\n${toml}`))
@@ -224,7 +296,7 @@ describe("the store", () => {
     expect(lockouts.lockedOut(3)).toMatchObject([{ clientId: "once", isKnown: true }])
   })
 
-  it("gets one small commit in ten minutes for 60 chatty devices, and none for idle ones", async () => {
+  const countingCommits = () => {
     const commits: Array<number> = []
     const counting = Effect.map(openMemory, (engine) =>
       engineWith(engine, {
@@ -234,6 +306,39 @@ describe("the store", () => {
           return engine.commit(changes, at)
         }
       }))
+    return { commits, counting }
+  }
+
+  it("keeps the timeline through a restart and a crash", async () => {
+    const node = await durable()
+    await label(node, "pump", { note: "keep" })
+    for (const stop of [() => node.restart(), () => node.crash()]) {
+      await node.connect(5, { clientId: "pump", keepalive: 0 })
+      await pass(node, 11 * minute)
+      await label(node, "pump", { note: "on disk" })
+      await stop()
+      await pass(node, minute)
+    }
+    expect(await causesOf(node, "pump")).toEqual([null, "broker_stopped", null, "broker_crashed"])
+  })
+
+  it("gets one small commit in ten minutes for a device that flaps all day", async () => {
+    const { commits, counting } = countingCommits()
+    const inner = await start(forAll(), counting)
+    await label(inner, "pump", { note: "keep" })
+    for (let minutes = 0; minutes < 24 * 60; minutes += 2) {
+      await connectFrom(inner, lan, { clientId: "pump", keepalive: 0 })
+      await pass(inner, 2 * minute)
+    }
+    expect(commits.length).toBeGreaterThan(100)
+    expect(commits.length).toBeLessThanOrEqual(1 + 144)
+    expect(Math.max(...commits)).toBeLessThan(600)
+    const { status, timeline: { outages: [latest] } } = await show(inner, "pump")
+    expect([status, latest.status, latest.cause]).toEqual(["flapping", "flapping", "taken_over"])
+  })
+
+  it("gets one small commit in ten minutes for 60 chatty devices, and none for idle ones", async () => {
+    const { commits, counting } = countingCommits()
     const inner = await start(forAll(), counting)
     const clients = await Promise.all(
       Array.from({ length: 60 }, (_, number) => connectFrom(inner, lan, { clientId: `meter-${number}`, keepalive: 0 }))

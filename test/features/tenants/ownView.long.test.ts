@@ -337,7 +337,7 @@ describe("the operator", () => {
       assert.match(await ctl(name, "show", "dev1", "--tenant", "acme"), /\ntenant +acme\n/)
     }
     const csv = await ctl("devices", "export", "--tenant", "acme")
-    assert.match(csv, /,protocol,tenant\r\ndev1,.*,5,acme\r\n?$/)
+    assert.match(csv, /,protocol,tenant,status,status_since,cause\r\ndev1,.*,5,acme,online,[^,]+,\r\n?$/)
     assert.strictEqual(
       (await call(site.operator, "GET /api/v1/devices/export/csv?tenant=acme")).text.trim(),
       csv.trim()
@@ -386,7 +386,7 @@ describe("the operator", () => {
     }
     assert.match(await remote("devices", "list"), /^CLIENT ID +NAME .*\ndev1 .*\n?$/)
     assert.match(await remote("devices", "show", "dev1"), /^device +dev1\n/)
-    assert.match(await remote("devices", "export"), /,protocol\r\ndev1,/)
+    assert.match(await remote("devices", "export"), /,protocol,status,status_since,cause\r\ndev1,/)
     assert.match(
       await remote("users", "add", "dev3", "--generate"),
       /^(?![^]*(?:Only the operator|all tenants))[^]*acme\/dev3/

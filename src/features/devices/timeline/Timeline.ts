@@ -15,13 +15,13 @@ const maxSpans = 64
 const exactSpans = 20
 export const longestTimeline = maxSpans * 40
 
-export interface Sums {
+interface Sums {
   readonly online: number
   readonly failed: number
 }
 
 /** A span lasts until the next one begins. */
-export interface Span extends Status {
+interface Span extends Status {
   /** Set if it stands for several spans. Its state and cause then mean nothing. */
   readonly merged?: Sums | undefined
 }
@@ -56,8 +56,13 @@ export const lastStateOf = (timeline: string): State | undefined =>
   timeline === "" ? undefined : states[parseInt(timeline.charAt(timeline.lastIndexOf(" ") + 1), 36)]
 
 /** Maintenance counts neither as online nor as failed. */
-export const sumsOf = ({ merged, since, state }: Span, until: number): Sums =>
-  merged ?? { online: state === "online" ? until - since : 0, failed: isFailure(state) ? until - since : 0 }
+export const sumsOf = ({ merged, since, state }: Span, until: number): Sums => {
+  const length = until - since
+  if (merged === undefined) return { online: state === "online" ? length : 0, failed: isFailure(state) ? length : 0 }
+  // A join may have cut it short.
+  const part = length / Math.max(1, length, merged.online + merged.failed)
+  return { online: part * merged.online, failed: part * merged.failed }
+}
 
 /** A device that flaps for changing causes has one span. */
 const continues = (last: Span | undefined, next: Span): boolean =>

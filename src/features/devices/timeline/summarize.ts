@@ -18,8 +18,7 @@ export const summarize = (timeline: string, now: number, toSystemTime: (at: numb
       const overlap = Math.min(to, until) - Math.max(from, since)
       if (overlap <= 0) continue
       const sums = sumsOf(span, until)
-      // A join may have cut a merged span short.
-      const part = overlap / Math.max(until - since, sums.online + sums.failed)
+      const part = overlap / (until - since)
       online += part * sums.online
       failed += part * sums.failed
     }
