@@ -28,7 +28,7 @@ TEST_NODE ?= node
 CHECKS := check-types check-core check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all release-check test-release test-platforms test-libraries test-upgrade test-installation test-kafka test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build bytecode-order test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help alert-examples help-all release-check test-release test-platforms test-libraries test-upgrade test-installation test-kafka test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build bytecode-order test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 # A description follows `##` if `make help` shows the target, and `#-` if only `make help-all` does.
 describe = awk -F ':.*$(1) ' '/^[a-z0-9-]+:.*$(1) / { printf "  %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -208,6 +208,10 @@ interop: $(READY) #- run the Eclipse Paho suite: make interop SUITE=<clone of ec
 
 settings: $(READY) ## write etc/emqttd.toml, the generated pages of docs/reference and the types of the library from src/config/sections
 	@$(BUN) scripts/defaults.ts
+
+alert-examples: $(READY) ## cause each alert, and write test/features/alerts/examples/; KIND=bridge_down causes only this one, KIND=none only renders
+	@UPDATE_EXAMPLES=1 RELEASE_CHECK=1 $(TEST_ON_BUN) test/features/alerts/everyKind.long.test.ts $(if $(KIND),-t 'each kind|$(KIND)')
+	@UPDATE_EXAMPLES=1 $(TEST_ON_BUN) test/features/alerts/examples/
 
 fmt: $(READY) ## format the sources
 	@$(DENO) fmt --quiet

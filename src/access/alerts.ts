@@ -5,7 +5,8 @@ export const clientsLockedOut: AlertKind = {
   name: "clients_locked_out",
   severity: "error",
   title: "Clients cannot connect",
-  advice: "Remove the cause that the message names. If a client is meant to stay out, ban it or turn it off.",
+  advice: "Correct the login or certificate on the client, or its user on the broker. If a client is meant to stay " +
+    "out, ban it or turn it off. See each attempt with: emqttd ctl events CLIENT_ID",
   manual: "docs/operate/troubleshoot.md#clients-that-are-locked-out",
   ends: "check",
   delayMillis: 30_000,

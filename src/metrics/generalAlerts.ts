@@ -5,7 +5,7 @@ import { describeDrops, describeLosses } from "./dropReasons.ts"
 export const defect: AlertKind = {
   name: "defect",
   severity: "warning",
-  title: "A part of the broker has failed",
+  title: "The broker has hit an internal error",
   advice: "This is a bug. Report it with the file that this command writes: emqttd ctl diagnostics",
   manual: "docs/operate/troubleshoot.md",
   ends: 12 * fiveMinutes,
@@ -17,7 +17,8 @@ export const qos0Dropped: AlertKind = {
   name: "qos0_dropped",
   severity: "warning",
   title: "Messages with QoS 0 are dropped",
-  advice: "Speed up the receiver, or send it less. If it needs every message, publish and subscribe with QoS 1.",
+  advice: "If the receiver is too slow, speed it up or send it less. If it needs every message, publish and " +
+    "subscribe with QoS 1. If the messages are too large, raise its Maximum Packet Size.",
   manual: "docs/concepts/durability.md#when-a-message-is-lost",
   ends: fiveMinutes,
   concern: "dropped",
@@ -48,7 +49,8 @@ export const clientLimit: AlertKind = {
   name: "client_limit",
   severity: "warning",
   title: "A client has reached a limit or a quota",
-  advice: "Find out why the client needs so much, or raise the limit.",
+  advice: "Raise the named setting if the client needs so much. Otherwise correct the client. See what it did: " +
+    "emqttd ctl events CLIENT_ID",
   manual: "docs/operate/limits.md",
   ends: fiveMinutes,
   delayMillis: 60_000,

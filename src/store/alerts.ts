@@ -5,7 +5,8 @@ export const storeFailing: AlertKind = {
   name: "store_failing",
   severity: "critical",
   title: "The store cannot write",
-  advice: "Check the disk or the database. The broker retries, and acknowledges no durable message meanwhile.",
+  advice: "Check the disk or the database. The broker retries, and acknowledges no durable message meanwhile. See: " +
+    "emqttd ctl store status",
   manual: "docs/operate/store.md",
   ends: "check",
   concern: "store",
@@ -48,7 +49,8 @@ export const storeTrouble: AlertKind = {
   name: "store_trouble",
   severity: "warning",
   title: "An operation of the store has failed",
-  advice: "Check the disk or the database. The broker retries, and messages wait meanwhile.",
+  advice: "Check the disk or the database. The broker retries, and messages wait meanwhile. See: emqttd ctl store " +
+    "status",
   manual: "docs/operate/store.md",
   ends: fiveMinutes,
   concern: "store"
@@ -57,7 +59,7 @@ export const storeTrouble: AlertKind = {
 export const storeDamaged: AlertKind = {
   name: "store_damaged",
   severity: "error",
-  title: "Damage in the store has cost data",
+  title: "The store is damaged and has lost data",
   advice: "Check the disk, and restore a backup if you need the data. Then run: emqttd ctl store accept-losses",
   manual: "docs/operate/store.md#repair-a-corrupt-database",
   ends: "check",

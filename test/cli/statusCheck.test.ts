@@ -26,7 +26,7 @@ it("follows the alerts, and only --check changes its exit code for a degraded no
   inner.broker.services.log.alerts.report(defect, "a|b\n\u001b[2J", "a crash")
   const [plain, check] = [await status(), await status("--check")]
   assert.deepStrictEqual([plain.code, check.code, (await get("/readyz")).status], [0, 1, 200])
-  assert.match(plain.stdout, /^health +degraded\n +A part of the broker has failed: a\|b\\u000a\\u001b\[2J$/m)
+  assert.match(plain.stdout, /^health +degraded\n +The broker has hit an internal error: a\|b\\u000a\\u001b\[2J$/m)
   assert.match(check.stdout, /^EMQTTD WARNING - health degraded: [^|\n]*a\/b[^|\n]* \| .* alerts_warning=1;.*\n$/)
   const quick = await run(["ctl", "status"], { environment: { EMQTTD_NODE__DATA_DIR: dataDir } })
   assert.match(`${quick.code} ${quick.stdout}`, /^0 .*\nhealth +degraded\n/)

@@ -5,8 +5,8 @@ export const clientLoop: AlertKind = {
   name: "client_loop",
   severity: "warning",
   title: "A client reconnects in a loop",
-  advice: "If its session is taken over, two devices have this client id: give each its own. " +
-    "Otherwise remove the likely cause that the message names.",
+  advice: "If the same client id connects twice, two devices share it: give each its own. Otherwise read why its " +
+    "connections end: emqttd ctl events CLIENT_ID",
   manual: "docs/operate/troubleshoot.md#clients-that-are-locked-out",
   ends: "check",
   delayMillis: 60_000,

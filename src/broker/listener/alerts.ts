@@ -5,7 +5,7 @@ export const limitReached: AlertKind = {
   name: "limit_reached",
   severity: "error",
   title: "New clients are refused at a limit",
-  advice: "Raise the limit, or find the clients that cause the load.",
+  advice: "Raise the named limit, or find the clients that use it up: emqttd ctl clients list",
   manual: "docs/reference/limits.md#overload",
   ends: "check",
   concern: "limit",
@@ -32,7 +32,7 @@ export const tlsUnusable: AlertKind = {
   name: "tls_unusable",
   severity: "error",
   title: "The TLS set-up locks out all clients",
-  advice: "Follow the message. This lists all findings: emqttd check",
+  advice: "Correct the named file or setting, test it with `emqttd check`, and run: emqttd ctl reload",
   manual: aboutChecks,
   ends: "check",
   concern: "certificate"
@@ -42,7 +42,7 @@ export const tlsMisconfigured: AlertKind = {
   name: "tls_misconfigured",
   severity: "warning",
   title: "The TLS set-up has a mistake",
-  advice: tlsUnusable.advice,
+  advice: "Correct the named file or setting, test it with `emqttd check`, and run: emqttd ctl reload",
   manual: aboutChecks,
   ends: "check",
   concern: "certificate"
@@ -77,7 +77,7 @@ export const certificateDue: AlertKind = {
   name: "certificate_due",
   severity: "info",
   title: "A certificate or revocation list expires within a month",
-  advice: "Make sure that it is renewed in time.",
+  advice: "Make sure that it is renewed in time. After you replace the file, run: emqttd ctl reload",
   manual: `${aboutChecks}#expiry`,
   ends: "check",
   concern: "certificate"
@@ -87,7 +87,9 @@ export const renewalFailing: AlertKind = {
   name: "renewal_failing",
   severity: "warning",
   title: "The broker cannot obtain a certificate",
-  advice: "Remove the cause that the message names. The broker retries by itself.",
+  advice: "Check the cause in the message. With ACME, the broker must reach the CA, and the CA must be able to " +
+    "verify your domain. The broker retries by itself. See how long the present certificate lasts: emqttd ctl" +
+    " certificates list",
   manual: "docs/guides/lets-encrypt.md",
   ends: "check",
   delayMillis: 10 * 60_000,

@@ -6,8 +6,9 @@ import { describeDrops } from "../../metrics/dropReasons.ts"
 export const refusedUntold: AlertKind = {
   name: "refused_untold",
   severity: "error",
-  title: "Refused messages were acknowledged",
-  advice: "MQTT 3 cannot tell a publisher of a refusal. Remove the cause, or use MQTT 5. Then acknowledge this alert.",
+  title: "Messages were dropped, and their publisher does not know it",
+  advice: "The publisher believes that they have arrived, because MQTT 3 cannot report a refusal. `emqttd ctl " +
+    "events CLIENT_ID` shows the cause. Remove it, and publish them again. Then acknowledge this alert.",
   manual: "docs/concepts/durability.md#when-a-message-is-lost",
   ends: "acknowledgement",
   concern: "dropped",
@@ -18,7 +19,8 @@ export const notRetained: AlertKind = {
   name: "not_retained",
   severity: "error",
   title: "Acknowledged messages were not retained",
-  advice: "Delete retained messages or raise the limit, and publish these again. Then acknowledge this alert.",
+  advice: "Raise the setting in the message, or delete old ones with `emqttd ctl retained delete TOPIC`. Publish " +
+    "the messages again. Then acknowledge this alert.",
   manual: "docs/reference/limits.md#retained-and-delayed-messages",
   ends: "acknowledgement",
   concern: "dropped",
@@ -30,8 +32,9 @@ export const notRetained: AlertKind = {
 export const keepingLimit: AlertKind = {
   name: "keeping_limit",
   severity: "warning",
-  title: "Retained messages, delayed messages or births are at a limit",
-  advice: "Raise the limit, or delete what is not needed any more.",
+  title: "The broker cannot keep more retained, delayed or Sparkplug birth messages",
+  advice: "Raise the setting in the message, or delete what `emqttd ctl retained list` and `emqttd ctl delayed " +
+    "list` show and you no longer need.",
   manual: "docs/reference/limits.md#retained-and-delayed-messages",
   ends: fiveMinutes,
   concern: "dropped",

@@ -7,7 +7,8 @@ export const queueFull: AlertKind = {
   name: "queue_full",
   severity: "error",
   title: "A full queue has lost messages",
-  advice: "Find out why the receiver does not take its messages, or raise the limit. Then acknowledge this alert.",
+  advice: "Start the receiver if it is away. If it acknowledges late or in batches, raise session.max_inflight. To " +
+    "keep more messages, raise queue.capacity and queue.max_bytes. Then acknowledge this alert.",
   manual: "docs/reference/limits.md#queues",
   ends: "acknowledgement",
   concern: "dropped",
@@ -19,7 +20,8 @@ export const queueEvicted: AlertKind = {
   name: "queue_evicted",
   severity: "error",
   title: "A queue has lost messages for lack of disk space",
-  advice: "Delete abandoned sessions, or give the store more space. Then acknowledge this alert.",
+  advice: "Free space on the disk or raise store.max_size, or delete the abandoned sessions that `emqttd ctl " +
+    "sessions list` shows. Then acknowledge this alert.",
   manual: "docs/reference/limits.md#when-the-disk-is-short",
   ends: "acknowledgement",
   concern: "dropped",
@@ -55,9 +57,9 @@ export const sessionReplaced: AlertKind = {
 export const sessionLost: AlertKind = {
   name: "session_lost",
   severity: "error",
-  title: "A session or group has ended with messages",
-  advice:
-    "Find out why the receiver stayed away. If it needs more time, raise its expiry. Then acknowledge this alert.",
+  title: "Undelivered messages were lost with their session or group",
+  advice: "Find out why the receiver stayed away. If it needs more time, raise its Session Expiry Interval (MQTT 5)" +
+    " or session.persistent_expiry (MQTT 3). Then acknowledge this alert.",
   manual: "docs/concepts/sessions.md#session-and-message-expiry",
   ends: "acknowledgement",
   concern: "dropped",
@@ -82,7 +84,8 @@ export const longQueue: AlertKind = {
   name: "long_queue",
   severity: "warning",
   title: "Many messages wait for a subscriber",
-  advice: "Check the subscriber. If it is gone for good, delete its session: emqttd ctl sessions delete ID",
+  advice: "Start the subscriber if it is away, or remove the cause in the message. A full queue loses messages. If " +
+    "the subscriber is gone for good, delete its session: emqttd ctl sessions delete ID",
   manual: "docs/reference/limits.md#queues",
   ends: "check",
   delayMillis: 15 * 60_000,
@@ -126,7 +129,8 @@ export const jobsDeadLettered: AlertKind = {
   name: "jobs_dead_lettered",
   severity: "warning",
   title: "Jobs of a shared group have become dead letters",
-  advice: "Read the dead letters, fix the worker or the jobs, and publish them again.",
+  advice: "Read the jobs on the dead_letter_topic of the group. Repair the worker or the jobs, and publish them " +
+    "again.",
   manual: "docs/reference/shared-subscriptions.md#dead-letters",
   ends: 3_600_000,
   concern: "queue",

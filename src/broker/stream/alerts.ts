@@ -6,7 +6,8 @@ export const historyTrimmed: AlertKind = {
   name: "history_trimmed",
   severity: "error",
   title: "A stream has lost recent messages for lack of disk space",
-  advice: "Give the store more space, or lower the stream's limits until they fit. Then acknowledge this alert.",
+  advice: "Free space on the disk or raise store.max_size, or lower the stream's limits until they fit. Then " +
+    "acknowledge this alert.",
   manual: "docs/guides/history.md#set-the-retention-period",
   ends: "acknowledgement",
   concern: "dropped",
@@ -22,7 +23,7 @@ export const historyShortened: AlertKind = {
   name: "history_shortened",
   severity: "info",
   title: "A stream keeps its messages for less than max_age",
-  advice: "If you need the older messages, give the store more space.",
+  advice: "If you need the older messages, free space on the disk or raise store.max_size.",
   ends: 7 * 86_400_000,
   isNamedByOperator: true
 }
@@ -44,7 +45,8 @@ export const readerBehind: AlertKind = {
   name: "reader_behind",
   severity: "error",
   title: "A stream has deleted messages before a session read them",
-  advice: "Keep the stream's messages longer, or let the client read more often. Then acknowledge this alert.",
+  advice: "Raise max_age and the size limit of the stream, or let the client connect more often. Then acknowledge " +
+    "this alert.",
   manual: "docs/guides/history.md#set-the-retention-period",
   ends: "acknowledgement",
   concern: "dropped",

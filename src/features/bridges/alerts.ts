@@ -6,7 +6,8 @@ export const bridgeDown: AlertKind = {
   name: "bridge_down",
   severity: "warning",
   title: "A bridge is not connected",
-  advice: "Check the remote broker and the network. Messages wait in the bridge's queue meanwhile.",
+  advice: "Check the remote broker and the network. Messages wait in the bridge's queue meanwhile. See: emqttd ctl " +
+    "bridges show NAME",
   manual: "docs/reference/bridges.md",
   ends: "check",
   delayMillis: 60_000,
@@ -29,7 +30,8 @@ export const bridgeDropped: AlertKind = {
   name: "bridge_dropped",
   severity: "error",
   title: "A bridge has dropped messages",
-  advice: "Remove the cause in the bridge's settings or at the remote broker. Then acknowledge this alert.",
+  advice: "Compare the topics and the queue in `emqttd ctl bridges show NAME` with what the remote broker allows, " +
+    "and correct one side. Then acknowledge this alert.",
   manual: "docs/reference/bridges.md#why-a-bridge-drops-messages",
   ends: "acknowledgement",
   concern: "dropped",
@@ -42,7 +44,8 @@ export const bridgeLimited: AlertKind = {
   name: "bridge_limited",
   severity: "warning",
   title: "A bridge does not carry all that its settings ask for",
-  advice: "Compare its topics with the access rules and limits of both brokers. The log has the details.",
+  advice: "Compare its topics and QoS with the access rules and limits of both brokers. See: emqttd ctl bridges " +
+    "show NAME",
   manual: "docs/reference/bridges.md#limits-of-the-remote-broker",
   ends: 86_400_000,
   concern: "bridge",

@@ -6,7 +6,8 @@ export const sinkFailing: AlertKind = {
   name: "sink_failing",
   severity: "warning",
   title: "The sink of a message rule fails",
-  advice: "Check the target of the sink. The results wait in the rule's queue meanwhile.",
+  advice: "Check the service or database that the sink writes to. The results wait in the rule's queue meanwhile. " +
+    "See: emqttd ctl message-rules show NAME",
   manual: "docs/reference/sinks.md",
   ends: "check",
   delayMillis: 60_000,
@@ -18,7 +19,8 @@ export const messageRuleFaulty: AlertKind = {
   name: "message_rule_faulty",
   severity: "error",
   title: "A message rule does not run",
-  advice: "Correct its SQL or its templates. Messages make no results meanwhile.",
+  advice: "Correct its SQL or its templates. Messages make no results meanwhile. See: emqttd ctl message-rules show" +
+    " NAME",
   manual: "docs/reference/sql.md",
   ends: "check",
   concern: "message_rule",
@@ -28,8 +30,9 @@ export const messageRuleFaulty: AlertKind = {
 export const deadLetters: AlertKind = {
   name: "dead_letters",
   severity: "warning",
-  title: "A sink has refused results",
-  advice: "Read why with emqttd ctl message-rules refused NAME. Then retry or discard the dead letters.",
+  title: "The sink of a message rule has refused results",
+  advice: "Read why with `emqttd ctl message-rules refused NAME`. Remove the cause, and run: emqttd ctl " +
+    "message-rules retry NAME",
   manual: "docs/reference/sinks.md#retries-and-errors",
   ends: "check",
   concern: "message_rule",
@@ -51,7 +54,9 @@ export const resultsLost: AlertKind = {
   name: "results_lost",
   severity: "error",
   title: "A message rule has lost results",
-  advice: "Raise the rule's limit, or repair its sink. Then acknowledge this alert.",
+  advice: "Read the state of its sink with `emqttd ctl message-rules show NAME`, and repair it. Retry or discard " +
+    "its dead letters. For longer outages, raise queue_messages and queue_bytes of the rule. Then acknowledge" +
+    " this alert.",
   manual: "docs/reference/sinks.md#retries-and-errors",
   ends: "acknowledgement",
   concern: "dropped",

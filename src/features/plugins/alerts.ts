@@ -6,7 +6,7 @@ export const pluginDown: AlertKind = {
   name: "plugin_down",
   severity: "error",
   title: "A plugin does not run",
-  advice: "Read its error with emqttd ctl plugins list. Correct the file, and run: emqttd ctl plugins load NAME",
+  advice: "Read its error with `emqttd ctl plugins list`. Correct the file, and run: emqttd ctl plugins load NAME",
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: "check",
   concern: "plugin",
@@ -17,7 +17,8 @@ export const pluginFailing: AlertKind = {
   name: "plugin_failing",
   severity: "warning",
   title: "A plugin fails",
-  advice: "Repair the plugin. Meanwhile plugins.on_failure and plugins.on_timeout decide in its place.",
+  advice: "Read its error with `emqttd ctl log show`, and repair the plugin. Meanwhile plugins.on_failure and " +
+    "plugins.on_timeout decide in its place.",
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: fiveMinutes,
   concern: "plugin",
@@ -28,8 +29,9 @@ export const pluginFailing: AlertKind = {
 export const pluginDropped: AlertKind = {
   name: "plugin_dropped",
   severity: "error",
-  title: "A failing plugin has cost messages",
-  advice: "Repair the plugin, or let messages pass when it fails. Then acknowledge this alert.",
+  title: "A failing plugin has lost messages",
+  advice: "Read its error with `emqttd ctl log show`, and repair the plugin. plugins.on_failure and " +
+    "plugins.on_timeout can let messages pass instead. Then acknowledge this alert.",
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: "acknowledgement",
   concern: "dropped",

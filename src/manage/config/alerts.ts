@@ -5,7 +5,8 @@ export const settingsNotApplied: AlertKind = {
   name: "settings_not_applied",
   severity: "error",
   title: "The stored settings are not applied",
-  advice: "Remove the cause, or remove the setting: emqttd ctl config unset KEY",
+  advice: "Correct the file or value in the message and run `emqttd ctl reload`, or remove the setting: emqttd ctl " +
+    "config unset KEY",
   manual: "docs/operate/configure.md#why-does-my-change-have-no-effect",
   ends: "check",
   delayMillis: 30_000,

@@ -39,7 +39,7 @@ function* ofNotInForce(node: Parts<"nodeSettings" | "services">): Iterable<Findi
     yield {
       kind,
       subject: `restart of ${nodeName(node)}`,
-      message: `These changes wait for it: ${someOf(needRestart)}.`
+      message: `These changes wait for a restart: ${someOf(needRestart)}.`
     }
   }
   const overridden = [...latest.values.keys()].flatMap((key) => {

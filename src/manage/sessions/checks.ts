@@ -55,6 +55,17 @@ const isHalfFull = ({ details, durable, pending, services: { settings: { queue }
   2 * pending >= (queue.capacity || Infinity) ||
   2 * (details.outgoing?.queuedBytes ?? durable?.storedBytes ?? 0) >= queue.maxBytes
 
+/** A full window with room in the socket means that acknowledgements are the limit. */
+const causeOfQueue = ({ client, details: { outgoing } }: Session): string => {
+  if (client === null) return "the client is away"
+  if (client.outlet.congested) return "the client or its network reads too slowly"
+  const { capacity = Infinity, size = 0 } = outgoing?.inflight ?? {}
+  if (size < Math.min(capacity, client.receiveMaximum)) return "they arrive faster than the broker can deliver them"
+  const limit = client.receiveMaximum <= capacity ? "the client's Receive Maximum" : "session.max_inflight"
+  return `the client acknowledges late: it gets no more until it acknowledges the ${size} in flight. ` +
+    `If it acknowledges in batches, raise ${limit} above the size of a batch. Otherwise check whether it hangs`
+}
+
 export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> = [{
   kinds: [jobStuck],
   find: ({ services }) => services.groups.jobs?.stuckJobs() ?? []
@@ -75,14 +86,16 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
       const queues = isAway && (now - session.leftAt > abandonedMillis || !isHalfFull(session)) ? abandoned : used
       queues.add(shownClient(clientId), pending, () => ({
         clientId,
-        message: `${pending} messages wait, because the client ${isAway ? "is away" : "reads too slowly"}.`
+        message: `${pending} messages wait, because ${causeOfQueue(session)}.`
       }))
     }
     for (const queue of [...groups.values()]) {
       yield 1
       const { size } = queue.subQueues
       if (size < longMessages) continue
-      const reason = queue.counts.reachable === 0 ? "no member is connected" : "its members read too slowly"
+      const reason = queue.counts.reachable === 0
+        ? "no member is connected"
+        : "its members do not keep up. Add members, or raise session.max_inflight if they acknowledge in batches"
       const queues = (queue.absentMillis ?? 0) > abandonedMillis ? abandoned : used
       queues.add(queue.key, size, () => ({ message: `${size} messages wait for this group, because ${reason}.` }))
     }

@@ -16,6 +16,7 @@ import { eventually } from "../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 import { isReleaseCheck } from "../../support/releaseCheck.ts"
 import type { Cause, Scene } from "./Cause.ts"
+import { isUpdating, recordAlert } from "./examples/recorded.ts"
 
 const parts = await Promise.all(
   readdirSync(new URL("causes/", import.meta.url)).map(async (file) => {
@@ -27,7 +28,7 @@ const parts = await Promise.all(
 /** The time that passes between two looks at the channel. */
 const stepMillis = 10_000
 
-const see = async ({ cause, kind }: Cause): Promise<void> => {
+const see = async ({ cause, kind, name }: Cause): Promise<void> => {
   const inbox = await openInbox()
   const channel = inbox.channel("every-kind", { kinds: [kind.name], minSeverity: "info" })
   const table = { type: "webhook", url: inbox.url, kinds: [kind.name], min_severity: "info" }
@@ -74,6 +75,7 @@ const see = async ({ cause, kind }: Cause): Promise<void> => {
   })
   assert.match(alert?.message ?? "", caused.message ?? /\S/)
   if (caused.count !== undefined) assert.strictEqual(alert?.count, caused.count)
+  if (isUpdating && alert !== undefined) recordAlert(kind, name, alert)
 
   await pass(kind.delayMillis ?? 0)
   await reachesChannel("began", alert?.subject)

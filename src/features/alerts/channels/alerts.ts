@@ -17,7 +17,7 @@ export const mailRefused: AlertKind = {
   name: "mail_refused",
   severity: "warning",
   title: "A mail server refuses some recipients",
-  advice: "Correct the setting to of the channel, and send a test: emqttd ctl channels test NAME",
+  advice: "Correct the addresses in channels.NAME.to, and send a test: emqttd ctl channels test NAME",
   manual: "docs/reference/channels.md#e-mail",
   ends: "check",
   concern: "settings",

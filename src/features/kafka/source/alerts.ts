@@ -5,7 +5,8 @@ export const kafkaSourceDown: AlertKind = {
   name: "kafka_source_down",
   severity: "warning",
   title: "A Kafka source does not read",
-  advice: "Remove the cause. The records wait in Kafka meanwhile, until its retention deletes them.",
+  advice: "Check Kafka, the network and the source's login. The records wait in Kafka meanwhile, until its " +
+    "retention deletes them. See: emqttd ctl kafka-sources show NAME",
   manual: "docs/reference/kafka.md#source",
   ends: "check",
   delayMillis: 60_000,
@@ -21,7 +22,7 @@ export const kafkaRecordsMissed: AlertKind = {
   manual: "docs/reference/kafka.md#offsets",
   ends: "acknowledgement",
   concern: "dropped",
-  describe: (count, detail) => `Up to ${count} in all. The last cause: ${detail}.`,
+  describe: (count, detail) => `Missed records: up to ${count}. The last cause: ${detail}.`,
   isNamedByOperator: true
 }
 
@@ -29,7 +30,8 @@ export const kafkaDeadLetters: AlertKind = {
   name: "kafka_dead_letters",
   severity: "warning",
   title: "Records of Kafka could not become messages",
-  advice: "Read why with emqttd ctl kafka-sources dead-letters NAME. Then retry or discard them.",
+  advice: "Read why with `emqttd ctl kafka-sources dead-letters NAME`. Remove the cause, and run: emqttd ctl " +
+    "kafka-sources retry NAME",
   manual: "docs/reference/kafka.md#dead-letters",
   ends: "check",
   concern: "bridge",
@@ -40,7 +42,8 @@ export const kafkaOffsetsChanged: AlertKind = {
   name: "kafka_offsets_changed",
   severity: "warning",
   title: "The offsets of a Kafka source were changed from outside",
-  advice: "Check that this was intended. Messages may come twice. The log has the details.",
+  advice: "If nobody has reset them on purpose, another program uses the source's consumer group: give each its " +
+    "own. Messages may come twice.",
   manual: "docs/reference/kafka.md#offsets",
   ends: 86_400_000,
   concern: "bridge",

@@ -10,12 +10,12 @@ import type { Cause, Scene } from "../Cause.ts"
 
 const day = 86_400_000
 
-const fillQueue = async ({ start }: Scene, capacity = 1_000) => {
+const fillQueue = async ({ start }: Scene, capacity = 1_000, isAway = true) => {
   const inner = await start((all) => ({ ...all, queue: { ...all.queue, capacity } }))
   const properties = { sessionExpiryInterval: 30 * 86_400 }
   const sleeper = await inner.connect(5, { clientId: "sleeper", clean: false, properties })
   await sleeper.subscribe("t", 1)
-  await sleeper.disconnect()
+  if (isAway) await sleeper.disconnect()
   const publisher = await inner.connect(4)
   for (let messageId = 1; messageId <= 500; messageId++) {
     publisher.send({ cmd: "publish", topic: "t", payload: "x", qos: 1, messageId })
@@ -78,6 +78,13 @@ export const causes: ReadonlyArray<Cause> = [{
 }, {
   kind: longQueue,
   cause: fillQueue
+}, {
+  kind: longQueue,
+  name: "a collector that acknowledges late",
+  cause: async (scene) => ({
+    ...await fillQueue(scene, 1_000, false),
+    message: /acknowledges late: .* the 32 in flight.* raise session\.max_inflight/
+  })
 }, {
   kind: abandonedQueue,
   name: "a phone that is away",

@@ -27,7 +27,7 @@ export const causes: ReadonlyArray<Cause> = [{
   cause: async (scene) => {
     const reload = await startWithFile(scene)
     await reload("router.topic_cache = 700")
-    return { message: /^These changes wait for it: router\.topic_cache/, end: () => reload("") }
+    return { message: /^These changes wait for a restart: router\.topic_cache/, end: () => reload("") }
   }
 }, {
   kind: settingsNotApplied,
