@@ -66,7 +66,7 @@ export interface AlertRow extends Particulars {
   readonly client_id?: string | undefined
   /** The tenant of that client. */
   readonly tenant?: string
-  /** The subject, if the operator has chosen it. Titles may show it. */
+  /** Only in a notification: the subject, if the operator has chosen it. Titles may show it. */
   readonly name?: string
   /** Only in a notification: the alert keeps ending and returning. */
   readonly flapping?: boolean

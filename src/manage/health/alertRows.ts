@@ -37,7 +37,6 @@ export const alertRow = (node: Parts<"builtIn" | "services">, alert: Alert): Ale
     message: kind.describe?.(count, detail) ?? detail,
     advice: kind.advice,
     manual: kind.manual,
-    ...kind.isNamedByOperator && ![thisNode, otherSubjects].includes(alert.subject) && { name: alert.subject },
     ...alert.own,
     ...systemTimesOf(alert, node.services.scheduler.clock),
     count,

@@ -79,6 +79,8 @@ const see = async ({ cause, kind, name }: Cause): Promise<void> => {
 
   await pass(kind.delayMillis ?? 0)
   await reachesChannel("began", alert?.subject)
+  const told = inbox.received.flatMap(({ began }) => began).find(({ subject }) => subject === alert?.subject)
+  assert.strictEqual(told?.name, kind.isNamedByOperator ? alert?.subject : undefined)
 
   await caused.end?.()
   if (kind.ends === "acknowledgement") {

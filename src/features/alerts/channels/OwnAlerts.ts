@@ -89,11 +89,12 @@ export class OwnAlerts {
     return [...active, ...held.map((one) => ({ row: this.rowAt(one, one.endedAt), isRipe: true }))]
   }
 
-  /** An alert about losses does not flap, because only an operator ends it. */
+  /** Adds the fields for channels. An alert about losses does not flap, because only an operator ends it. */
   private rowAt({ alert, quickReturns, since }: Episode, time: number): AlertRow {
     const row = this.rowOf(alert)
     const flapping = quickReturns >= returnsOfFlapping && time - since < calmMillis && !row.needs_acknowledgement
-    return flapping ? { ...row, flapping } : row
+    const isNamed = alert.kind.isNamedByOperator && row.subject === alert.subject
+    return { ...row, ...isNamed && { name: row.subject }, ...flapping && { flapping } }
   }
 
   /** Alerts also come from the store, and move between nodes. That is neither a begin nor an end. */

@@ -32,7 +32,8 @@ const rowOf = (key: string, more: Partial<AlertRow> = {}): AlertRow => {
 }
 
 const device = (subject: string, name: string | null, cause: Cause = "keep_alive_missed", state = "offline") => {
-  const { advice, text: reason } = causes[cause]
+  const { advice, text } = causes[cause]
+  const reason = `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
   return rowOf("device_missing", {
     subject,
     affected: [{ subject, name, state, cause, reason, advice, since: night, sequence: 1 }]

@@ -88,7 +88,7 @@ export const failedLines = (row: AlertRow, time: WriteTime): ReadonlyArray<strin
 export const backLines = (row: AlertRow): ReadonlyArray<string> =>
   row.outage === undefined
     ? affectedOf(row).map((one) => `${labelOf(one)} is ${backAfter(row, one)}.`)
-    : [`The outage in the watch ${row.outage.watch} has ended.`]
+    : [`All devices and topics of this outage are back, or have left the watch ${row.outage.watch}.`]
 
 /** Each cure once. Several cures each name their cause. */
 export const curesOf = (rows: Rows): ReadonlyArray<string> => {

@@ -139,7 +139,7 @@ const linesOf = (rows: OfKind, host: ChannelHost): ReadonlyArray<string> =>
     const client = client_id === undefined || `${subject} ${message}`.includes(client_id)
       ? ""
       : ` (last client: ${quoted(client_id, longest.subject)})`
-    const isPlain = subject === node || subject.endsWith(` of ${node}`) ||
+    const isPlain = subject === node || row.name !== undefined || subject.endsWith(` of ${node}`) ||
       (message.startsWith(subject) && /[:;]/.test(message.charAt(subject.length)))
     if (rows.length === 1 && isPlain) return message + client
     const since = rows.length === 1 ? "" : ` (${flapping ? "flapping " : ""}since ${clockOf(host)(started_at)})`
@@ -255,8 +255,8 @@ export const testSection = (host: ChannelHost): Section => ({
   manual: manualUrl("docs/reference/channels.md", host)
 })
 
-const reminderNote =
-  "This reminder comes once a day. To stop it for one alert: emqttd ctl alerts silence --subject SUBJECT"
+const reminderNote = "This reminder comes once a day. To stop it for one alert, find its kind and subject with " +
+  "`emqttd ctl alerts list`, and run: emqttd ctl alerts silence --kind KIND --subject SUBJECT"
 
 export const digestOf = (notification: Notification, host: ChannelHost): Digest => {
   const { active, at, began, ended, flapping = [], isTest, node, notices, reminders = [], silenced = [] } = notification
