@@ -1478,7 +1478,7 @@ export interface BrokerSettings {
   } | undefined
   /** The node backs up the SQLite stores of all its workers on a schedule, and verifies each backup (docs/operate/backup.md). Backups contain payloads, password hashes and secrets. */
   readonly backup?: {
-    /** The directory for scheduled backups. "" = there are none. A relative path starts in node.data_dir. Choose another disk, so that the backups survive a failure of the store's disk. */
+    /** The directory for scheduled backups. "" = there are none. A relative path starts in node.data_dir. Choose another disk, so that the backups survive a failure of the store's disk. To end a schedule without an alert, set "". */
     readonly directory?: string | undefined
     /** The time between two backups, "1s" to "365d". It continues across restarts. A failed backup is retried after one minute, and then with a back-off of up to one hour. */
     readonly interval?: string | number | undefined

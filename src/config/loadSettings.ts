@@ -10,7 +10,7 @@ import { hasToken } from "./nodeAddresses.ts"
 import { otherBroker, otherBrokerNames } from "./otherBrokers.ts"
 import { parseSettings } from "./parseSettings.ts"
 import type { Settings } from "./Settings.ts"
-import { settingsFiles, usualFiles } from "./settingsFiles.ts"
+import { type SettingsFiles, settingsFiles, usualFiles } from "./settingsFiles.ts"
 import {
   type Assignment,
   assignmentSource,
@@ -36,6 +36,8 @@ export interface LoadedSettings {
   readonly hasContent: boolean
   /** The files of conf.d, in the order in which they are read. */
   readonly dropIns?: ReadonlyArray<{ readonly name: string; readonly hasContent: boolean }>
+  /** The config file and the drop-in files as they were read. They may have secrets. */
+  readonly texts?: SettingsFiles["files"]
   /** True if the sources are valid only together with the stored settings. `settings` lacks these tables then. */
   readonly needsStored?: true
   /** Where a setting is set: "emqttd.toml:12", "EMQTTD_NODE__NAME" or "--port". Undefined: it has its default. */
@@ -122,6 +124,7 @@ export const loadSettings = Effect.fn("loadSettings")(
       file: found.main,
       hasContent: files.some(({ hasContent, name }) => name === found.main && hasContent),
       dropIns: files.filter(({ name }) => name !== found.main),
+      texts: found.files,
       originOf: originIn(sources),
       warnings: [
         ...found.warnings,

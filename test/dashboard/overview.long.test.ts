@@ -10,6 +10,7 @@ import { openPage, patient } from "./openPage.ts"
 import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 
 const settings = `
+backup.directory = "saved"
 quotas.queued_bytes = "100KiB"
 message_rules.all = { sql = 'SELECT * FROM "r"', sink = "log" }
 sinks.log = { type = "file", path = "all.jsonl" }`
@@ -29,6 +30,8 @@ describe.skipIf(chromiumMissing !== undefined)("the overview", patient, () => {
     ui = await openPage(browser, node.url, await node.loginLink())
   }, patient.timeout)
   afterAll(() => Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), node?.remove()])))
+
+  it("shows the age of the last backup", () => ui.sees(/Last backup: \d+ \w+ ago/))
 
   it("shows the addresses, a week with its downtime as a gap, and the owners of queues", async () => {
     await ui.sees(`mqtt://127.0.0.1:${node.port}`, ui.page.locator(".addresses"))

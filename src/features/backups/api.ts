@@ -5,6 +5,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
 import { NotFound, Refused } from "../../manage/errors.ts"
+import { Manifest } from "./Manifest.ts"
 
 export const BackupStore = Schema.Struct({
   member: Schema.String,
@@ -24,7 +25,9 @@ export const BackupPiece = Schema.Struct({
   /** The size of the whole store. Null while the member still copies it. */
   size: Schema.NullOr(Schema.Int),
   /** Up to 1 MiB, in base64. */
-  bytes: Schema.String
+  bytes: Schema.String,
+  /** Comes with the first piece. Only the local `emqttd ctl` gets config files. */
+  manifest: Schema.optionalKey(Manifest)
 })
 
 const BackupStep = Schema.Literals(["prepare", "hold", "release", "end"])

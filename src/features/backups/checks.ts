@@ -1,7 +1,7 @@
-// Finds that the scheduled backup fails.
+// Finds that the scheduled backup fails, or that the schedule is gone.
 import type { AlertCheck } from "../../manage/health/AlertCheck.ts"
 import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
-import { backupFailing } from "./alerts.ts"
+import { backupFailing, backupUnscheduled } from "./alerts.ts"
 import type { ScheduledBackups } from "./schedule/BackupStatus.ts"
 
 export const checks: ReadonlyArray<AlertCheck<Parts<"services"> & ScheduledBackups["Service"]>> = [{
@@ -17,6 +17,16 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services"> & ScheduledBacku
       subject: `backup of ${nodeName(node)}`,
       message: `The scheduled backup fails: ${failure.reason}. ${last}`,
       since: node.services.scheduler.clock.fromSystemTime(failure.since)
+    }
+  }
+}, {
+  kinds: [backupUnscheduled],
+  *find(node) {
+    if (node.status()?.isScheduled !== false) return
+    yield {
+      kind: backupUnscheduled,
+      subject: `backup of ${nodeName(node)}`,
+      message: "This broker had scheduled backups, but backup.directory is no longer set. It writes no backups."
     }
   }
 }]

@@ -1,9 +1,10 @@
 // Backups: copies of the stores of a node or a cluster, on request and by a schedule.
+import { existsSync } from "node:fs"
 import type { Feature } from "../../manage/feature/Feature.ts"
 import * as alerts from "./alerts.ts"
 import { management } from "./management.ts"
 import { backupGauges } from "./metrics.ts"
-import { settings } from "./settings.ts"
+import { catalogFile, settings } from "./settings.ts"
 
 export const backups: Feature = {
   name: "backups",
@@ -14,8 +15,9 @@ export const backups: Feature = {
     noun: "backup",
     phase: "listening",
     isNeeded: ({ backup, node }, { program }) =>
-      backup.directory !== "" && node.worker <= 1 && program.isRegrouping !== true,
-    whileOff: { ends: [alerts.backupFailing], metrics: backupGauges },
+      (backup.directory !== "" || existsSync(catalogFile(node.dataDir))) && node.worker <= 1 &&
+      program.isRegrouping !== true,
+    whileOff: { ends: [alerts.backupFailing, alerts.backupUnscheduled], metrics: backupGauges },
     load: () => import("./schedule/layer.ts")
   }]
 }

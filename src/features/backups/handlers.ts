@@ -17,6 +17,7 @@ import { storeFile } from "../../store/openEngine.ts"
 import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
 import { LiveCopy } from "./LiveCopy.ts"
+import { manifestOf } from "./Manifest.ts"
 import { redactionOf } from "./Redaction.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "engine" | "nodeSettings" | "recordKinds" | "services">
@@ -38,7 +39,13 @@ export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
     }),
     read: Effect.fnUntraced(function* ({ params: { id, member }, query: { position = 0 } }) {
       const nodes = yield* cluster
-      if (member === nodes.self) return yield* own.read(id, position)
+      if (member === nodes.self) {
+        const piece = yield* own.read(id, position)
+        if (position > 0 || piece.size === null) return piece
+        const { clock } = node.services.scheduler
+        const manifest = manifestOf(node.nodeSettings.inForce.base, clock.toSystemTime(clock.now()))
+        return { ...piece, manifest: (yield* getsSecrets) ? manifest : { ...manifest, config_files: [] } }
+      }
       const path = `${pathOf(id)}/stores/${encodeURIComponent(member)}?position=${position}`
       return yield* Effect.mapError(ask(nodes, member, path, undefined, BackupPiece), (reason) => failed([reason]))
     }),

@@ -1,4 +1,5 @@
 // `[backup]`: scheduled backups of the node's SQLite stores.
+import * as path from "node:path"
 import { duration, filePath, integer } from "../../config/settingCodecs.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { CrossError, SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
@@ -13,7 +14,7 @@ export const backup = section({
   fields: {
     directory: setting("directory", "Backup directory", filePath(`a directory, or "" for none`, "output"), "")`
       The directory for scheduled backups. "" = there are none. A relative path starts in node.data_dir. Choose another
-      disk, so that the backups survive a failure of the store's disk.`,
+      disk, so that the backups survive a failure of the store's disk. To end a schedule without an alert, set "".`,
     intervalMillis: setting("interval", "Backup interval", duration("1s", "365d"), "1d")`
       The time between two backups, {range}. It continues across restarts. A failed backup is retried after one minute,
       and then with a back-off of up to one hour.`,
@@ -24,6 +25,9 @@ export const backup = section({
 })
 
 export type BackupSettings = typeof backup.defaults
+
+/** Exists if the node has ever had a schedule (schedule/BackupCatalog.ts). */
+export const catalogFile = (dataDir: string): string => path.join(dataDir, "backups.json")
 
 declare module "../../config/Settings.ts" {
   interface Settings {

@@ -3,6 +3,7 @@ import { hostPort } from "../../base/platform/hostPort.ts"
 import { aligned, bytesText, plain, spanText } from "../../base/terminal/render.ts"
 import type { ListenerStatus } from "../listeners/api.ts"
 import type { Status } from "../node/api.ts"
+import { backupText } from "../node/backupText.ts"
 import { stateOf } from "../node/stateOf.ts"
 
 export const listenerLines = (listeners: ReadonlyArray<ListenerStatus>): ReadonlyArray<string> =>
@@ -26,7 +27,7 @@ const healthRows = (health: Status["health"]): ReadonlyArray<ReadonlyArray<strin
 }
 
 export const statusLines = (status: Status): ReadonlyArray<string> => {
-  const { memory, overload, retained, store } = status
+  const { backup, memory, overload, retained, store } = status
   return [
     ...aligned([
       ["node", `${status.node}, emqttd ${status.version} on ${status.runtime}, process ${status.process}`],
@@ -39,6 +40,7 @@ export const statusLines = (status: Status): ReadonlyArray<string> => {
       ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
       ["event loop", `${status.event_loop_lag_ms} ms late`],
       ["store", store.failure === "" ? (store.full === true ? "full" : "ok") : `cannot write: ${store.failure}`],
+      ...backup === undefined ? [] : [["last backup", backupText(backup, spanText)]],
       ["overload", overload.length === 0 ? "none" : "the broker refuses new clients:"],
       ...overload.map(({ refused, setting, since }) => [
         "",

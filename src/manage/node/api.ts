@@ -9,6 +9,7 @@ import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
 import { settingsWait } from "../timeLimits.ts"
+import { backupStates } from "./backupText.ts"
 import { stateOf } from "./stateOf.ts"
 
 /** A limit that is reached. The node refuses new clients because of it. */
@@ -34,6 +35,8 @@ const Health = Schema.Struct({
   )
 })
 
+const LastBackup = Schema.Struct({ state: Schema.Literals(backupStates), age_seconds: Schema.NullOr(Schema.Finite) })
+
 export const Status = Schema.Struct({
   version: Schema.String,
   node: Schema.String,
@@ -55,6 +58,8 @@ export const Status = Schema.Struct({
    * `full`, it refuses new messages. Nodes of earlier releases omit that field.
    */
   store: Schema.Struct({ failure: Schema.String, full: Schema.optional(Schema.Boolean), pending_bytes: Schema.Finite }),
+  /** The last scheduled backup. Missing unless the node has a schedule, or has lost it. */
+  backup: Schema.optionalKey(LastBackup),
   listeners: Schema.Array(ListenerStatus)
 })
 
@@ -139,6 +144,14 @@ const combinedHealth = (all: All<Status>): Status["health"] => {
   }
 }
 
+/** Takes the worst state and the highest age. */
+const combinedBackup = (all: All<Status>): Pick<Status, "backup"> => {
+  const backups = all.flatMap(({ backup }) => backup ?? [])
+  const state = backupStates.findLast((state) => backups.some((one) => one.state === state))
+  const age = Math.max(...backups.map(({ age_seconds }) => age_seconds ?? Infinity))
+  return state === undefined ? {} : { backup: { state, age_seconds: age === Infinity ? null : age } }
+}
+
 /** The figures are added up. A value that is the same on all nodes comes from the first response. */
 export const combinedStatus = (all: All<Status>): Status => ({
   ...all[0],
@@ -158,6 +171,7 @@ export const combinedStatus = (all: All<Status>): Status => ({
     full: all.some(({ store }) => store.full === true),
     pending_bytes: sumOf(all, ({ store }) => store.pending_bytes)
   },
+  ...combinedBackup(all),
   listeners: combinedListeners([all[0].listeners, ...all.slice(1).map(({ listeners }) => listeners)])
 })
 

@@ -12,6 +12,7 @@ type Needs = Parts<
   | "builtIn"
   | "catchUp"
   | "engine"
+  | "extensions"
   | "isClosing"
   | "listeners"
   | "losses"

@@ -12,6 +12,7 @@ import { partsDown } from "./checks.ts"
 type Needs = Parts<
   | "builtIn"
   | "catchUp"
+  | "extensions"
   | "isClosing"
   | "listeners"
   | "losses"
@@ -36,6 +37,7 @@ export const nodeStatus = (node: Needs): Status => {
   const reasons = healthProblems(node)
   node.monitor.round()
   const { state, ...ofAlerts } = alertHealth(node)
+  const [backup] = node.extensions.hooks.flatMap((hooks) => hooks.lastBackup?.() ?? [])
   return {
     version: packageJson.version,
     node: settings.node.name,
@@ -59,6 +61,7 @@ export const nodeStatus = (node: Needs): Status => {
       full: journal.isOverQuota,
       pending_bytes: journal.pendingBytes
     },
+    ...backup && { backup },
     listeners: listListeners(node)
   }
 }

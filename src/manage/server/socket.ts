@@ -20,6 +20,7 @@ type Needs = Parts<
   | "clusteredNode"
   | "currentSettings"
   | "engine"
+  | "extensions"
   | "isClosing"
   | "listeners"
   | "losses"

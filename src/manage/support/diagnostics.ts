@@ -19,6 +19,7 @@ type Needs = Parts<
   | "catchUp"
   | "clusteredNode"
   | "engine"
+  | "extensions"
   | "isClosing"
   | "listeners"
   | "losses"

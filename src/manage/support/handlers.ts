@@ -16,6 +16,7 @@ type Needs = Parts<
   | "currentSettings"
   | "engine"
   | "features"
+  | "extensions"
   | "isClosing"
   | "listeners"
   | "losses"

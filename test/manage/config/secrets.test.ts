@@ -54,20 +54,22 @@ type Call = (method: string, path: string) => ReturnType<typeof adminCall>
 const backUp = async (call: Call) => {
   const { id, left_out, stores } = (await call("POST", "/api/v1/backups")).body
   const copies: Array<Buffer> = []
+  const hasConfig: Array<boolean> = []
   for (const { member } of stores) {
     let piece = { size: null, bytes: "" }
     while (piece.size === null) piece = (await call("GET", `/api/v1/backups/${id}/stores/${member}`)).body
+    hasConfig.push(JSON.stringify(piece).includes("# in the file"))
     copies.push(Buffer.from(piece.bytes, "base64"))
     assert.strictEqual(copies.at(-1)?.length, piece.size)
   }
   await call("DELETE", `/api/v1/backups/${id}`)
-  return { left_out, copies }
+  return { left_out, copies, hasConfig }
 }
 
 describe("a backup of a cluster", () => {
   it("has secrets and keys only for the local ctl, and a restored node names the missing ones", async () => {
     const cluster = new BrokerCluster((settings) =>
-      fromToml("", {
+      fromToml("# in the file", {
         "node.name": settings.node.name,
         "cluster.listen": settings.cluster.listen,
         "cluster.peers": settings.cluster.peers.map((peer) => peer.replace(".sock", "@t.sock")).join()
@@ -88,6 +90,7 @@ describe("a backup of a cluster", () => {
     const http = new ApiClient(a.broker)
     const remote = await backUp((method, path) => http.call(method, path))
     assert.deepStrictEqual([remote.left_out, remote.copies.map(secretsIn)], [["sinks.s.password", name], [[], []]])
+    assert.deepStrictEqual([local.hasConfig, remote.hasConfig], [[true, true], [false, false]])
 
     const data = mkdtempSync(join(tmpdir(), "emqttd-restored-"))
     endings.push(() => rmSync(data, { recursive: true }))

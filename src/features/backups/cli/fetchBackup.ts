@@ -12,6 +12,7 @@ import { standardStream } from "../../../base/terminal/standardStreams.ts"
 import { ask, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import type { BackupStore } from "../api.ts"
 import { beginBundle } from "../copy/backupFile.ts"
+import type { Manifest } from "../Manifest.ts"
 
 export const fetchBackup = Effect.fnUntraced(
   function* (given: string) {
@@ -57,10 +58,12 @@ const withoutSecrets = (names: ReadonlyArray<string>): string =>
 const fetchNode = Effect.fnUntraced(
   function* (id: string, workers: ReadonlyArray<BackupStore>, file: string) {
     const bundle = yield* beginBundle(file)
+    let manifest: Manifest | undefined
     const fetchStore = Effect.fnUntraced(function* ({ member, worker }: BackupStore) {
       for (let position = 0, size = Infinity; position < size;) {
         const piece = yield* ask((api) => api.backups.read({ params: { id, member }, query: { position } }))
         if (piece.size === null) continue
+        if (worker === 1) manifest ??= piece.manifest
         const bytes = Buffer.from(piece.bytes, "base64")
         if (bytes.length === 0) {
           return yield* exitWith(ExitCode.Refused, [`emqttd: the copy of ${member} is incomplete`])
@@ -71,7 +74,7 @@ const fetchNode = Effect.fnUntraced(
       }
     })
     yield* Effect.forEach(workers, fetchStore, { concurrency: "unbounded", discard: true })
-    yield* bundle.finish(true)
+    yield* bundle.finish(true, manifest)
     return fs.statSync(file).size
   },
   Effect.scoped,

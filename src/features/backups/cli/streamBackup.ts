@@ -27,7 +27,7 @@ const removeStale = (parent: string): void => {
 }
 
 /** Returns a path in a new directory that only this user can read. */
-const temporaryPath = (parent: string) =>
+export const temporaryPath = (parent: string) =>
   Effect.acquireRelease(
     onFile("create", `a temporary file in ${parent}`, () => fs.mkdtempSync(path.join(parent, prefix))),
     (folder) => Effect.sync(() => remove(folder))

@@ -11,6 +11,7 @@ import { isInUse } from "../../../store/sqlite/takeLock.ts"
 import { CopyRoom } from "../../../store/transfer/CopyRoom.ts"
 import { mayHaveData } from "../../../store/transfer/emptyStore.ts"
 import { checkStore } from "../../../store/transfer/exportStore.ts"
+import type { Manifest } from "../Manifest.ts"
 import { beginBackup, beginBundle, type Bundle, pieceBytes, temporaryFile } from "./backupFile.ts"
 import { copySnapshot, snapshotBytes, tidyCopy } from "./copySnapshot.ts"
 
@@ -20,6 +21,7 @@ export interface BackupJob {
   /** True if the broker syncs each commit. */
   readonly isSynced: boolean
   readonly to: string
+  readonly manifest?: Manifest
   /** If true, the backup fails unless each of its rows can be read. Otherwise it keeps damaged rows as they are. */
   readonly verifiesRows: boolean
   /** Runs between two steps of the copy, which blocks its thread on Bun and Deno. It may throw to cancel the backup. */
@@ -45,13 +47,13 @@ export const backUpNode = Effect.fnUntraced(function* (job: BackupJob) {
     const { finish, unfinished } = yield* beginBackup(to)
     yield* attempt(to, () => room.require(sumOf(sizes, (size) => size)))
     yield* copyStore(job, first, unfinished, room)
-    yield* finish(wasInUse)
+    yield* finish(wasInUse, job.manifest)
     return 1
   }
   const bundle = yield* beginBundle(to)
   yield* attempt(to, () => room.require(sumOf(sizes, (size) => size) + Math.max(...sizes)))
   for (const snapshot of snapshots) yield* addStore(job, snapshot, bundle, room)
-  yield* bundle.finish(wasInUse)
+  yield* bundle.finish(wasInUse, job.manifest)
   return snapshots.length
 }, Effect.scoped)
 

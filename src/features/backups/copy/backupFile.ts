@@ -4,14 +4,16 @@
 //   bundle   the files of several stores, cut into the rows of the table `piece`
 //
 // Both have the table `backup`, which says that the file has all stores of its node. Earlier releases wrote a copy
-// without that table, and they refuse a bundle.
+// without that table, and they refuse a bundle. The manifest is a column of that table, because release 0.4.0 drops
+// only this table at a restore, and no config file may stay in a store.
 // The file appears only when it is complete, and only its owner can read it.
-import { Effect } from "effect"
+import { Effect, Schema } from "effect"
 import { createHash } from "node:crypto"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { DatabaseSync } from "node:sqlite"
 import { syncFile, syncFolder } from "../../../base/platform/dataFiles.ts"
+import { readJson } from "../../../base/platform/json/readJson.ts"
 import { newDatabase } from "../../../base/platform/sqlite.ts"
 import { maxWorkers } from "../../../config/workerSettings.ts"
 import { storeFailure } from "../../../store/Engine.ts"
@@ -20,11 +22,19 @@ import { requireSoundPages, requireSoundWal } from "../../../store/sqlite/integr
 import { attempt } from "../../../store/sqlite/openReader.ts"
 import { numberOf, requireStore } from "../../../store/sqlite/schema.ts"
 import { bytesIn } from "../../../store/sqlite/Statements.ts"
+import { Manifest } from "../Manifest.ts"
+import { manifestInName } from "../schedule/scheduledName.ts"
 
 /** The bytes "emqb". */
 const bundleId = 0x656d_7162
 
 export const pieceBytes = 1024 * 1024
+
+const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex")
+
+/** Turns a backup into a store. The manifest has secrets, so its pages are overwritten. */
+export const dropBackupTable = (database: DatabaseSync): void =>
+  database.exec("PRAGMA secure_delete = ON; DROP TABLE IF EXISTS backup")
 
 /** Removes a database with the files that SQLite and the engine put beside it. */
 export const removeDatabase = (file: string): void => {
@@ -49,11 +59,13 @@ export const temporaryFile = (file: string, shownAs = file) =>
 export const beginBackup = Effect.fnUntraced(function* (to: string) {
   if (fs.existsSync(to)) return yield* Effect.fail(storeFailure("other", `${to}: this file exists already`))
   const unfinished = yield* temporaryFile(`${to}.unfinished`, to)
-  const finish = (wasInUse: boolean) =>
+  const finish = (wasInUse: boolean, manifest: Manifest | undefined) =>
     attempt(to, () => {
       const database = newDatabase(unfinished)
       try {
-        database.exec(`CREATE TABLE backup(in_use INTEGER NOT NULL); INSERT INTO backup VALUES(${Number(wasInUse)})`)
+        const text = manifest === undefined ? null : JSON.stringify(manifest)
+        database.exec("CREATE TABLE backup(in_use INTEGER NOT NULL, manifest TEXT, manifest_sha256 TEXT)")
+        database.prepare("INSERT INTO backup VALUES(?, ?, ?)").run(Number(wasInUse), text, text && sha256(text))
       } finally {
         database.close()
       }
@@ -100,7 +112,8 @@ export const beginBundle = Effect.fnUntraced(function* (to: string) {
         insert.run(worker, position, bytes)
         written.update(bytes)
       }),
-    finish: (wasInUse: boolean) => Effect.andThen(attempt(to, readBack), finish(wasInUse))
+    finish: (wasInUse: boolean, manifest: Manifest | undefined) =>
+      Effect.andThen(attempt(to, readBack), finish(wasInUse, manifest))
   }
 })
 
@@ -116,17 +129,36 @@ export interface Backup {
   readonly extract: (worker: number, file: string) => void
 }
 
-export const openBackup = Effect.fnUntraced(function* (file: string) {
+const openFile = Effect.fnUntraced(function* (file: string) {
   if (!fs.existsSync(file)) return yield* Effect.fail(storeFailure("other", `${file}: there is no store`))
-  const database = yield* Effect.acquireRelease(
+  return yield* Effect.acquireRelease(
     attempt(file, () => newDatabase(file, { readOnly: true })),
     (database) => Effect.sync(() => database.close())
   )
+})
+
+const hasBackupTable = (database: DatabaseSync): boolean =>
+  database.prepare("SELECT 1 FROM sqlite_master WHERE name = 'backup'").all().length > 0
+
+/** Does not check the stores, so it is quick. */
+export const readManifest = Effect.fnUntraced(function* (file: string) {
+  const database = yield* openFile(file)
+  return yield* attempt(file, (): Manifest | undefined => {
+    const [row] = hasBackupTable(database) ? database.prepare("SELECT * FROM backup").all() : []
+    const { manifest, manifest_sha256 } = row ?? {}
+    if (typeof manifest !== "string") return manifestInName(path.basename(file))
+    if (sha256(manifest) !== manifest_sha256) throw new StoreError("damaged", `${file}: its config files are damaged`)
+    return Schema.decodeUnknownSync(Manifest)(readJson(manifest))
+  })
+}, Effect.scoped)
+
+export const openBackup = Effect.fnUntraced(function* (file: string) {
+  const database = yield* openFile(file)
   return yield* attempt(file, (): Backup => {
     requireSoundWal(file)
     requireSoundPages(database, file)
     const stores = numberOf(database, "application_id") === bundleId ? ofBundle(database, file) : ofCopy(database, file)
-    const isWholeNode = database.prepare("SELECT 1 FROM sqlite_master WHERE name = 'backup'").all().length > 0
+    const isWholeNode = hasBackupTable(database)
     const wasInUse = isWholeNode && database.prepare("SELECT 1 FROM backup WHERE in_use").all().length > 0
     return { ...stores, isWholeNode, wasInUse }
   })

@@ -4,6 +4,7 @@ import { newDatabase, sqlite } from "../../../base/platform/sqlite.ts"
 import { requireSoundPages } from "../../../store/sqlite/integrity.ts"
 import { numberOf } from "../../../store/sqlite/schema.ts"
 import { copyStepBytes } from "../../../store/transfer/CopyRoom.ts"
+import { dropBackupTable } from "./backupFile.ts"
 
 /** The size of a copy before `tidyCopy`. */
 export const snapshotBytes = (snapshot: DatabaseSync): number =>
@@ -24,6 +25,8 @@ export const tidyCopy = (file: string, store: string): void => {
   try {
     database.exec("PRAGMA journal_mode = DELETE; PRAGMA synchronous = OFF")
     requireSoundPages(database, store)
+    // The store may be a backup that somebody has copied into place.
+    dropBackupTable(database)
     // Deno's `exec` would free only one page.
     database.prepare("PRAGMA incremental_vacuum").all()
   } finally {

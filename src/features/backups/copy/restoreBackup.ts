@@ -19,7 +19,7 @@ import { markRestore, takeLock, unmarkRestore } from "../../../store/sqlite/take
 import { peerStoreKind, readStoredMember, storedMemberRecord } from "../../../store/workers/storedMember.ts"
 import { possibleStores, workerStore } from "../../../store/workers/WorkerStore.ts"
 import { findStores } from "../../../store/workers/workerStores.ts"
-import { type Backup, openBackup, removeDatabase } from "./backupFile.ts"
+import { type Backup, dropBackupTable, openBackup, removeDatabase } from "./backupFile.ts"
 import { describeReturns } from "./describeReturns.ts"
 
 export interface RestoredStore {
@@ -92,7 +92,7 @@ const prepare = Effect.fnUntraced(function* (backup: Backup, worker: number, fil
     const database = newDatabase(prepared)
     try {
       requireStore(database, file)
-      database.exec("DROP TABLE IF EXISTS backup")
+      dropBackupTable(database)
     } finally {
       database.close()
     }

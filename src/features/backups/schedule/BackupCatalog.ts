@@ -3,8 +3,9 @@
 // and a node that has lost its data does not rotate the good backups away.
 import { Option, Schema } from "effect"
 import * as path from "node:path"
-import { readDataFile, replaceDataFile } from "../../../base/platform/dataFiles.ts"
+import { createDataFile, readDataFile, replaceDataFile } from "../../../base/platform/dataFiles.ts"
 import { readJson } from "../../../base/platform/json/readJson.ts"
+import { catalogFile } from "../settings.ts"
 
 const Stored = Schema.Struct({
   /** The oldest comes first. `at` is a time of the broker's clock. */
@@ -16,13 +17,17 @@ const Stored = Schema.Struct({
 /** Files that are missing stay in the list up to this length, because their disk may come back. */
 const maxListed = 2_000
 
+/** Notes that the node had a schedule. An existing catalog stays as it is. */
+export const createCatalog = (dataDir: string): void =>
+  void createDataFile(catalogFile(dataDir), JSON.stringify({ backups: [] } satisfies typeof Stored.Type))
+
 export class BackupCatalog {
   backups: typeof Stored.Type["backups"] = []
   unfinished: string | undefined
   private readonly file: string
 
   constructor(dataDir: string) {
-    this.file = path.join(dataDir, "backups.json")
+    this.file = catalogFile(dataDir)
   }
 
   /** Throws if the file is unreadable. */

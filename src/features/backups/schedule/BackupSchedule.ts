@@ -7,8 +7,8 @@ import * as path from "node:path"
 import type { SteadyClock } from "../../../base/otp/SteadyClock.ts"
 import { backoffMillis } from "../../../base/std/backoff.ts"
 import { errorCode, errorMessage } from "../../../base/std/errors.ts"
+import type { LoadedSettings } from "../../../config/loadSettings.ts"
 import type { Settings } from "../../../config/Settings.ts"
-import { nodeOfWorker } from "../../../config/workerSettings.ts"
 import type { NoAlert } from "../../../metrics/AlertKind.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
@@ -20,9 +20,11 @@ import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { findStores } from "../../../store/workers/workerStores.ts"
 import { backupFailing } from "../alerts.ts"
 import { backUpInBackground } from "../copy/backUpInBackground.ts"
+import { manifestOf } from "../Manifest.ts"
 import type { BackupSettings } from "../settings.ts"
 import { BackupCatalog } from "./BackupCatalog.ts"
 import type { BackupStatus } from "./BackupStatus.ts"
+import { scheduledName } from "./scheduledName.ts"
 
 const firstRetryMillis = 60_000
 const maxRetryMillis = 3_600_000
@@ -55,7 +57,12 @@ const exists = (file: string) =>
 const remove = (file: string) => onFiles(() => fs.rm(file, { force: true }))
 
 export class BackupSchedule {
-  private readonly parts: { readonly clock: SteadyClock; readonly log: EventLog; readonly settings: Settings }
+  private readonly parts: {
+    readonly clock: SteadyClock
+    readonly log: EventLog
+    readonly settings: Settings
+    readonly loaded: () => LoadedSettings
+  }
   private readonly store: { readonly engine: Engine | undefined; readonly journal: Journal }
   private readonly catalog: BackupCatalog
   private failure: BackupStatus["failure"]
@@ -83,12 +90,13 @@ export class BackupSchedule {
   }
 
   status(settings: BackupSettings): BackupStatus {
-    const last = this.catalog.within(this.directoryOf(settings)).at(-1)
+    const isScheduled = settings.directory !== ""
+    const last = (isScheduled ? this.catalog.within(this.directoryOf(settings)) : this.catalog.backups).at(-1)
     const { clock } = this.parts
     const failure = clock.now() - this.begunAt > overdueMillis
       ? { reason: "it has not ended within an hour", since: clock.toSystemTime(this.begunAt) }
       : this.failure ?? this.unsaved
-    return { lastAt: last && clock.toSystemTime(last.at), failure }
+    return { isScheduled, lastAt: last && clock.toSystemTime(last.at), failure: isScheduled ? failure : undefined }
   }
 
   /** The operator may have removed the cause of a failure. */
@@ -159,12 +167,13 @@ export class BackupSchedule {
         return yield* Effect.fail(storeFailure("other", `the store of worker ${worker} is missing`))
       }
       const at = clock.now()
-      const to = path.join(directory, this.nameAt(at))
+      const manifest = { ...manifestOf(this.parts.loaded(), clock.toSystemTime(at)), had_schedule: true }
+      const to = path.join(directory, scheduledName(manifest))
       if (yield* exists(to)) return yield* Effect.fail(storeFailure("other", `${to}: this file exists already`))
       catalog.unfinished = to
       this.save()
       yield* Effect.onError(
-        backUpInBackground({ stores, isSynced: ofNode.store.durability === "fsync", to, verifiesRows: true }),
+        backUpInBackground({ stores, isSynced: ofNode.store.durability === "fsync", to, manifest, verifiesRows: true }),
         // The catalog keeps a file that cannot be removed, and the next attempt removes it.
         () => Effect.ignore(Effect.timeoutOption(Effect.interruptible(this.removeUnfinished), flushMillis))
       )
@@ -196,13 +205,6 @@ export class BackupSchedule {
       }
       return yield* Effect.fail(storeFailure("other", `${directory} is missing; mount its disk, or create it`))
     })
-  }
-
-  private nameAt(at: number): string {
-    const { clock, settings: { node: { name, worker } } } = this.parts
-    const node = (worker === 0 ? undefined : nodeOfWorker(name)) ?? name
-    const time = new Date(clock.toSystemTime(at)).toISOString().replaceAll(":", "-")
-    return `${node.replace(/[^\w.@-]/g, "_")}-${time}.sqlite`
   }
 
   private get removeUnfinished() {

@@ -3,6 +3,8 @@ import { Context } from "effect"
 
 /** The times are in ms since 1970. */
 export interface BackupStatus {
+  /** False if the node has lost its schedule. */
+  readonly isScheduled: boolean
   /** When the last verified backup began. Undefined if there is none. */
   readonly lastAt: number | undefined
   /** Why the last attempt has failed. */
@@ -10,6 +12,6 @@ export interface BackupStatus {
 }
 
 export class ScheduledBackups extends Context.Service<ScheduledBackups, {
-  /** Returns undefined without `backup.directory`. */
+  /** Returns undefined if the node is meant to have no schedule. */
   readonly status: () => BackupStatus | undefined
 }>()("emqttd/ScheduledBackups") {}

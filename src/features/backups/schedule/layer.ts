@@ -6,14 +6,22 @@ import { checks } from "../checks.ts"
 import { backupGauges } from "../metrics.ts"
 import { BackupSchedule } from "./BackupSchedule.ts"
 import { ScheduledBackups } from "./BackupStatus.ts"
+import { hasLostSchedule } from "./lostSchedule.ts"
 
 /** A timer cannot wait for more than 24 days. */
 const maxSleepMillis = 86_400_000
 
 export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
-  const { engine, live, monitor, services } = yield* parts("engine", "live", "monitor", "services")
+  const { engine, live, monitor, nodeSettings, services } = yield* parts(
+    "engine",
+    "live",
+    "monitor",
+    "nodeSettings",
+    "services"
+  )
   const { journal, log, scheduler: { clock }, settings } = services
-  const schedule = new BackupSchedule({ clock, log, settings }, { engine, journal })
+  const loaded = () => nodeSettings.inForce.base
+  const schedule = new BackupSchedule({ clock, loaded, log, settings }, { engine, journal })
   const changed = Latch.makeUnsafe()
   live.onChange((_, { isReload }) => {
     if (!isReload) return
@@ -27,8 +35,20 @@ export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
     const waitMillis = yield* schedule.step(live.current.backup)
     yield* Effect.timeoutOption(changed.await, Math.min(waitMillis, maxSleepMillis))
   })))
-  const status = () => isOn() ? schedule.status(live.current.backup) : undefined
+  const status = () => isOn() || hasLostSchedule(loaded()) ? schedule.status(live.current.backup) : undefined
   monitor.add({ services, status }, checks)
-  yield* addHooks({ metrics: () => backupGauges(status()) })
+  yield* addHooks({
+    metrics: () => backupGauges(status()),
+    lastBackup: () => {
+      const found = status()
+      if (found === undefined) return undefined
+      const { failure, isScheduled, lastAt } = found
+      const now = clock.toSystemTime(clock.now())
+      return {
+        state: !isScheduled ? "unscheduled" : failure === undefined ? "ok" : "failing",
+        age_seconds: lastAt === undefined ? null : Math.max(0, Math.floor((now - lastAt) / 1000))
+      }
+    }
+  })
   return { status }
 }))

@@ -4,9 +4,12 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
 import { diskNearlyFull, storeFailing, storeFull, storeNearlyFull } from "../../../../src/store/alerts.ts"
+import { nodeStatus } from "../../../../src/manage/node/nodeStatus.ts"
+import { eventually } from "../../../support/eventually.ts"
 import { canMount, SmallDisk } from "../../../support/SmallDisk.ts"
 import type { Cause, Scene } from "../Cause.ts"
-import { backupFailing } from "../../../../src/features/backups/alerts.ts"
+import { fromToml } from "../../../support/fromToml.ts"
+import { backupFailing, backupUnscheduled } from "../../../../src/features/backups/alerts.ts"
 
 const mebibyte = 1024 * 1024
 
@@ -56,6 +59,16 @@ export const causes: ReadonlyArray<Cause> = [{
     const other = join(disk.directory, "of another program")
     writeFileSync(other, new Uint8Array(disk.freeBytes - 6 * mebibyte))
     return { message: /of 64.* MiB are free/, end: () => rmSync(other) }
+  }
+}, {
+  kind: backupUnscheduled,
+  cause: async ({ start, withChannel }) => {
+    const { broker } = await start(fromToml(`backup.directory = "saved"`))
+    const reload = (toml: string) =>
+      Effect.runPromise(broker.nodeSettings.reload(withChannel(fromToml(toml)(broker.currentSettings))))
+    await eventually("a backup", () => nodeStatus(broker).backup?.age_seconds !== null)
+    await reload("")
+    return { message: /had scheduled backups/, end: () => reload(`backup.directory = ""`) }
   }
 }, {
   kind: backupFailing,

@@ -1,0 +1,34 @@
+// The content of a backup beside its stores. Backups of release 0.4.0 have no manifest.
+import { Schema } from "effect"
+import * as path from "node:path"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { hasLostSchedule } from "./schedule/lostSchedule.ts"
+
+const ConfigFile = Schema.Struct({ name: Schema.String, is_drop_in: Schema.Boolean, text: Schema.String })
+export type ConfigFile = typeof ConfigFile.Type
+
+export const Manifest = Schema.Struct({
+  node: Schema.String,
+  /** In ms since 1970. */
+  made_at: Schema.Finite,
+  had_schedule: Schema.Boolean,
+  /** In the order in which the broker reads them. Empty in a backup without secrets. */
+  config_files: Schema.Array(ConfigFile)
+})
+export type Manifest = typeof Manifest.Type
+
+export const configFilesOf = ({ file, texts = [] }: LoadedSettings): ReadonlyArray<ConfigFile> =>
+  texts.map(({ name, text }) => ({ name: path.basename(name), is_drop_in: name !== file, text }))
+
+/** All workers of a node have the same. */
+export const wholeNodeName = ({ node: { name, worker } }: Settings): string =>
+  (worker === 0 ? undefined : nodeOfWorker(name)) ?? name
+
+export const manifestOf = (loaded: LoadedSettings, madeAt: number): Manifest => ({
+  node: wholeNodeName(loaded.settings),
+  made_at: madeAt,
+  had_schedule: loaded.settings.backup.directory !== "" || hasLostSchedule(loaded),
+  config_files: configFilesOf(loaded)
+})
