@@ -141,6 +141,8 @@ const rowOf = ({ fields, line }: CsvRow, head: CsvRow, names: ReadonlyArray<Colu
   const isHeader = head.fields.every(({ text }, at) => text === fields[at]?.text)
   const error = extra >= 0
     ? `field ${extra + 1} has no column. Put a field that contains the separator in quotes.`
+    : fields[0]?.text === "```"
+    ? "this line ends a block of Markdown. Delete it."
     : isHeader
     ? "the header is there again."
     : (["name", "password", "client_id"] as const).map((column) => damageOf(column, fieldOf(column))).find(Boolean)

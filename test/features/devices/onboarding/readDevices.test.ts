@@ -32,6 +32,7 @@ it("says what is wrong, and where", () => {
     ["a,b\n", /^1: no column has the heading "name"/],
     ["name\n" + "a\n".repeat(20_001), /at most 20,000 devices/],
     ["name,tags\na,b\nname,tags", /3: the header is there again/],
+    ["```csv\nname\na\n```", /4: this line ends a block of Markdown/],
     ["name,user\na,b", /^1: two columns mean name/],
     ["name\n\n1.23E+11", /^3: name is a number that a spreadsheet has shortened/],
     ["name,password\na,b ", /^2: password begins or ends with a space/],
