@@ -1551,6 +1551,8 @@ export interface BrokerSettings {
     readonly offline_for?: string | number | undefined
     /** A device or topic without a message for this long raises an alert, "1s" to "365d". */
     readonly no_message_for?: string | number | undefined
+    /** The severity of the watch's alerts. Each channel has a minimum severity, and "info" leaves health ok. */
+    readonly severity?: "info" | "warning" | "error" | undefined
     /** The number of topics that the watch knows, 1 to 100,000, about 200 bytes each. Further ones are not watched, and raise an alert. */
     readonly max_topics?: number | undefined
   }> | undefined

@@ -1,5 +1,6 @@
 // Measures the list of devices: the memory of an offline device, and how long `emqttd ctl` needs for a search and for a
 // first page on four workers. It fails above 300 bytes or one second. DEVICES is their number, and EMQTTD the program.
+// It first measures a watch of WATCHED devices, of which a tenth fail at once. DEVICES=0 ends the run after that.
 import { execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -60,14 +61,38 @@ const measureRequests = async (): Promise<void> => {
   }
 }
 
-try {
+const measureWatches = (): void => {
+  const measure = join(import.meta.dirname, "../../test/features/devices/measureWatches.ts")
+  for (const share of [0.25, 0.5, 1]) {
+    const watched = 10 * Math.round(numberFrom("WATCHED", 100_000) * share / 10)
+    const text = execFileSync(process.execPath, [measure, String(watched), dataDir], { encoding: "utf8" })
+    const { bytes, failed, outageMillis, quietMillis } = JSON.parse(text)
+    console.log(
+      `${grouped(watched).padStart(9)} watched: a scan takes ${grouped(quietMillis)} ms, and ${
+        grouped(outageMillis)
+      } ms ` +
+        `when ${failed} fail. List and watch take ${grouped(bytes / 1024)} KiB of heap`
+    )
+    // One alert has to count all of them.
+    if (String(failed) !== String(watched / 10)) process.exitCode = 1
+  }
+}
+
+const measureMemory = (): void => {
   const measure = join(import.meta.dirname, "../../test/features/devices/measureMemory.ts")
   const bytes = Number(
     execFileSync(process.execPath, [measure, String(count / workers), dataDir], { encoding: "utf8" })
   )
   console.log(`${grouped(bytes)} bytes of RSS for each offline device`)
   if (bytes >= 300) process.exitCode = 1
-  await measureRequests()
+}
+
+try {
+  measureWatches()
+  if (count > 0) {
+    measureMemory()
+    await measureRequests()
+  }
 } finally {
   rmSync(dataDir, { recursive: true, force: true })
 }

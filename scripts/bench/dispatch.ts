@@ -120,8 +120,8 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     command: ["scripts/bench/sizing.ts"]
   },
   devices: {
-    does: "measure the memory of an offline device, and a search on four workers",
-    variables: "DEVICES=1000000",
+    does: "measure a mass outage of watched devices, the memory of an offline device, and a search on four workers",
+    variables: "WATCHED=100000 DEVICES=1000000",
     needs: "executable",
     command: ["scripts/bench/devices.ts"]
   },

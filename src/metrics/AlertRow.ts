@@ -4,6 +4,9 @@ import { isAtLeast, type Severity } from "./AlertKind.ts"
 /** The subject of the row that counts for all subjects above the limit of its kind. */
 export const othersInRow = "(others)"
 
+/** The row of an outage names this many of its failures. */
+export const maxAffected = 50
+
 /** A device or topic that has failed. */
 export type Affected = {
   /** Its client id or topic. A client has chosen this text. */

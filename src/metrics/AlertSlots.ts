@@ -9,6 +9,13 @@ import { parseSharedFilter } from "../mqtt/Topic.ts"
 /** The subject of the alert that counts for all subjects above the limits. No client id has a null character. */
 export const otherSubjects = "\0"
 
+const noSlot = "\0no slot\0"
+
+/** Marks a subject that takes no slot. The check has to bound these itself. */
+export const withoutSlot = (shown: string): string => noSlot + shown
+export const shownSubject = (subject: string): string => subject.replace(noSlot, "")
+const takesNoSlot = (subject: string): boolean => subject === otherSubjects || subject.startsWith(noSlot)
+
 /** The limit for each tenant, and for all subjects without a tenant. */
 export const maxSubjects = 100
 export const maxSubjectsOfAll = 500
@@ -22,20 +29,21 @@ export interface Subject {
 export const tenantOfAlert = ({ clientId, subject }: Subject): ShareOwner =>
   clientId === undefined ? tenantOfTopic(parseSharedFilter(subject)?.filter ?? "") : shownTenant(clientId).tenant
 
-/** The keys are the subjects. `otherSubjects` takes no slot. */
+/** The keys are the subjects. */
 export class AlertSlots<A extends Subject> extends BoundedMap<string, A> {
   constructor() {
-    super(Infinity, (subject, one) => subject === otherSubjects ? otherSubjects : tenantOfAlert(one))
+    super(Infinity, (subject, one) => takesNoSlot(subject) ? otherSubjects : tenantOfAlert(one))
   }
 
   hasRoomFor(one: Subject): boolean {
+    if (takesNoSlot(one.subject)) return true
     const tenant = tenantOfAlert(one)
     return this.countOf(tenant) < maxSubjects && (!this.isFull || this.victimFor(tenant) !== undefined)
   }
 
   /** The caller checks `hasRoomFor`. Returns the entry that has lost its slot. */
   put(one: A): A | undefined {
-    const needsSlot = this.isFull && one.subject !== otherSubjects && !this.has(one.subject)
+    const needsSlot = this.isFull && !takesNoSlot(one.subject) && !this.has(one.subject)
     const victim = needsSlot ? this.victimFor(tenantOfAlert(one)) : undefined
     this.set(one.subject, one)
     if (victim === undefined) return undefined
@@ -44,7 +52,14 @@ export class AlertSlots<A extends Subject> extends BoundedMap<string, A> {
     return displaced
   }
 
+  /** Returns false if the entry would displace another, or has no room. */
+  putIfFree(one: A): boolean {
+    const isFree = !this.isFull && this.hasRoomFor(one)
+    if (isFree) this.put(one)
+    return isFree
+  }
+
   private get isFull(): boolean {
-    return this.size - Number(this.has(otherSubjects)) >= maxSubjectsOfAll
+    return this.size - this.countOf(otherSubjects) >= maxSubjectsOfAll
   }
 }

@@ -26,7 +26,7 @@ export interface SystemTimes {
 }
 
 /** The fields of a row that a check sets for one alert. They replace those of the kind. */
-type OwnFields = Particulars & Partial<Pick<AlertRow, "advice" | "severity">>
+type OwnFields = Particulars & Partial<Pick<AlertRow, "advice" | "severity" | "silenced">>
 
 /** The times are those of the broker's clock. */
 export interface Alert {

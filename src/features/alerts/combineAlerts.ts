@@ -4,6 +4,7 @@ import type { All } from "../../manage/combining.ts"
 import { comparePositions, type Position, writeCursor } from "../../manage/pages.ts"
 import { severities } from "../../metrics/AlertKind.ts"
 import { type AlertRow, type HealthState, healthStates } from "../../metrics/AlertRow.ts"
+import { joinedOutage } from "./channels/failureNews.ts"
 
 export interface ShownAlert extends AlertRow {
   /** Further nodes that have an alert of this kind and subject. The other fields are those of `node`. */
@@ -43,7 +44,10 @@ const bounded = (sorted: ReadonlyArray<ShownAlert>): ReadonlyArray<ShownAlert> =
 
 export const combinedActive = (all: All<Active>): Active => {
   const rows = all.flatMap(({ alerts }) => alerts)
-  const distinct = [...Map.groupBy(rows, groupOf).values()].map((same) => same.reduce(joined))
+  const distinct = [...Map.groupBy(rows, groupOf).values()].map((same) => ({
+    ...same.reduce(joined),
+    ...joinedOutage(same)
+  }))
   return {
     health: healthStates.findLast((state) => all.some(({ health }) => health === state)) ?? "ok",
     total: sumOf(all, ({ total }) => total) - rows.length + distinct.length,

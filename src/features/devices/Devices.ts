@@ -48,10 +48,12 @@ export type DeviceState = "online" | "silent" | "offline" | "refused"
 export interface DeviceWatcher {
   /** A watched device does not expire, and is stored from its first connection on. */
   isWatched(device: Device): boolean
+  /** The device is removed, so no watch may miss it. */
+  forget(clientId: string): void
   /** Only asked for a device that is online. */
   isSilent(device: Device): boolean
   /** True if a watch has waited too long for its connection. Only asked for a device that is offline. */
-  isOverdue?(device: Device): boolean
+  isOverdue(device: Device): boolean
 }
 
 /** A refused CONNECT, with the names that it claims. */
@@ -197,7 +199,7 @@ export class Devices implements ConnectionObserver {
     const watcher = this.watcher.value
     return Object.assign(facts, {
       silentSince: device.isOnline && watcher?.isSilent(device) ? device.messageAt || device.firstSeenAt : undefined,
-      isOverdue: facts.flapping !== undefined && !device.isOnline && watcher?.isOverdue?.(device),
+      isOverdue: facts.flapping !== undefined && !device.isOnline && watcher?.isOverdue(device),
       maintenanceSince: this.maintenance.value?.(device.clientId)
     })
   }
@@ -257,6 +259,7 @@ export class Devices implements ConnectionObserver {
 
   /** Removes the device from this node, also if it is still connected. Its label stays. Returns false if it is unknown. */
   forget(clientId: string): boolean {
+    this.watcher.value?.forget(clientId)
     const connection = this.connectionOf(clientId)
     if (connection === undefined && !this.entries.has(clientId)) return false
     if (connection !== undefined) this.forgotten.add(connection)

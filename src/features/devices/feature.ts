@@ -31,7 +31,9 @@ export const devices: Feature = {
       inRecovery: true,
       isNeeded: ({ watches }) => watches.length > 0,
       provides: WatcherService,
-      whileOff: { ends: [ofWatches.deviceMissing, ofWatches.topicSilent, ofWatches.watchIncomplete] },
+      whileOff: {
+        ends: [ofWatches.deviceMissing, ofWatches.devicesNotInstalled, ofWatches.topicSilent, ofWatches.watchIncomplete]
+      },
       load: () => import("./watches/layer.ts")
     },
     {

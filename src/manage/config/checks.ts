@@ -86,6 +86,7 @@ export const newKeys: Array<RegExp> = [
   /^(?!auth_jwt\.|jwt_issuers\.).*[._]allowed_tenants$/,
   /^alerts\.(?:broker_name|time_zone)$/,
   /^tenants\.allowed_for_/,
+  /^watches\.[^.]+\.severity$/,
   /^channels\.[^.]+\.(?:body|helo_name|server_name|topic_id)$/,
   /^(?:tenant_)?quotas\.byte_rate$/,
   /^tenants\.max_record_bytes$/

@@ -3,21 +3,21 @@ import { shownClient, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { type AlertRow, othersInRow } from "../../metrics/AlertRow.ts"
 import { type Alert, thisNode } from "../../metrics/Alerts.ts"
-import { otherSubjects } from "../../metrics/AlertSlots.ts"
+import { otherSubjects, shownSubject } from "../../metrics/AlertSlots.ts"
 import { systemTimesOf } from "../../metrics/systemTimesOf.ts"
 import type { Scope } from "../Scope.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { silenceKind, silenceOf } from "./Silence.ts"
 
-const subjectOf = (node: Parts<"services">, { subject }: Alert): string =>
-  subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : subject
+const subjectOf = (node: Parts<"services">, { subject }: Pick<Alert, "subject">): string =>
+  subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : shownSubject(subject)
 
 /** In ms since 1970. */
 export const systemNow = ({ services: { scheduler: { clock } } }: Parts<"services">): number =>
   clock.toSystemTime(clock.now())
 
 /** The name of a node with workers stands for all of them. */
-const isSilenced = (node: Parts<"builtIn" | "services">, alert: Alert): boolean => {
+export const isSilenced = (node: Parts<"builtIn" | "services">, alert: Pick<Alert, "kind" | "subject">): boolean => {
   const silences = node.builtIn.records.of(silenceKind)
   if (silences.size === 0) return false
   const subject = subjectOf(node, alert)
@@ -42,8 +42,10 @@ export const alertRow = (node: Parts<"builtIn" | "services">, alert: Alert): Ale
     count,
     needs_acknowledgement: kind.ends === "acknowledgement",
     acknowledged_by: alert.acknowledgedBy ?? null,
-    silenced: isSilenced(node, alert),
-    ...alert.clientId === undefined ? {} : { client_id: shownId(alert.clientId), ...shownTenant(alert.clientId) }
+    silenced: alert.own?.silenced === true || isSilenced(node, alert),
+    ...alert.clientId === undefined
+      ? {}
+      : { ...alert.own?.outage === undefined && { client_id: shownId(alert.clientId) }, ...shownTenant(alert.clientId) }
   }
 }
 
@@ -60,7 +62,7 @@ export const rowsIn = (
     const { clientId = "", subject } = alert
     if (!scope.has(clientId)) return []
     if (!scope.isConfined) return alertRow(node, alert)
-    if (subject !== shownClient(clientId)) return []
+    if (shownSubject(subject) !== shownClient(clientId)) return []
     const { tenant: _, ...row } = alertRow(node, alert)
     return { ...row, subject: shownId(clientId), acknowledged_by: row.acknowledged_by && "the operator" }
   })

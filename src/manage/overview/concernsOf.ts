@@ -2,7 +2,7 @@
 import { strangersRefused } from "../../access/alerts.ts"
 import { clientLoop, clientsReconnecting } from "../../broker/connection/alerts.ts"
 import { concernKinds, severities } from "../../metrics/AlertKind.ts"
-import type { Alert, Finding } from "../../metrics/Alerts.ts"
+import { type Alert, type Finding, severityOf } from "../../metrics/Alerts.ts"
 import { reconnectingClients, refusedAddresses } from "../clients/checks.ts"
 import { alertRow } from "../health/alertRows.ts"
 import { wholeBroker } from "../Scope.ts"
@@ -12,7 +12,7 @@ import { type ConcernOfAlert, withDropsSummed } from "./dropConcerns.ts"
 
 const maxOfKind = 5
 
-const rankOf = ({ kind }: Alert): number => severities.indexOf(kind.severity)
+const rankOf = (alert: Alert): number => severities.indexOf(severityOf(alert))
 
 /** Within a kind of concern, the most severe alerts come first, and then those with the largest counts. */
 export const concernsOf = (node: Parts<"builtIn" | "recorders" | "services">): ReadonlyArray<Concern> => {

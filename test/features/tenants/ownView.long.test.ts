@@ -247,10 +247,17 @@ describe("the principal of a tenant", () => {
   })
 
   it("gets the alerts of its own devices", async () => {
-    const { asAcme, asOperator } = await start(`[watches.all]\ndevices = ["acme/*"]\ntags = ["x"]\noffline_for = "1s"`)
+    const { asAcme, asOperator, site } = await start(
+      `[watches.all]\ndevices = ["acme/*"]\ntags = ["x"]\noffline_for = "1s"`
+    )
     await asAcme("PUT /devices/dev1", { note: "a" })
     await asOperator("PUT /devices/dev1?tenant=rival", { tags: ["x"] })
     await asOperator("PUT /devices/dev1", { tags: ["x"] })
+    await asOperator("POST /users", { name: "own", password: "a long password" })
+    const own = { username: "own", password: Buffer.from("a long password") }
+    for (const login of [loginOf("acme", "dev"), loginOf("rival", "dev"), own]) {
+      await (await site.connect({ clientId: "dev1", ...login })).disconnect()
+    }
     const missing = async (query = "") =>
       (await asOperator(`GET /alerts${query}`)).alerts.filter(({ kind }) => kind === "device_missing")
     await eventually("all are missing", async () => (await missing()).length === 3)

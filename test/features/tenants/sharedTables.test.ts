@@ -10,7 +10,6 @@ import { sessionIdOf, shownClient } from "../../../src/config/sessionIds.ts"
 import { neverSeen } from "../../../src/features/devices/DeviceRecord.ts"
 import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
 import { deviceMissing } from "../../../src/features/devices/watches/alerts.ts"
-import { Lateness } from "../../../src/features/devices/watches/Lateness.ts"
 import { WatchedTopics } from "../../../src/features/devices/watches/WatchedTopics.ts"
 import { RecentEvents } from "../../../src/manage/clients/ClientTroubles.ts"
 import { Denials } from "../../../src/manage/clients/Denials.ts"
@@ -20,6 +19,7 @@ import { Alerts } from "../../../src/metrics/Alerts.ts"
 import { maxSubjectsOfAll } from "../../../src/metrics/AlertSlots.ts"
 import { ClientEvents } from "../../../src/metrics/ClientEvents.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
+import { failing } from "../devices/watches/failing.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { addCustomer, device, ok, withHistory } from "./removalSupport.ts"
@@ -76,10 +76,10 @@ const tables: Record<string, () => Table | Promise<Table>> = {
     }
   },
   "late devices": () => {
-    const late = new Lateness(deviceMissing, new Map(), [])
+    const fail = failing()
     return {
-      add: ({ id }) => late.add(id, 1, () => ({ message: id })),
-      has: ({ id }) => late.findings(String).some(({ message }) => message === id)
+      add: ({ id }) => fail(id),
+      has: ({ id }) => fail().some(({ message }) => message === id)
     }
   },
   "clients with events": clientEvents(50, 1e9),
@@ -181,16 +181,14 @@ it("many tenants divide the alerts of a kind evenly, and no loss is uncounted, a
 
 it("the late devices of many tenants keep their alerts from scan to scan", () => {
   const alerts = new Alerts(() => 1)
-  const scan = (count: number) => {
-    const late = new Lateness(deviceMissing, new Map(), alerts.active)
-    for (let at = 0; at < count; at++) {
-      const { id } = entryOf(`t${Math.floor(at / 100)}`, at)
-      late.add(id, 1, () => ({ message: "", clientId: id }))
-    }
-    alerts.update([deviceMissing], late.findings(String))
-    return [sumOf(alerts.active, (one) => one.count), alerts.ended.length]
+  const fail = failing()
+  for (let at = 0; at < 800; at += 20) {
+    const ids = Array.from({ length: 20 }, (_, more) => entryOf(`t${Math.floor(at / 100)}`, at + more).id)
+    alerts.update([deviceMissing], fail(...ids))
   }
-  expect([700, 700, 701, 701].map(scan)).toEqual([[700, 0], [700, 0], [701, 1], [701, 1]])
+  // The last three tenants find no free slot, and get a summary each.
+  expect([sumOf(alerts.active, (one) => one.count), alerts.active.length, alerts.ended.length])
+    .toEqual([800, maxSubjectsOfAll + 3, 0])
 })
 
 it("a made-up tenant displaces no watched topic", () => {

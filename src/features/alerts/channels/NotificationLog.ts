@@ -6,6 +6,7 @@ import { isAtLeast } from "../../../metrics/AlertKind.ts"
 import { type AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
 import { tenantOfAlert } from "../../../metrics/AlertSlots.ts"
 import type { Notification } from "./Channel.ts"
+import { joinedOutage, newsOf, type Progress, progressOf } from "./failureNews.ts"
 import { holdMillis, type Sighting } from "./OwnAlerts.ts"
 import { afterSending, allowedAt, burst, refillMillis, type Urgency } from "./throttle.ts"
 
@@ -13,6 +14,8 @@ import { afterSending, allowedAt, burst, refillMillis, type Urgency } from "./th
 export const groupMillis = 5_000
 /** The longest of these waits, unless an alert is critical. */
 const longestGroupMillis = 30_000
+/** The same two waits for an outage, which grows from scan to scan while the keep alives of its devices run out. */
+const outageMillis = { quiet: 12_000, longest: 120_000 }
 /** Further losses are told after this time. It doubles with each reminder, up to a day. */
 export const reminderMillis = 60 * 60_000
 const dayMillis = 24 * 60 * 60_000
@@ -33,6 +36,8 @@ interface Tracked {
   nodes: ReadonlyArray<string>
   /** For losses: the ids of the active alerts when the begin was sent. Once all are gone, a further loss is news. */
   ids?: ReadonlyArray<string> | undefined
+  /** For devices and topics. In an entry, this is what the channel knows. */
+  progress?: Progress | undefined
 }
 
 interface Entry {
@@ -65,6 +70,8 @@ interface Change extends Tracked {
   /** A "brief" alert has begun and ended. "daily" and "flapping" repeat an alert that the channel knows. */
   readonly type: "began" | "brief" | "reminder" | "ended" | "silenced" | "daily" | "flapping"
   readonly since: number
+  /** When the count of an outage has last changed. */
+  readonly movedAt?: number | undefined
 }
 
 /** The changes of one notification. */
@@ -97,7 +104,8 @@ const joined = (sightings: ReadonlyArray<Sighting>, subject: string): AlertRow |
     message: isAlike || rows.length === 1 ? first.message : messages.join(" "),
     count: isAlike ? first.count : sumOf(rows, ({ count }) => count),
     last_at: rows.reduce((last, row) => Math.max(last, row.last_at), 0),
-    silenced: rows.every(({ silenced }) => silenced)
+    silenced: rows.every(({ silenced }) => silenced),
+    ...subject === othersInRow ? {} : joinedOutage(rows)
   }
 }
 
@@ -153,11 +161,14 @@ export class NotificationLog {
 
   /** Finds the changes that wait. `isWanted` is the filter of the channel. */
   compare({ isUnknown, sightings }: ClusterAlerts, isWanted: (row: AlertRow) => boolean, now: number): void {
-    const { present, replaced } = this.follow(sightings, isWanted, now)
+    const { news, present, replaced } = this.follow({ isUnknown, sightings }, isWanted, now)
     const before = this.changes
     this.changes = new Map()
-    const add = (key: string, type: Change["type"], { ids, nodes, row }: Tracked) =>
-      this.changes.set(key, { key, type, ids, nodes, row, since: before.get(key)?.since ?? now })
+    const add = (key: string, type: Change["type"], { ids, nodes, progress, row }: Tracked) => {
+      const former = before.get(key)
+      const movedAt = row.outage && (former?.row.count === row.count ? former.movedAt : now)
+      this.changes.set(key, { key, type, ids, nodes, progress, row, since: former?.since ?? now, movedAt })
+    }
     const isOver = (key: string, { nodes, row }: Tracked) =>
       !present.has(key) && (row.ended_at !== null || !nodes.every(isUnknown))
     for (const [key, alert] of this.untold) {
@@ -172,6 +183,7 @@ export class NotificationLog {
         open.row.last_at > open.lastAt
       if (isOver(key, open) || replaced.has(key)) add(key, "ended", open)
       else if (open.row.silenced) add(key, "silenced", open)
+      else if (news.has(key)) add(key, "began", { ...open, ...news.get(key) })
       else if (hasNewLosses && now - at >= Math.min(dayMillis, reminderMillis * 2 ** open.reminders)) {
         add(key, "reminder", open)
       }
@@ -184,13 +196,18 @@ export class NotificationLog {
   dueAt(isGrouping = true): number {
     const { waiting } = this
     const lastAt = waiting.reduce((last, { since }) => Math.max(last, since), 0)
+    const settledAt = waiting.reduce(
+      (at, { movedAt = -Infinity }) => Math.max(at, movedAt + outageMillis.quiet),
+      0
+    )
     return waiting.reduce((dueAt, change) => {
       const urgency = urgencyOf(change)
       const groupedAt = Math.min(
         lastAt + groupMillis,
         change.since + (urgency === "critical" ? groupMillis : longestGroupMillis)
       )
-      return Math.min(dueAt, Math.max(isGrouping ? groupedAt : 0, allowedAt(this.fullAt, urgency)))
+      const heldUntil = change.row.affected === undefined ? 0 : Math.min(settledAt, change.since + outageMillis.longest)
+      return Math.min(dueAt, Math.max(isGrouping ? Math.max(groupedAt, heldUntil) : 0, allowedAt(this.fullAt, urgency)))
     }, Infinity)
   }
 
@@ -219,7 +236,7 @@ export class NotificationLog {
 
   /** Records a notification that the service has taken. A refresh takes no token. */
   sent(changes: Changes, isRefresh: boolean, now: number): void {
-    for (const { ids, key, nodes, row, type } of changes) {
+    for (const { ids, key, nodes, progress, row, type } of changes) {
       const before = this.entries.get(key)
       const entry = {
         revision: Math.max(now, (before?.revision ?? 0) + 1),
@@ -233,7 +250,7 @@ export class NotificationLog {
       const reminders = type === "reminder" ? (before?.open?.reminders ?? 0) + 1 : 0
       // The alert may have changed while the notification was on its way.
       const latest = this.untold.get(key) ?? before?.open ?? { nodes, row }
-      const open = { row: latest.row, nodes: latest.nodes, ids, lastAt: row.last_at, reminders }
+      const open = { row: latest.row, nodes: latest.nodes, ids, progress, lastAt: row.last_at, reminders }
       this.put(key, type === "began" || type === "reminder" ? { ...entry, open } : entry)
     }
     this.sentAt = now
@@ -274,7 +291,7 @@ export class NotificationLog {
    * Updates the rows, and begins to track the new alerts. Returns the keys of those that a node reports, and of the
    * acknowledged losses that have a successor. It begins after their end, so that a pager opens a new incident.
    */
-  private follow(sightings: ReadonlyArray<Sighting>, isWanted: (row: AlertRow) => boolean, now: number) {
+  private follow({ isUnknown, sightings }: ClusterAlerts, isWanted: (row: AlertRow) => boolean, now: number) {
     const tracked = (key: string) => this.entries.get(key)?.open ?? this.untold.get(key)
     const isNews = ({ isRipe, row }: Sighting) => isRipe && !row.silenced && isWanted(row)
     const sizes = new Map<string, number>()
@@ -287,12 +304,15 @@ export class NotificationLog {
       if (tracked(keyOf(row)) === undefined && !groups.has(keyOf(row))) {
         if (!isNews(sighting)) continue
         const limit = (sizes.get(shareOf(row)) ?? 0) < reservedForTenant ? 2 * maxOfKind : maxOfKind
-        if ((sizes.get(row.kind) ?? 0) >= limit) row = { ...row, subject: othersInRow }
-        else count(row)
+        // Each node bounds its alerts about devices, so only the ended ones need a limit here.
+        if ((sizes.get(row.kind) ?? 0) >= limit + (row.affected === undefined ? 0 : sightings.length)) {
+          row = { ...row, subject: othersInRow }
+        } else count(row)
       }
       getOrInsert(groups, keyOf(row), () => ({ subject: row.subject, sightings: [] })).sightings.push(sighting)
     }
     const replaced = new Set<string>()
+    const news = new Map<string, Pick<Tracked, "progress" | "row">>()
     for (const [key, group] of groups) {
       const row = joined(group.sightings, group.subject)
       if (row === undefined) continue
@@ -308,8 +328,30 @@ export class NotificationLog {
         this.untold.set(key, { ids, nodes, row })
         this.version++
       }
+      const further = this.advance(
+        key,
+        group.sightings.flatMap(({ row }) => row.ended_at === null ? row : []),
+        isUnknown
+      )
+      if (further !== undefined) news.set(key, further)
     }
-    return { present: new Set(groups.keys()), replaced }
+    return { news, present: new Set(groups.keys()), replaced }
+  }
+
+  /** Follows an alert about devices or topics, and returns what the channel has not heard yet. */
+  private advance(
+    key: string,
+    rows: ReadonlyArray<AlertRow>,
+    isUnknown: ClusterAlerts["isUnknown"]
+  ): Pick<Tracked, "progress" | "row"> | undefined {
+    const untold = this.untold.get(key)
+    if (untold !== undefined) untold.progress = progressOf(untold.row, rows)
+    const open = this.entries.get(key)?.open
+    if (open === undefined) return undefined
+    // A node of 0.4.0 has sent the begin.
+    open.progress ??= progressOf(open.row, rows)
+    const row = open.progress && newsOf(open.row, rows, open.progress, isUnknown)
+    return row && { row, progress: progressOf(open.row, rows, open.progress) }
   }
 
   private dropTombstones(now: number): void {

@@ -1,6 +1,6 @@
 // `[watches.<name>]`: alerts for devices and topics that have stopped.
 import { isPlainFilter } from "../../../config/sections/streams.ts"
-import { duration, integer, textList } from "../../../config/settingCodecs.ts"
+import { choice, duration, integer, textList } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
 
 const filters = textList(`topic filters such as "sensors/+", without a prefix such as $share/`, isPlainFilter)
@@ -20,6 +20,8 @@ const fields = {
     A device that has no connection for this long raises an alert, {range}.`,
   silentMillis: setting("no_message_for", "No message for", limit, "never")`
     A device or topic without a message for this long raises an alert, {range}.`,
+  severity: setting("severity", "Severity", choice(["info", "warning", "error"]), "warning")`
+    The severity of the watch's alerts. Each channel has a minimum severity, and "info" leaves health ok.`,
   maxTopics: setting("max_topics", "Maximum topics", integer(1, 100_000), 10_000)`
     The number of topics that the watch knows, {range}, about 200 bytes each. Further ones are not watched, and raise an
     alert.`

@@ -1,20 +1,26 @@
 // Finds the watched devices that are late. A node judges the devices of its own list, and asks the other nodes before it
-// calls one late. The first node by name also looks for the named devices that no node lists, such as those of a dead
-// node. All times are in ms on the broker's clock, and 0 stands for never.
+// calls one late. The first node by name also looks for the devices that no node lists: named ones, and those
+// in the roster of a lost node. All times are in ms on the broker's clock, and 0 stands for never.
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { formatDuration } from "../../../base/std/Quantity.ts"
-import { sessionIdOf, shownId } from "../../../config/sessionIds.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { sessionIdOf, shownId, tenantOfSession } from "../../../config/sessionIds.ts"
+import { absentMembers } from "../../../manage/cluster/checks.ts"
+import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { Device } from "../Device.ts"
 import { type Devices, isDeviceId } from "../Devices.ts"
 import { devicesOn } from "../DevicesService.ts"
 import type { WatchSettings } from "../settings/watches.ts"
+import { causes, stateText } from "../state/causes.ts"
+import { decideStatus, type Status } from "../state/decideStatus.ts"
+import { deviceMissing } from "./alerts.ts"
+import { type Failure, Failures, inherited } from "./Failures.ts"
 import { type Lateness, type Moment, timeText } from "./Lateness.ts"
 import type { DeviceAges } from "./peerRequests.ts"
+import { relist } from "./relist.ts"
+import { Roster } from "./Roster.ts"
 import { deviceSelector, isPattern } from "./selection.ts"
-import { maxStored } from "./StoredWatches.ts"
 
-type Needs = Parts<"extensions" | "services">
+type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services">
 
 /** What all nodes know of a device that may be late. */
 export interface Suspect {
@@ -29,8 +35,10 @@ export interface Suspect {
 const sampleSize = 1_001
 
 export class DeviceWatches {
-  /** Since when a device is awaited if no node has seen it. Late ones are here too, as a crash can lose their entry. */
-  expected: ReadonlyMap<string, number> = new Map()
+  /** Since when a device is awaited if no node has seen it. */
+  expected = new Map<string, number>()
+  readonly roster = new Roster()
+  readonly failures = new Failures(deviceMissing, "device")
   /** The first watched devices of the last scan. */
   sample: ReadonlyArray<string> = []
   private readonly node: Needs
@@ -66,6 +74,14 @@ export class DeviceWatches {
   *suspects(found: Lateness, now: number, isFirstNode: boolean): Work<Map<string, Suspect>> {
     const suspects = new Map<string, Suspect>()
     const sample: Array<string> = []
+    const { roster } = this
+    for (const clientId of roster.stranded) {
+      yield 2
+      const tenant = tenantOfSession(clientId)
+      const isGone = tenant !== undefined && !this.node.builtIn.tenants.isCurrent(tenant)
+      if (isGone || this.covering(clientId).length === 0) roster.dropOther(clientId)
+      else suspects.set(clientId, suspectOf(clientId, this.list.find(clientId), now))
+    }
     for (const [clientId, device] of this.candidates()) {
       yield 2
       const covering = clientId === "" ? [] : this.covering(clientId)
@@ -73,7 +89,9 @@ export class DeviceWatches {
       if (sample.length < sampleSize) sample.push(clientId)
       const suspect = suspectOf(clientId, device, now)
       const { messageAt, seenAt } = suspect
-      if (covering.some((one) => seenAt <= now - one.offlineMillis || messageAt <= now - one.silentMillis || !seenAt)) {
+      if (device !== undefined && seenAt > 0 && !roster.own.has(clientId)) this.enrol(device, now)
+      const isDue = covering.some((one) => seenAt <= now - one.offlineMillis || messageAt <= now - one.silentMillis)
+      if (isDue || seenAt === 0 || roster.others.has(clientId) || device?.facts(now, 0).flapping !== undefined) {
         suspects.set(clientId, suspect)
       } else for (const watch of covering) found.count(watch, false)
     }
@@ -90,27 +108,111 @@ export class DeviceWatches {
     })
   }
 
-  *judge(suspects: Iterable<Suspect>, found: Lateness, moment: Moment): Work<void> {
+  *judge(suspects: Iterable<Suspect>, found: Lateness, moment: Moment, isFirstNode: boolean): Work<void> {
     const expected = new Map<string, number>()
+    // A node of 0.4.0 or another worker may have had any device that nobody lists.
+    const isAnyNodeUnknown = absentMembers(this.node).some(({ name }) => !this.roster.sharers.has(name))
     for (const suspect of suspects) {
       yield 4
-      const { clientId, listed } = suspect
-      // The alert of a device that has moved is left to its new node, unless it has begun here.
-      if (listed === "elsewhere" && !found.wasLate(clientId)) continue
-      if (suspect.seenAt === 0) expected.set(clientId, this.expected.get(clientId) ?? moment.now)
-      const seenAt = suspect.seenAt || (expected.get(clientId) ?? 0)
+      const { clientId } = suspect
+      const awaitedSince = this.expected.get(clientId) ?? moment.now
+      if (!this.isJudgedHere(suspect, found, isFirstNode)) continue
+      this.recover(suspect, found, moment, awaitedSince)
+      if (suspect.seenAt === 0) expected.set(clientId, awaitedSince)
+      const seenAt = suspect.seenAt || awaitedSince
       const messageAt = suspect.messageAt || seenAt
+      const isLost = suspect.seenAt === 0 &&
+        (this.roster.stranded.has(clientId) || (suspect.listed === "nowhere" && isAnyNodeUnknown))
+      const device = this.list.find(clientId)
+      const facts = device === undefined ? { isOnline: false, connectedAt: suspect.seenAt } : this.list.factsOf(device)
       for (const watch of this.covering(clientId)) {
-        const isOffline = found.isLate(clientId, moment, watch.offlineMillis, seenAt)
+        const isOverdue = found.isLate(clientId, moment, watch.offlineMillis, seenAt)
         const isSilent = found.isLate(clientId, moment, watch.silentMillis, messageAt)
-        if (listed !== "elsewhere") found.count(watch, isOffline || isSilent)
-        if (!isOffline && !isSilent) continue
-        const since = isOffline ? seenAt : messageAt
-        if (expected.size < maxStored) expected.set(clientId, since)
-        found.add(clientId, moment.now, () => this.describe(suspect, watch, isOffline, since))
+        const isLate = isOverdue || isSilent
+        const status = decideStatus({
+          ...facts,
+          isOverdue: isLate,
+          silentSince: isSilent ? messageAt : undefined,
+          unreachable: isLost ? { cause: "node_down", since: awaitedSince } : undefined,
+          // A silence holds the alert back, and must not end it.
+          maintenanceSince: undefined
+        })
+        const isInstalled = status.state !== "never_connected"
+        if (suspect.listed !== "elsewhere") found.count(watch, isLate, isInstalled)
+        if (isLate) found.add(clientId, moment.now)
+        const isFlapping = status.state === "flapping" && watch.offlineMillis < Infinity
+        if (((isLate && isInstalled) || isFlapping) && status.state !== "online") {
+          found.fail(this.failureOf(clientId, watch, status, isSilent && !isOverdue ? messageAt : undefined))
+        }
       }
     }
     this.expected = expected
+  }
+
+  /** Withdraws the devices that have moved or are no longer watched, and notes which are late. */
+  *updateRoster(found: Lateness): Work<void> {
+    const { roster } = this
+    for (const [clientId, entry] of roster.own) {
+      yield 1
+      const failure = found.failures.get(clientId)
+      const foundAt = failure && found.foundAt.get(clientId)
+      if (this.list.find(clientId) === undefined || this.covering(clientId).length === 0) {
+        roster.setOwn(clientId, undefined)
+      } else if (foundAt !== entry.failure?.foundAt) {
+        const isInSummary = this.failures.placements.get(clientId)?.isInSummary === true
+        const late = failure && foundAt
+          ? { cause: failure.cause, since: failure.since, foundAt, isInSummary }
+          : undefined
+        roster.setOwn(clientId, { ...entry, failure: late, lostWith: late && entry.lostWith })
+      }
+    }
+  }
+
+  private enrol(device: Device, now: number): void {
+    const { first_seen_at: firstSeenAt, protocol } = device.record(now)
+    this.roster.setOwn(device.clientId, { node: nodeName(this.node), firstSeenAt, protocol })
+  }
+
+  /** The alert of a device that has moved stays here only until its new node reports it. */
+  private isJudgedHere({ clientId, listed, seenAt }: Suspect, found: Lateness, isFirstNode: boolean): boolean {
+    const { roster } = this
+    const entry = roster.others.get(clientId)
+    if (listed === "elsewhere") {
+      if (seenAt > 0) roster.stranded.delete(clientId)
+      return seenAt > 0 && found.wasLate(clientId) && (entry?.failure === undefined || roster.own.has(clientId))
+    }
+    if (seenAt > 0 || entry === undefined) return true
+    if (roster.isRestored(entry) && this.node.clusteredNode?.links.peers.has(entry.node)) roster.dropOther(clientId)
+    return listed === "here" || (roster.stranded.has(clientId) && (isFirstNode || entry.node === nodeName(this.node)))
+  }
+
+  /** Takes over a device that the roster knows from another node or from the former run. Its failure goes on. */
+  private recover(suspect: Suspect, found: Lateness, moment: Moment, since: number): void {
+    const { clientId } = suspect
+    const { failures: { placements }, list, roster } = this
+    const entry = roster.others.get(clientId)
+    if (entry === undefined || suspect.listed === "elsewhere") return
+    const { failure } = entry
+    const isOwn = entry.node === nodeName(this.node)
+    const known = list.find(clientId)
+    const isMissing = (known?.connectedAt ?? 0) === 0
+    if (isMissing && !roster.stranded.has(clientId)) return
+    // The devices of a node that only restarts are not copied.
+    const isLate = (one: WatchSettings) =>
+      found.isLate(clientId, moment, Math.min(one.offlineMillis, one.silentMillis), since)
+    if (isMissing && !isOwn && failure === undefined && !this.covering(clientId).some(isLate)) return
+    // After a crash, the stored entry can be older than the failure.
+    const isStale = failure !== undefined && known?.isOnline === false && known.connectedAt < failure.foundAt &&
+      failure.cause !== "no_message" && known.disconnectedAt > failure.foundAt
+    if (isMissing || isStale) {
+      relist(list, clientId, entry, { cause: isOwn ? "broker_crashed" : "node_down", since })
+      Object.assign(suspect, suspectOf(clientId, list.find(clientId), moment.now))
+    }
+    roster.dropOther(clientId)
+    roster.setOwn(clientId, { ...entry, node: nodeName(this.node), ...isMissing && !isOwn && { lostWith: entry.node } })
+    if (failure === undefined) return
+    found.inherit(clientId, failure.foundAt)
+    if (!placements.has(clientId)) placements.set(clientId, { isInSummary: failure.isInSummary, sequence: inherited })
   }
 
   /** Each device comes once, and "" is a step without one. Only a pattern needs the whole list. */
@@ -142,15 +244,45 @@ export class DeviceWatches {
     return (this.list.find(name) === undefined ? [ofTenant] : [ofTenant, name]).filter(isDeviceId)
   }
 
-  private describe({ clientId, seenAt }: Suspect, watch: WatchSettings, isOffline: boolean, since: number) {
-    const id = shownId(clientId)
-    const displayName = this.list.labels.find(clientId)?.display_name || id
-    const state = seenAt === 0 ? "has not connected" : isOffline ? "is offline" : "has sent no message"
-    const limit = formatDuration(isOffline ? watch.offlineMillis : watch.silentMillis)
-    const message = `The device ${displayName === id ? id : `${displayName} (${id})`} ${state} since ${
-      timeText(this.node, since)
-    }. The watch ${watch.name} allows ${limit}.`
-    return { clientId, since, message }
+  /** `silentSince` is set if the watch misses only its messages. */
+  private failureOf(clientId: string, watch: WatchSettings, status: Status, silentSince?: number): Failure {
+    const { list, node } = this
+    const { cause = "unknown", since, state } = status
+    const label = list.labels.find(clientId)
+    const [id, tenant] = [shownId(clientId), tenantOfSession(clientId)]
+    const displayName = label?.display_name || id
+    // A tenant labels its own devices.
+    const isNamed = tenant === undefined && (label !== undefined || watch.devices.includes(id))
+    const message = () => {
+      const what = silentSince === undefined ? `is ${stateText(state)}` : "has sent no message"
+      const why = cause === "no_message" ? "" : `: ${causes[cause].text}`
+      const limit = formatDuration(silentSince === undefined ? watch.offlineMillis : watch.silentMillis)
+      return `The device ${displayName === id ? id : `${displayName} (${id})`} ${what} since ` +
+        `${timeText(node, silentSince ?? since)}${why}.${
+          state === "flapping" ? "" : ` The watch ${watch.name} allows ${limit}.`
+        }`
+    }
+    const traits = () => {
+      const { clusteredNode, services: { settings } } = node
+      const own = settings.node.worker > 0 || clusteredNode === undefined ? "" : nodeName(node)
+      return [
+        ...label?.tags.map((value) => ({ by: "tag", value })) ?? [],
+        { by: "address", value: list.find(clientId)?.origin.split("\0")[1] ?? "" },
+        { by: "node", value: this.roster.own.get(clientId)?.lostWith ?? (cause === "node_down" ? "" : own) }
+      ].filter(({ value }) => value !== "")
+    }
+    return {
+      key: clientId,
+      clientId,
+      tenant,
+      watch,
+      state,
+      cause,
+      since,
+      name: isNamed ? displayName : null,
+      message,
+      traits
+    }
   }
 }
 

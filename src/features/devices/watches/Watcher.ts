@@ -4,21 +4,22 @@
 import { Effect, Fiber, Semaphore } from "effect"
 import { atOnce, countingSteps, type Work } from "../../../base/otp/inSlices.ts"
 import { formatDuration } from "../../../base/std/Quantity.ts"
-import { counted } from "../../../base/std/text.ts"
 import type { RequestKind } from "../../../cluster/requests/RequestKind.ts"
+import { tenantOfTopic } from "../../../config/tenantNames.ts"
+import { isSilenced } from "../../../manage/health/alertRows.ts"
 import { nodeName, type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
-import type { AlertKind } from "../../../metrics/AlertKind.ts"
 import type { Finding } from "../../../metrics/Alerts.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { Device } from "../Device.ts"
 import type { DeviceWatcher } from "../Devices.ts"
 import type { WatchSettings } from "../settings/watches.ts"
-import { deviceMissing, topicSilent, watchFull } from "./alerts.ts"
+import { topicSilent, watchFull } from "./alerts.ts"
 import { addAges, DeviceWatches } from "./DeviceWatches.ts"
+import { Failures } from "./Failures.ts"
 import { Lateness, type Moment, timeText } from "./Lateness.ts"
 import { coveredRequest, devicesRequest, saveRequest, topicsRequest } from "./peerRequests.ts"
-import { isPattern } from "./selection.ts"
-import { maxStored, StoredWatches } from "./StoredWatches.ts"
+import { RosterSync } from "./RosterSync.ts"
+import { StoredWatches } from "./StoredWatches.ts"
 import { Uptime } from "./Uptime.ts"
 import { type TopicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
 
@@ -37,10 +38,15 @@ const patienceMillis = 60_000
 export class Watcher implements DeviceWatcher {
   readonly topics: WatchedTopics
   readonly devices: DeviceWatches
-  lateDevices = new Lateness(deviceMissing, new Map(), [])
-  lateTopics = new Lateness(topicSilent, new Map(), [])
+  readonly rosterSync: RosterSync
+  lateDevices = new Lateness()
+  lateTopics = new Lateness()
   /** What the other nodes have last reported: their devices by the name of the watch. */
-  readonly coveredBy = new Map<string, ReadonlyMap<string, number>>()
+  readonly coveredBy = new Map<
+    string,
+    ReadonlyMap<string, { readonly covered: number; readonly notInstalled: number }>
+  >()
+  private readonly failedTopics = new Failures(topicSilent, "topic")
   private readonly node: Needs
   private readonly stored: StoredWatches
   private readonly turn = Semaphore.makeUnsafe(1)
@@ -66,6 +72,7 @@ export class Watcher implements DeviceWatcher {
       log.alerts.report(watchFull, watch, `The watch ${watch} leaves out topics: ${reason}.`)
     }, (name) => node.builtIn.tenants.keyOf(name) !== undefined)
     this.devices = new DeviceWatches(node)
+    this.rosterSync = new RosterSync(node, this.devices.roster)
     this.stored = new StoredWatches(journal, this.topics, scheduler.now)
     this.uptime = new Uptime([], startedAt, scheduler.now)
   }
@@ -75,12 +82,22 @@ export class Watcher implements DeviceWatcher {
     const watcher = new Watcher(node)
     const { services: { scheduler, startedAt } } = node
     watcher.topics.configure(node.currentSettings.watches)
-    yield* Effect.catch(watcher.stored.restore(node), ({ message }) => Effect.sync(() => onFailure(message)))
-    const { expected, late_devices, late_topics, runs } = watcher.stored.state
-    watcher.uptime = new Uptime(runs, startedAt, scheduler.now)
-    watcher.devices.expected = new Map(expected)
-    for (const [clientId, at] of late_devices) watcher.lateDevices.foundAt.set(clientId, at)
-    for (const [topic, at] of late_topics) watcher.lateTopics.foundAt.set(topic, at)
+    const { devices, failedTopics, lateDevices, lateTopics } = watcher
+    // The records of 0.4.0 do not say which failures have an alert of their own.
+    for (const { clientId, kind, subject } of node.services.log.alerts.active) {
+      const failures = [devices.failures, failedTopics].find((one) => one.kind === kind)
+      failures?.placements.set(clientId ?? subject, { isInSummary: false, sequence: startedAt })
+    }
+    const restore = watcher.stored.restore(node, (part) => {
+      if (part.runs.length > 0) watcher.uptime = new Uptime(part.runs, startedAt, scheduler.now)
+      for (const row of part.expected) devices.expected.set(...row)
+      for (const row of part.late_devices) lateDevices.foundAt.set(...row)
+      for (const row of part.late_topics) lateTopics.foundAt.set(...row)
+      for (const row of part.failed_devices ?? []) devices.failures.placements.set(...row)
+      for (const row of part.failed_topics ?? []) failedTopics.placements.set(...row)
+      for (const row of part.roster ?? []) devices.roster.restore(...row)
+    })
+    yield* Effect.catch(restore, ({ message }) => Effect.sync(() => onFailure(message)))
     return watcher
   })
 
@@ -103,6 +120,19 @@ export class Watcher implements DeviceWatcher {
       this.devices.covering(clientId).some(({ silentMillis }) => messageAt <= this.now - silentMillis)
   }
 
+  isOverdue({ clientId, lastSeenAt }: Device): boolean {
+    return lastSeenAt < (this.lateDevices.foundAt.get(clientId) ?? -Infinity)
+  }
+
+  forget(clientId: string): void {
+    if (this.node.clusteredNode?.state !== "leaving") this.devices.roster.remove(clientId)
+  }
+
+  /** One node reports for all. */
+  get isFirstNode(): boolean {
+    return this.links.every(({ name }) => nodeName(this.node) < name)
+  }
+
   /** Returns true if a scan is due. */
   onBeat(): boolean {
     this.uptime.beat(this.now)
@@ -110,8 +140,8 @@ export class Watcher implements DeviceWatcher {
   }
 
   readonly findings: Effect.Effect<ReadonlyArray<Finding>> = Effect.map(Effect.suspend(() => this.refresh), () => [
-    ...this.lateDevices.findings((count) => `${counted(count, "further device")} did not report in time.`),
-    ...this.lateTopics.findings((count) => `${counted(count, "further topic")} did not get a message in time.`)
+    ...this.devices.failures.findings,
+    ...this.failedTopics.findings
   ])
 
   /** For a request, which does not wait for a long scan. With `needsTimes` it gets the last messages of other nodes. */
@@ -208,8 +238,9 @@ export class Watcher implements DeviceWatcher {
       this.needsSeed = false
       yield* this.inSlices(topics.seed(node.services.retainer))
     }
-    const [lateDevices, lateTopics] = [this.next(deviceMissing), this.next(topicSilent)]
-    const isFirstNode = this.links.every(({ name }) => nodeName(node) < name)
+    const [lateDevices, lateTopics] = [new Lateness(this.lateDevices.foundAt), new Lateness(this.lateTopics.foundAt)]
+    const { isFirstNode } = this
+    yield* this.inSlices(this.rosterSync.follow(this.links))
     const suspects = yield* this.inSlices(devices.suspects(lateDevices, now, isFirstNode))
     const knowsDevices = yield* this.askAll(devicesRequest, suspects.keys(), (ages) => {
       const suspect = suspects.get(ages[0])
@@ -222,31 +253,46 @@ export class Watcher implements DeviceWatcher {
     this.followLinks()
     const moment: Moment = { now, cutoff: (limit) => isSure ? uptime.cutoff(limit) : -Infinity }
     const expected = devices.expected.size
-    yield* this.inSlices(devices.judge(suspects.values(), lateDevices, moment))
+    yield* this.inSlices(devices.judge(suspects.values(), lateDevices, moment, isFirstNode))
     yield* this.inSlices(this.judgeTopics(lateTopics, moment))
     this.stored.isStateUnsaved ||= lateDevices.hasChanged || lateTopics.hasChanged || devices.expected.size > expected
     this.lateDevices = lateDevices
     this.lateTopics = lateTopics
-    if (this.stored.isDue(now, devices.isUsed && this.messages !== this.messagesAtSave)) {
+    yield* this.inSlices(this.report(devices.failures, lateDevices))
+    yield* this.inSlices(this.report(this.failedTopics, lateTopics))
+    yield* this.inSlices(devices.updateRoster(lateDevices))
+    const { unsaved } = devices.roster
+    this.stored.isStateUnsaved ||= unsaved !== "nothing"
+    if (this.stored.isDue(now, devices.isUsed && this.messages !== this.messagesAtSave, unsaved === "removal")) {
       yield* this.inSlices(this.save())
     }
+    yield* this.rosterSync.send
     yield* this.tellCounts()
     this.scannedAt = this.now
   })
 
   /** If this node dies, the others can say how many devices they do not see. */
   private tellCounts(): Effect.Effect<unknown> {
-    const counts = (this.watches ?? []).filter(({ devices }) => devices.some(isPattern))
-      .map(({ name }) => [name, this.lateDevices.counts.get(name)?.covered ?? 0] as const)
+    const counts = (this.watches ?? []).filter(({ devices, tags }) => devices.length + tags.length > 0).map(
+      ({ name }) => {
+        const { covered = 0, notInstalled = 0 } = this.lateDevices.counts.get(name) ?? {}
+        return [name, covered, notInstalled] as const
+      }
+    )
     const text = JSON.stringify(counts)
     if (counts.length === 0 || text === this.toldCounts) return Effect.void
     const tell = this.askAll(coveredRequest, [[nodeName(this.node), counts] as const], () => {})
     return Effect.map(tell, (isTold) => this.toldCounts = isTold ? text : "")
   }
 
-  private next(kind: AlertKind): Lateness {
-    const alerted = this.node.services.log.alerts.active.filter((alert) => alert.kind === kind)
-    return new Lateness(kind, (kind === topicSilent ? this.lateTopics : this.lateDevices).foundAt, alerted)
+  private *report(failures: Failures, found: Lateness): Work<void> {
+    const { node, now } = this
+    const hasChanged = yield* failures.update(found.failures.values(), {
+      now,
+      isSilenced: (subject) => isSilenced(node, { kind: failures.kind, subject }),
+      toSystemTime: (time) => node.services.scheduler.clock.toSystemTime(time)
+    })
+    this.stored.isStateUnsaved ||= hasChanged
   }
 
   private followLinks(): void {
@@ -324,22 +370,36 @@ export class Watcher implements DeviceWatcher {
         const isLate = found.isLate(topic, moment, watch.silentMillis, at)
         found.count(watch, isLate)
         if (!isLate) continue
-        found.add(topic, moment.now, () => ({
+        found.add(topic, moment.now)
+        found.fail({
+          key: topic,
+          tenant: this.node.builtIn.tenants.keyOf(tenantOfTopic(topic) ?? ""),
+          watch,
+          state: "silent",
+          cause: "no_message",
           since: at,
-          message: `The topic ${topic} has had no message since ${timeText(this.node, at)}. ` +
+          // The operator has typed such a topic.
+          name: watch.topics.includes(topic) ? topic : null,
+          traits: () => [],
+          message: () =>
+            `The topic ${topic} has had no message since ${timeText(this.node, at)}. ` +
             `The watch ${watch.name} allows ${formatDuration(watch.silentMillis)}.`
-        }))
+        })
       }
     }
   }
 
   private save(): Work<void> {
     this.messagesAtSave = this.messages
-    return this.stored.save({
-      runs: this.uptime.runs,
-      late_devices: firstOf(this.lateDevices.foundAt),
-      late_topics: firstOf(this.lateTopics.foundAt),
-      expected: firstOf(this.devices.expected)
+    const { expected, failures, roster } = this.devices
+    roster.unsaved = "nothing"
+    return this.stored.save(this.uptime.runs, {
+      late_devices: [this.lateDevices.foundAt],
+      late_topics: [this.lateTopics.foundAt],
+      expected: [expected],
+      failed_devices: [failures.placements],
+      failed_topics: [this.failedTopics.placements],
+      roster: [roster.others, roster.own]
     }, this.now)
   }
 
@@ -349,9 +409,3 @@ export class Watcher implements DeviceWatcher {
 }
 
 const rowOf = ({ at, event, topic }: WatchedTopic, now: number): TopicRow => [topic, event, now - at]
-
-const firstOf = (times: ReadonlyMap<string, number>) => {
-  const first: Array<readonly [string, number]> = []
-  for (const entry of times) if (first.push(entry) === maxStored) break
-  return first
-}

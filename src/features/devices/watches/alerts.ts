@@ -11,6 +11,16 @@ export const deviceMissing: AlertKind = {
   concern: "reconnecting"
 }
 
+export const devicesNotInstalled: AlertKind = {
+  name: "devices_not_installed",
+  severity: "info",
+  title: "A watch covers devices that have never connected",
+  advice: "Each is watched from its first connection on. If one should run already, check its address and its login.",
+  manual: "docs/reference/devices.md#watches",
+  ends: "check",
+  concern: "reconnecting"
+}
+
 export const topicSilent: AlertKind = {
   name: "topic_silent",
   severity: "warning",
@@ -25,8 +35,7 @@ export const watchIncomplete: AlertKind = {
   name: "watch_incomplete",
   severity: "warning",
   title: "A watch cannot see the devices of an absent node",
-  advice:
-    "Bring the node back. Until then, its devices raise no alert unless they have a label or the watch names them.",
+  advice: "Bring the node back. Its devices count as offline unless they connect to another node in time.",
   manual: "docs/reference/devices.md#outages-of-the-broker",
   ends: "check",
   delayMillis: 2 * 60_000,

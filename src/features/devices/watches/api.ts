@@ -18,7 +18,10 @@ const ListedWatch = Schema.Struct({
   no_message_for_seconds: Schema.NullOr(Schema.Finite),
   /** The devices or topics that the watch covers, and how many of them are late. */
   covered: Schema.Int,
-  late: Schema.Int
+  late: Schema.Int,
+  /** The devices that have never connected. They become late too, but raise no alert of their own. */
+  not_installed: Schema.optionalKey(Schema.Int),
+  severity: Schema.optionalKey(Schema.String)
 })
 export type ListedWatch = typeof ListedWatch.Type
 
@@ -39,7 +42,12 @@ export type WatchedTopicsPage = typeof WatchedTopicsPage.Type
 /** Each node knows all topics, but counts only its own devices. */
 const together = (one: ListedWatch, other: ListedWatch): ListedWatch => {
   const join = one.topics.length > 0 ? Math.max : (a: number, b: number) => a + b
-  return { ...one, covered: join(one.covered, other.covered), late: join(one.late, other.late) }
+  return {
+    ...one,
+    covered: join(one.covered, other.covered),
+    late: join(one.late, other.late),
+    not_installed: join(one.not_installed ?? 0, other.not_installed ?? 0)
+  }
 }
 
 const combinedWatches = (all: All<WatchList>): WatchList => ({

@@ -5,7 +5,7 @@ import type { Lifecycle } from "../../../manage/cluster/ClusteredNode.ts"
 import { addHooks, ownCluster } from "../../../manage/feature/Extension.ts"
 import { parts } from "../../../manage/feature/parts.ts"
 import type { HandOver, Receivers } from "../../../store/StoredState.ts"
-import { coveredRequest, devicesRequest, saveRequest, topicsRequest } from "./peerRequests.ts"
+import { coveredRequest, devicesRequest, rosterRequest, saveRequest, topicsRequest } from "./peerRequests.ts"
 import type { Watcher } from "./Watcher.ts"
 import { WatcherService } from "./WatcherService.ts"
 
@@ -22,8 +22,19 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
     return watcher !== undefined && run(watcher.saveNow)
   })
   requests.serve(coveredRequest, async (reports) => {
-    for (const [name, counts] of reports) (await load()).coveredBy.set(name, new Map(counts))
+    for (const [name, counts] of reports) {
+      const watcher = await load()
+      watcher.coveredBy.set(
+        name,
+        new Map(counts.map(([watch, covered, notInstalled = 0]) => [watch, { covered, notInstalled }]))
+      )
+    }
     return []
+  })
+  requests.serve(rosterRequest, async ({ node, rows }) => {
+    const watcher = await load()
+    watcher.rosterSync.take(node, rows)
+    return true
   })
   yield* addHooks({ handOvers: { watches: watchHandOver(lifecycle, loaded) } })
 }))

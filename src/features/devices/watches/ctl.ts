@@ -30,6 +30,9 @@ const listLines = ({ missing = [], watches }: WatchList): ReadonlyArray<string> 
       plain(selectionOf(watch))
     ])
   ]),
+  ...watches.flatMap(({ covered, name, not_installed = 0 }) =>
+    not_installed === 0 ? [] : `${name}: ${not_installed} of ${covered} not installed yet`
+  ),
   ...missing.map(({ node, reason }) => plain(`${node}: ${reason}`))
 ]
 
@@ -51,6 +54,7 @@ const add = Command.make(
     tags: repeated("tag", "TAG", "Watch the devices with this tag"),
     topics: repeated("topic", "FILTER", "Watch each topic that matches"),
     except: repeated("except", "ID|FILTER", "Leave out these devices or topics"),
+    severity: textFlag("severity", "LEVEL", "Give its alerts this severity: info, warning (default) or error"),
     offline_for: textFlag("offline-for", "DURATION", "Raise an alert when a device is offline for this long"),
     no_message_for: textFlag("no-message-for", "DURATION", "Raise an alert after this time without a message")
   },

@@ -19,13 +19,15 @@ export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
     if (watcher !== undefined) yield* watcher.look()
     return {
       watches: node.currentSettings.watches.map((
-        { devices, except, name, offlineMillis, silentMillis, tags, topics }
+        { devices, except, name, offlineMillis, severity, silentMillis, tags, topics }
       ) => ({
         name,
         devices,
         tags,
         topics,
         except,
+        severity,
+        not_installed: watcher?.lateDevices.counts.get(name)?.notInstalled ?? 0,
         offline_for_seconds: secondsOf(offlineMillis),
         no_message_for_seconds: secondsOf(silentMillis),
         ...watcher?.[topics.length > 0 ? "lateTopics" : "lateDevices"].counts.get(name) ?? { covered: 0, late: 0 }

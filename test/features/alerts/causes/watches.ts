@@ -1,6 +1,11 @@
 import { watchDefaults, type WatchSettings } from "../../../../src/features/devices/settings/watches.ts"
 import type { Settings } from "../../../../src/config/Settings.ts"
-import { deviceMissing, topicSilent, watchFull } from "../../../../src/features/devices/watches/alerts.ts"
+import {
+  deviceMissing,
+  devicesNotInstalled,
+  topicSilent,
+  watchFull
+} from "../../../../src/features/devices/watches/alerts.ts"
 import type { Cause } from "../Cause.ts"
 
 const watching = (watch: Partial<WatchSettings>) => (settings: Settings): Settings => ({
@@ -16,6 +21,13 @@ export const causes: ReadonlyArray<Cause> = [{
     await pass(60_000)
     const end = () => inner.connect(5, { clientId: "pump", keepalive: 0 })
     return { subject: "pump", message: /^The device pump is offline since /, end }
+  }
+}, {
+  kind: devicesNotInstalled,
+  cause: async ({ start }) => {
+    const inner = await start(watching({ devices: ["pump"], offlineMillis: 30_000 }))
+    const end = () => inner.connect(5, { clientId: "pump", keepalive: 0 })
+    return { subject: "home", message: /^1 of 1 device is not installed yet/, end }
   }
 }, {
   kind: topicSilent,

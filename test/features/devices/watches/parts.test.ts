@@ -1,12 +1,11 @@
 // The plain parts of the watches: what they select, their grace periods, and the table of topics.
 import { expect, it } from "vitest"
 import { watchDefaults } from "../../../../src/features/devices/settings/watches.ts"
-import { deviceMissing } from "../../../../src/features/devices/watches/alerts.ts"
-import { Lateness } from "../../../../src/features/devices/watches/Lateness.ts"
 import { deviceSelector, topicSelector } from "../../../../src/features/devices/watches/selection.ts"
 import { Uptime } from "../../../../src/features/devices/watches/Uptime.ts"
 import { WatchedTopics } from "../../../../src/features/devices/watches/WatchedTopics.ts"
 import { matches } from "../../../../src/mqtt/Topic.ts"
+import { failing } from "./failing.ts"
 
 const hour = 3_600_000
 
@@ -43,11 +42,17 @@ it("gives the full time after a pause, but daily restarts do not hide a device f
   expect(new Uptime(days, 120 * hour, 121 * hour).cutoff(48 * hour)).toBe(17 * hour)
 })
 
-it("names a hundred devices, keeps their alerts, and counts the others", () => {
-  const found = new Lateness(deviceMissing, new Map(), [{ subject: "d149" }])
-  for (let index = 0; index < 150; index++) found.add(`d${index}`, 0, () => ({ message: "late" }))
-  const findings = found.findings(String)
-  expect(findings.slice(98).map(({ count, subject }) => count ?? subject)).toEqual(["d98", "d149", 50])
+it("makes one alert of a mass outage, without its silenced devices, and another of a further failure", () => {
+  let silenced = /d149/
+  const fail = failing((subject) => silenced.test(subject))
+  const outage = { watch: "w", common: [{ by: "tag", value: "cellar" }] }
+  expect(fail(...Array.from({ length: 150 }, (_, at) => `d${at}`)))
+    .toMatchObject([{ count: 149, own: { outage, severity: "error", silenced: false } }])
+  silenced = /none/
+  const [further, summary] = fail("freezer")
+  expect([further.subject, summary.count, summary.own?.affected?.[0].subject]).toEqual(["freezer", 150, "d149"])
+  silenced = /d/
+  expect(fail()[1]).toMatchObject({ count: 150, own: { silenced: true } })
 })
 
 it("bounds topics and tombstones, and lets the later event win", () => {

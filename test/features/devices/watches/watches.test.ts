@@ -85,12 +85,13 @@ describe("one node", () => {
     await pass(2, node)
     expect(await counts(node)).toEqual(["pumps 3/4"])
     expect((await alerts(node)).map(({ message }) => message.replace(/\d{4}-.* UTC/, "TIME")).sort()).toEqual([
-      "The device Old boiler (boiler) is offline since TIME. The watch pumps allows 10m.",
-      "The device new has not connected since TIME. The watch pumps allows 10m.",
-      "The device pump-1 is offline since TIME. The watch pumps allows 10m."
+      "The device Old boiler (boiler) is offline since TIME: it has disconnected by itself. The watch pumps allows 10m.",
+      "The device pump-1 is offline since TIME: it has disconnected by itself. The watch pumps allows 10m."
     ])
     await connect(node, "boiler")
-    expect(await late(node)).toEqual(["new", "pump-1"])
+    expect(await late(node)).toEqual(["pump-1"])
+    expect(activeRows(node.broker).filter(({ kind }) => kind === "devices_not_installed"))
+      .toMatchObject([{ subject: "pumps", message: "1 of 4 devices is not installed yet." }])
   })
 
   it("finds the device of a tenant by its exact name", async () => {
@@ -103,12 +104,13 @@ describe("one node", () => {
     await eventually("it is offline", () => node.broker.sessions.clientCount === 0)
     await pass(11, node)
     expect((await alerts(node)).map(({ message }) => message.replace(/ since .*/, "")).sort())
-      .toEqual(["The device absent has not connected", "The device meter is offline"])
+      .toEqual(["The device meter is offline"])
   })
 
   it("raises the alert while nobody looks", async () => {
     const node = await start(`[watches.fast]\ndevices = ["absent"]\noffline_for = "20s"`)
     const { log } = node.broker.services
+    await visit(node, "absent")
     expect(await late(node)).toEqual([])
     jump(node, 0.4)
     await eventually("the alert", () => {
@@ -207,6 +209,29 @@ describe("one node", () => {
       expect(await late(node)).toEqual(["dead", "dying", "z/dead", "z/dying"])
     })
   }
+
+  it("misses a device whose entry a crash has lost, unless it was removed", async () => {
+    const node = await start(`${pumps}[watches.vital]\ndevices = ["*-1"]\noffline_for = "10m"\nseverity = "error"`)
+    for (const clientId of ["pump-1", "pump-2"]) await connect(node, clientId)
+    await scan(node)
+    await adminCall(node, "DELETE", "/api/v1/devices/pump-2")
+    await scan(node)
+    await committed(node)
+    await node.crash()
+    await pass(11, node)
+    expect(await alerts(node))
+      .toMatchObject([{ subject: "pump-1", severity: "error", affected: [{ cause: "broker_crashed", name: null }] }])
+  })
+
+  it("keeps an outage of more topics than one record holds over a restart", async () => {
+    const node = await start(zigbee)
+    const gateway = await connect(node, "gateway")
+    for (let at = 1_200; at > 0; at--) await gateway.publish(`z/${at}`, "1", { qos: at === 1 ? 1 : 0 })
+    await pass(11, node)
+    const [{ id }] = await alerts(node)
+    await node.restart()
+    expect(await alerts(node)).toMatchObject([{ id, subject: "(watch zigbee)", count: 1_200 }])
+  })
 
   it("ignores steps of the system clock, and writes nothing without a change", async () => {
     const node = await start(pumps + zigbee)

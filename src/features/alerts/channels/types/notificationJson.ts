@@ -13,7 +13,7 @@ export const notificationJson = (notification: Notification, host: ChannelHost, 
   const withFirst = (count: number) => {
     const rowsOf = (rows: ReadonlyArray<AlertRow>) =>
       byKind(rows).flatMap((ofKind) => ofKind.slice(0, count))
-        .map((row) => ({ ...row, manual_url: manualUrl(row.manual, host) }))
+        .map((row) => ({ ...row, affected: row.affected?.slice(0, count), manual_url: manualUrl(row.manual, host) }))
     const lists = {
       began: rowsOf(began),
       ended: rowsOf(ended),

@@ -1,0 +1,172 @@
+// Turns the failed devices or topics of a scan into findings. A failure gets its own alert, or joins the summary of its
+// watch and tenant: when many fail together, or when no alert slot is free. Times are in ms on the broker's clock.
+// Invariant: a failure stays in one alert until it ends, so that channels hear of it once.
+import { Schema } from "effect"
+import type { Work } from "../../../base/otp/inSlices.ts"
+import { getOrInsert } from "../../../base/std/collections.ts"
+import { counted } from "../../../base/std/text.ts"
+import { sessionIdOf, shownClient } from "../../../config/sessionIds.ts"
+import type { TenantKey } from "../../../config/tenantNames.ts"
+import type { AlertKind } from "../../../metrics/AlertKind.ts"
+import { type Affected, maxAffected, type Outage } from "../../../metrics/AlertRow.ts"
+import type { Finding } from "../../../metrics/Alerts.ts"
+import { AlertSlots, type Subject, withoutSlot } from "../../../metrics/AlertSlots.ts"
+import type { WatchSettings } from "../settings/watches.ts"
+import { type Cause, causes, type State } from "../state/causes.ts"
+
+export interface Failure {
+  /** The key of the client, or the topic. */
+  readonly key: string
+  readonly clientId?: string | undefined
+  readonly tenant: TenantKey | undefined
+  readonly watch: Pick<WatchSettings, "name" | "severity">
+  readonly state: State
+  readonly cause: Cause
+  readonly since: number
+  /** The name that the operator has set. */
+  readonly name: string | null
+  readonly message: () => string
+  /** The values that it may share with other failures. */
+  readonly traits: () => Outage["common"]
+}
+
+export const Placement = Schema.Struct({
+  isInSummary: Schema.Boolean,
+  /** The time from which channels can know of the failure. It is null in a silence. */
+  sequence: Schema.NullOr(Schema.Finite)
+})
+type Placement = typeof Placement.Type
+
+/** The sequence of a failure that another node has told. Its alert had a slot there, and needs none here. */
+export const inherited = 0
+
+interface Surroundings {
+  readonly now: number
+  readonly isSilenced: (subject: string) => boolean
+  readonly toSystemTime: (time: number) => number
+}
+
+/** More new failures than this in one scan are a mass outage. */
+const maxAtOnce = 20
+const namedInMessage = 3
+
+export class Failures {
+  placements = new Map<string, Placement>()
+  findings: ReadonlyArray<Finding> = []
+  readonly kind: AlertKind
+  private readonly noun: string
+
+  constructor(kind: AlertKind, noun: string) {
+    this.kind = kind
+    this.noun = noun
+  }
+
+  /** Takes all failures of a scan. Returns true if the placements have changed. */
+  *update(failures: Iterable<Failure>, around: Surroundings): Work<boolean> {
+    const before = this.placements
+    const slots = new AlertSlots<Subject>()
+    const takeSlot = ({ clientId, key }: Failure): boolean => slots.putIfFree({ clientId, subject: shownClient(key) })
+    const groups = new Map<string, { readonly all: Array<Failure>; fresh: number }>()
+    for (const failure of failures) {
+      yield 1
+      const { key, tenant, watch } = failure
+      const group = getOrInsert(groups, sessionIdOf(`(watch ${watch.name})`, tenant), () => ({ all: [], fresh: 0 }))
+      group.all.push(failure)
+      const former = before.get(key)
+      if (former === undefined) group.fresh++
+      else if (!former.isInSummary && former.sequence !== inherited) takeSlot(failure)
+    }
+    const placements = new Map<string, Placement>()
+    const findings: Array<Finding> = []
+    let hasChanged = false
+    for (const [groupKey, { all, fresh }] of groups) {
+      const members: Array<Member> = []
+      for (const failure of all) {
+        yield 2
+        const subject = shownClient(failure.key)
+        const former = before.get(failure.key)
+        const isInSummary = former?.isInSummary ?? (fresh > maxAtOnce || !takeSlot(failure))
+        const sequence = isInSummary && around.isSilenced(subject) ? null : former?.sequence ?? Math.round(around.now)
+        hasChanged ||= sequence !== former?.sequence
+        placements.set(failure.key, { isInSummary, sequence })
+        if (isInSummary) members.push({ failure, sequence })
+        else findings.push(this.findingOf({ failure, sequence }, around))
+      }
+      findings.push(...yield* this.summaryOf(groupKey, members, around))
+    }
+    this.placements = placements
+    this.findings = findings
+    return hasChanged || placements.size !== before.size
+  }
+
+  private findingOf(member: Member, around: Surroundings): Finding {
+    const { clientId, key, message, since, watch: { severity } } = member.failure
+    const affected = this.affectedOf(member, around)
+    const own = { severity, advice: affected.advice, affected: [affected] }
+    const subject = member.sequence === inherited ? withoutSlot(shownClient(key)) : shownClient(key)
+    return { kind: this.kind, subject, clientId, since, message: message(), own }
+  }
+
+  /** A summary leaves out its silenced members, and is silenced if all are. */
+  private *summaryOf(key: string, all: ReadonlyArray<Member>, around: Surroundings): Work<ReadonlyArray<Finding>> {
+    const audible = all.filter(({ sequence }) => sequence !== null)
+    const members = audible.length > 0 ? audible : all
+    const first = members[0]?.failure
+    if (first === undefined) return []
+    let [common, since, isOneCause] = [first.traits(), first.since, true]
+    for (const { failure } of members) {
+      yield 2
+      const traits = common.length === 0 ? [] : failure.traits()
+      common = common.filter(({ by, value }) => traits.some((one) => one.by === by && one.value === value))
+      since = Math.min(since, failure.since)
+      isOneCause &&= failure.cause === first.cause
+    }
+    const affected = members.toSorted((one, other) => (other.sequence ?? 0) - (one.sequence ?? 0))
+      .slice(0, maxAffected).map((one) => this.affectedOf(one, around))
+    const { tenant, watch: { name: watch, severity } } = first
+    const message = [
+      `The watch ${watch} misses ${counted(members.length, this.noun)}.`,
+      ...common.length === 0 ? [] : [`In common: ${common.map(({ by, value }) => `${by} ${value}`).join(", ")}.`],
+      `The latest: ${affected.slice(0, namedInMessage).map(({ name, subject }) => name ?? subject).join(", ")}.`
+    ].join(" ")
+    return [{
+      kind: this.kind,
+      subject: withoutSlot(shownClient(key)),
+      clientId: tenant !== undefined && first.clientId !== undefined ? key : undefined,
+      count: members.length,
+      since,
+      message,
+      own: {
+        severity,
+        advice: isOneCause ? this.adviceFor(first) : this.kind.advice,
+        affected,
+        outage: { watch, common },
+        silenced: audible.length === 0
+      }
+    }]
+  }
+
+  private affectedOf({ failure, sequence }: Member, { toSystemTime }: Surroundings): Affected {
+    const { cause, key, name, since, state } = failure
+    const { text } = causes[cause]
+    return {
+      subject: shownClient(key),
+      name,
+      state,
+      cause,
+      reason: `${text.charAt(0).toUpperCase()}${text.slice(1)}.`,
+      advice: this.adviceFor(failure),
+      since: Math.round(toSystemTime(since)),
+      sequence: sequence ?? 0
+    }
+  }
+
+  /** The broker knows nothing about the sender of a silent topic. */
+  private adviceFor({ cause, clientId }: Failure): string {
+    return clientId === undefined && cause === "no_message" ? this.kind.advice : causes[cause].advice
+  }
+}
+
+interface Member extends Pick<Placement, "sequence"> {
+  readonly failure: Failure
+}
