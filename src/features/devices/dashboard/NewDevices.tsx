@@ -18,7 +18,8 @@ import { ClientTenantField, NoTenantWarning } from "../../../dashboard/widgets/T
 import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
 import { type ClientCertificateIssued, issueClient } from "../../certificates/dashboard/index.ts"
 import type { ColumnMapping, ImportPlan, PlannedRow, PlanRequest } from "../onboarding/api.ts"
-import { batchesOf, countOf, csvOf, devicesCsv, ignoredTenantError, meanings } from "../onboarding/importFiles.ts"
+import { meanings } from "../onboarding/columns.ts"
+import { batchesOf, countOf, csvOf, devicesCsv, ignoredTenantError } from "../onboarding/importFiles.ts"
 import { ConnectPanel } from "./ConnectPanel.tsx"
 import { onboardingTexts as t } from "./onboardingTexts.ts"
 

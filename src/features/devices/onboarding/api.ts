@@ -6,7 +6,7 @@ import { alone } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { NotFound, Refused } from "../../../manage/errors.ts"
 import { tenantOfRow, tenantQuery } from "../../../manage/pages.ts"
-import { maxColumns, meanings } from "./importFiles.ts"
+import { maxColumns, meanings } from "./columns.ts"
 
 const ColumnMapping = Schema.Array(Schema.Struct({ heading: Schema.String, meaning: Schema.Literals(meanings) }))
   .check(Schema.isMaxLength(maxColumns))

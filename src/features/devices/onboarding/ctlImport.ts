@@ -20,7 +20,8 @@ import { enableFlag, offerActivation } from "../../../manage/activation/ctl.ts"
 import { ask, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { hasClientFiles, onFile, saveClientFiles } from "../../certificates/cli/index.ts"
 import type { ImportPlan } from "./api.ts"
-import { batchesOf, countOf, devicesCsv, ignoredTenantError, meanings } from "./importFiles.ts"
+import { meanings } from "./columns.ts"
+import { batchesOf, countOf, devicesCsv, ignoredTenantError } from "./importFiles.ts"
 
 /** A request has at most 1 MiB, so the file goes compressed. */
 const readPacked = Effect.fnUntraced(function* (file: string) {

@@ -1,11 +1,6 @@
 // What `emqttd ctl` and the page do with the plan of an import. Pure.
 import type { ImportPlan, NewDevice, PlannedRow } from "./api.ts"
-
-export const columns = ["name", "password", "client_id", "tags", "topics", "display_name", "note", "generated"] as const
-export type Column = typeof columns[number]
-export const meanings = [...columns, "ignore"] as const
-/** The columns of a file that are shown, and can be mapped. */
-export const maxColumns = 200
+import { type Column, columns } from "./columns.ts"
 
 /** No field gets a guard against formulas, because that would change a name or a password. */
 export const csvOf = (rows: ReadonlyArray<ReadonlyArray<string>>, separator = ","): string => {

@@ -1,6 +1,6 @@
 // Decides what each column of an imported file means: by the user's mapping, or else by its heading. Pure.
 import type { ColumnMapping } from "./api.ts"
-import { type Column, columns } from "./importFiles.ts"
+import { type Column, columns } from "./columns.ts"
 
 type Headings = Partial<Record<Column, string>>
 

@@ -5,7 +5,7 @@ import { gunzipSync } from "node:zlib"
 import { decodeText, decodeWindows1252 } from "../../../base/platform/decodeText.ts"
 import { type CsvError, type CsvRow, damageOf, readCsv } from "../../../base/platform/readCsv.ts"
 import type { ColumnMapping, NewDevice } from "./api.ts"
-import { type Column, columns, maxColumns } from "./importFiles.ts"
+import { type Column, columns, maxColumns } from "./columns.ts"
 import { isSameHeading, meaningsOf } from "./meaningsOf.ts"
 
 export interface DeviceRow {
