@@ -42,7 +42,7 @@ export interface Merged<A> {
 export type Combining<A> =
   | { readonly _tag: "Alone"; readonly isNeverPassedOn?: true }
   | Merged<A>
-  | { readonly _tag: "Pages"; readonly newFilters?: ReadonlyArray<string> }
+  | { readonly _tag: "Pages"; readonly preferences?: Readonly<Record<string, string>> }
   | { readonly _tag: "Holder" }
   | { readonly _tag: "Everyone"; readonly among: Among }
   | { readonly _tag: "Anyone"; readonly when: (request: RequestParts) => boolean }
@@ -73,8 +73,8 @@ export const merged = <A>(
 /** The pages of all members become one page, and each row names its node. The handler has to use `pageResponse`. */
 export const mergedPages = { _tag: "Pages" } as const
 
-/** An older node would ignore these query parameters. It counts as missing in a request that has one of them. */
-export const mergedPagesWith = (...newFilters: ReadonlyArray<string>) => ({ ...mergedPages, newFilters })
+/** An older node refuses these query parameters. It is then asked without them, so that its rows are not missing. */
+export const mergedPagesWith = (preferences: Readonly<Record<string, string>>) => ({ ...mergedPages, preferences })
 
 /** The member that has the client responds, and the others respond with 404. */
 export const holder = { _tag: "Holder" } as const

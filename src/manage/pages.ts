@@ -92,6 +92,4 @@ export interface PageHead {
   readonly next: string | null
   /** Further fields of the response. No list has any, but the field is part of the format between nodes. */
   readonly more: object
-  /** The query parameters that the node has understood. A node of 0.4.0 names none. */
-  readonly understood?: ReadonlyArray<string>
 }

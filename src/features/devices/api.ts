@@ -111,7 +111,7 @@ export const DevicesApi = group("devices", {
       description:
         `status, state and tag narrow the list. failures_first=true puts refused, offline, silent and flapping devices before the others. one_time hides or selects the offline client ids that came once, unless they have a label or a watch. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
       forTenants: "Only the tenant's devices.",
-      combining: mergedPagesWith("status")
+      combining: mergedPagesWith({ failures_first: "true", one_time: "hide" })
     })),
   HttpApiEndpoint.get("counts", "/status/counts", {
     query: {

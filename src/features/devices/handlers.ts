@@ -21,7 +21,6 @@ import { devicesOn } from "./DevicesService.ts"
 import { labelError } from "./labelError.ts"
 import { states } from "./state/causes.ts"
 import { failuresFirst } from "./state/failuresFirst.ts"
-import { hasStatus } from "./state/stateOfRow.ts"
 import { summarize } from "./timeline/summarize.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "services">
@@ -132,7 +131,7 @@ const exportCsv = Effect.fnUntraced(function* (node: Needs, { bom, separator, ..
     }
     const { missing: [absent], responses: [one] } = yield* ask([member], { limit: String(rowsAtOnce), after })
     if (one !== undefined) {
-      return { rows: one.response.devices.filter(hasStatus(filter.status)), next: one.response.next ?? null }
+      return { rows: one.response.devices, next: one.response.next ?? null }
     }
     node.services.log.warning("export of devices broken off", { ...absent }, callerIsTold)
     return yield* Effect.fail(absent)

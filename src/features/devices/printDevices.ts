@@ -3,6 +3,7 @@ import { Console, Effect } from "effect"
 import { counted } from "../../base/std/text.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain } from "../../base/terminal/render.ts"
+import { isInvalid } from "../../manage/ctl/RemoteFailed.ts"
 import { ask, printPage, printsJson, type Table, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import type { DeviceRow, DevicesQuery } from "./api.ts"
 
@@ -24,7 +25,12 @@ export const printDevices = Effect.fnUntraced(
     const isForPeople = !(yield* printsJson)
     const failures_first = isForPeople && (query.sort ?? query.order) === undefined ? "true" : undefined
     const list = (more: DevicesQuery) =>
-      ask((api) => api.devices.list({ query: { ...query, failures_first, ...more } }))
+      ask((api) =>
+        api.devices.list({ query: { ...query, failures_first, ...more } }).pipe(
+          // Over HTTP, a node of 0.4.0 refuses the added parameters.
+          Effect.catchIf(isInvalid, () => api.devices.list({ query }))
+        )
+      )
     const isSearch = (query.search ?? query.prefix ?? query.tag) !== undefined
     const whole = yield* list({})
     if (query.status !== undefined && whole.devices.some(({ status }) => status === undefined)) {

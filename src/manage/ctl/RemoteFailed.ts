@@ -11,8 +11,11 @@ export class RemoteFailed extends Data.TaggedError("RemoteFailed")<{
 }> {}
 
 /** Takes the error of a request, whose reason may have a `RemoteFailed` as its cause. */
-export const isForbidden = (error: unknown): boolean =>
+const hasTag = (tag: string) => (error: unknown): boolean =>
   Predicate.hasProperty(error, "reason") && Predicate.hasProperty(error.reason, "cause") &&
-  error.reason.cause instanceof RemoteFailed && error.reason.cause.tag === "Forbidden"
+  error.reason.cause instanceof RemoteFailed && error.reason.cause.tag === tag
+
+export const isForbidden = hasTag("Forbidden")
+export const isInvalid = hasTag("Invalid")
 
 export const exitFor = ({ exitCode, message, tag }: RemoteFailed) => exitWith(exitCode, [`emqttd: ${message}`], tag)

@@ -33,7 +33,7 @@ export const jointResponse = (combining: Joint, question: JointRequest): Promise
     case "Merged":
       return ofMerged(question, combining)
     case "Pages":
-      return ofPages(question, combining.newFilters)
+      return ofPages(question)
     case "Holder":
       return ofHolder(question)
     case "Everyone":
@@ -99,16 +99,8 @@ const ofMerged = async (question: JointRequest, { addsMissing, merge }: Merged<u
   return { response: jsonResponse(200, addsMissing ? Object.assign({}, value, { missing }) : value), missing }
 }
 
-const ofPages = async (question: JointRequest, newFilters: ReadonlyArray<string> = []): Promise<JointResponse> => {
-  const ask: JointRequest["ask"] = async (node) => {
-    const response = await question.ask(node)
-    if ("reason" in response || !isOk(response)) return response
-    const ignored = newFilters.find((name) =>
-      question.query.has(name) && !new NodePage({ node, response }).head.understood?.includes(name)
-    )
-    return ignored === undefined ? response : { node, reason: `its release cannot filter by ${ignored}` }
-  }
-  const read = await readAll({ ...question, ask })
+const ofPages = async (question: JointRequest): Promise<JointResponse> => {
+  const read = await readAll(question)
   if ("response" in read) return read
   const { missing, there } = read
   const asked = question.query.get("limit")

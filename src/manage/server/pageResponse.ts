@@ -172,10 +172,9 @@ function* writePage(field: string, { next, rows, total }: Page<unknown>): Work<U
 
 function* writeLines(
   field: string,
-  { next, positions, rows, total }: Page<unknown>,
-  query: PageRequest
+  { next, positions, rows, total }: Page<unknown>
 ): Work<Uint8Array> {
-  const head: PageHead = { field, total, next, more: {}, understood: Object.keys(query) }
+  const head: PageHead = { field, total, next, more: {} }
   const parts = [Buffer.from(`${JSON.stringify(head)}\n`)]
   for (let at = 0; at < rows.length; at += rowsPerPart) {
     const lines = positions.slice(at, at + rowsPerPart)
@@ -197,7 +196,7 @@ export const pageResponse = Effect.fnUntraced(function* <Entry, Row>(
   const page = yield* runInSlices(node, () => makePage(query, listing()))
   const { headers } = yield* HttpServerRequest.HttpServerRequest
   const asLines = headers["accept"] === linesType
-  const bytes = yield* runInSlices(node, () => asLines ? writeLines(field, page, query) : writePage(field, page))
+  const bytes = yield* runInSlices(node, () => asLines ? writeLines(field, page) : writePage(field, page))
   const type = asLines ? linesType : "application/json"
   return HttpServerResponse.raw(bytesResponse(bytes, { headers: { "content-type": type } }))
 })

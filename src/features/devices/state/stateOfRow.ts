@@ -5,6 +5,6 @@ import type { State } from "./causes.ts"
 export const stateOfRow = ({ connected_at, state, status }: DeviceRow): State =>
   status ?? (state === "offline" && connected_at === null ? "never_connected" : state)
 
-/** Applies the filter `status`, which a node of 0.4.0 ignores. */
+/** Applies the filter `status`, which the socket of a node of 0.4.0 ignores. */
 export const hasStatus = (wanted: State | undefined) => (row: DeviceRow): boolean =>
   wanted === undefined || stateOfRow(row) === wanted
