@@ -6,7 +6,7 @@ import { changeOfOne, declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
 import { csvQuery, nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../../manage/pages.ts"
 import { states } from "./state/causes.ts"
-import { DeviceTimeline } from "./timeline/api.ts"
+import { DeviceTimeline } from "./timeline/DeviceTimeline.ts"
 
 /** In ms since 1970. Null means never. */
 const Time = Schema.NullOr(Schema.Finite)

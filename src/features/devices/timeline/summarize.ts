@@ -1,6 +1,6 @@
 // Turns a timeline into the days, shares and outages that the API shows. Pure.
 import { causes, isFailure } from "../state/causes.ts"
-import type { DeviceTimeline } from "./api.ts"
+import type { DeviceTimeline } from "./DeviceTimeline.ts"
 import { dayMillis, keptDays, spansOf, sumsOf } from "./Timeline.ts"
 
 const maxOutages = 10

@@ -1,6 +1,6 @@
 // The timeline in `emqttd ctl devices show`: a bar with one character for each day, and the last outages.
 import { plain, spanText, timeText } from "../../../base/terminal/render.ts"
-import type { DeviceTimeline } from "./api.ts"
+import type { DeviceTimeline } from "./DeviceTimeline.ts"
 
 const blocks = "▁▂▃▄▅▆▇█"
 
