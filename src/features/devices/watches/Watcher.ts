@@ -48,6 +48,8 @@ export class Watcher implements DeviceWatcher {
   >()
   private readonly failedTopics = new Failures(topicSilent, "topic")
   private readonly node: Needs
+  /** The removed devices whose failures may still be reported. */
+  private readonly removed = new Set<string>()
   private readonly stored: StoredWatches
   private readonly turn = Semaphore.makeUnsafe(1)
   private uptime: Uptime
@@ -125,6 +127,7 @@ export class Watcher implements DeviceWatcher {
   }
 
   forget(clientId: string): void {
+    if (this.lateDevices.failures.has(clientId)) this.removed.add(clientId)
     if (this.node.clusteredNode?.state !== "leaving") this.devices.roster.remove(clientId)
   }
 
@@ -260,6 +263,7 @@ export class Watcher implements DeviceWatcher {
     this.lateTopics = lateTopics
     yield* this.inSlices(this.report(devices.failures, lateDevices))
     yield* this.inSlices(this.report(this.failedTopics, lateTopics))
+    this.detachUnwatched()
     yield* this.inSlices(devices.updateRoster(lateDevices))
     const { unsaved } = devices.roster
     this.stored.isStateUnsaved ||= unsaved !== "nothing"
@@ -293,6 +297,20 @@ export class Watcher implements DeviceWatcher {
       toSystemTime: (time) => node.services.scheduler.clock.toSystemTime(time)
     })
     this.stored.isStateUnsaved ||= hasChanged
+  }
+
+  /** An alert that ends with `affected` is told as "is back". That is wrong for one that is only no longer watched. */
+  private detachUnwatched(): void {
+    const { devices, lateDevices, removed, topics } = this
+    for (const alert of this.node.services.log.alerts.active) {
+      const { clientId, kind, own: { affected: [one] = [], ...rest } = {} } = alert
+      if (one === undefined || rest.outage !== undefined) continue
+      const isUnwatched = kind === topicSilent
+        ? (topics.all.get(one.subject)?.event ?? "forgotten") === "forgotten"
+        : clientId !== undefined && (removed.has(clientId) || devices.covering(clientId).length === 0)
+      if (isUnwatched) alert.own = rest
+    }
+    for (const clientId of removed) if (!lateDevices.failures.has(clientId)) removed.delete(clientId)
   }
 
   private followLinks(): void {

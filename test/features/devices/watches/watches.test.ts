@@ -310,3 +310,17 @@ describe("two nodes", () => {
       .toEqual(["The watch pumps cannot see 2 devices of b@t, unless they connect to another node."])
   })
 })
+
+it("only a device that has returned ends its alert as one that is back", async () => {
+  const node = await start(pumps + zigbee)
+  for (const clientId of ["pump-1", "pump-2"]) await visit(node, clientId)
+  await (await connect(node, "gateway")).publish("z/old", "1", { qos: 1 })
+  await pass(12, node)
+  expect(await late(node)).toEqual(["pump-1", "pump-2", "z/old"])
+  await connect(node, "pump-1")
+  await adminCall(node, "DELETE", "/api/v1/devices/pump-2")
+  await adminCall(node, "POST", "/api/v1/watches/topics/forget", { filter: "z/old" })
+  expect(await late(node)).toEqual([])
+  const back = node.broker.services.log.alerts.ended.flatMap(({ own }) => own?.affected ?? [])
+  expect(back.map(({ subject }) => subject)).toEqual(["pump-1"])
+})
