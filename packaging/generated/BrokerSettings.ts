@@ -1545,6 +1545,14 @@ export interface BrokerSettings {
     readonly tags?: ReadonlyArray<string> | undefined
     /** Each topic that matches one of these filters is watched by itself. A watch has topics or devices, not both. */
     readonly topics?: ReadonlyArray<string> | undefined
+    /** The kind of gateway that publishes these topics. Each of its sensors becomes a device in the list. The topics are ["zigbee2mqtt/#"] or ["spBv1.0/#"], or the same with another base topic, a prefix or a group. */
+    readonly preset?: "none" | "zigbee2mqtt" | "sparkplug" | undefined
+    /** The payload by which an availability topic says that its device is online. Each topic becomes a device in the list. */
+    readonly online_payload?: string | undefined
+    /** The payload by which an availability topic says that its device is offline. */
+    readonly offline_payload?: string | undefined
+    /** A message is no sign of life if this JSON field has the same value as before. "" = each message counts. A watch with a preset or with payloads does not use it. */
+    readonly time_field?: string | undefined
     /** The client ids or topic filters that the watch leaves out. */
     readonly except?: ReadonlyArray<string> | undefined
     /** A device that has no connection for this long raises an alert, "1s" to "365d". */

@@ -74,6 +74,11 @@ export class Device {
     return used === shownId(this.clientId) ? "" : used
   }
 
+  /** Set if only messages report the device (gateways/Sensor.ts). */
+  get reportedBy(): { readonly gateway: string | null; readonly reported_name: string | null } | undefined {
+    return undefined
+  }
+
   /** Its user name and its address as one text. */
   get origin(): string {
     const { connection, packed } = this

@@ -46,6 +46,13 @@ export type DeviceState = "online" | "silent" | "offline" | "refused"
 
 /** The watches, as the list sees them. */
 export interface DeviceWatcher {
+  /** The devices behind gateways, which have no entry here. */
+  readonly sensors?: {
+    readonly isListing: boolean
+    all(): Iterable<Device>
+    find(id: string): Device | undefined
+    remove(id: string): void
+  }
   /** A watched device does not expire, and is stored from its first connection on. */
   isWatched(device: Device): boolean
   /** The device is removed, so no watch may miss it. */
@@ -177,6 +184,17 @@ export class Devices implements ConnectionObserver {
     }
   }
 
+  /** Adds the devices behind gateways, if this node lists them. */
+  *withSensors(clients: Iterable<Device | undefined>): Iterable<Device | undefined> {
+    yield* clients
+    const sensors = this.watcher.value?.sensors
+    if (sensors?.isListing) yield* sensors.all()
+  }
+
+  findSensor(id: string): Device | undefined {
+    return this.watcher.value?.sensors?.find(id)
+  }
+
   /** Finds the device of a client, also if it is listed under its login. By default that is the login of its session. */
   findClient(clientId: string, userName?: string): Device | undefined {
     const own = this.find(clientId)
@@ -249,7 +267,7 @@ export class Devices implements ConnectionObserver {
     this.labels.put(label)
     const packed = this.entries.get(clientId)
     if (packed !== undefined) this.restore(clientId, unpack(packed))
-    else if (this.connectionOf(clientId) === undefined) {
+    else if (this.connectionOf(clientId) === undefined && this.findSensor(clientId) === undefined) {
       this.restore(clientId, neverSeen)
       this.peers.value?.announce(clientId)
     }
@@ -453,7 +471,7 @@ export class Devices implements ConnectionObserver {
     if (isNew && isKnown && other !== undefined && isEstablished(other) && clientIdOf(other) === "") return true
     if (!isDeviceId(key)) return false
     const name = tenant === undefined ? clientId : qualifiedUserName(tenantNameOf(tenant), clientId)
-    // The watcher starts after the first clients have connected, so the settings decide.
+    // The watcher may not have a new watch yet, so the settings decide.
     const { watches } = this.node.live.current
     const ofClient = watches.filter((watch) => selectorOf(watch)(key))
     return ofClient.some((watch) =>

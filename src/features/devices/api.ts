@@ -42,6 +42,9 @@ export const DeviceRow = Schema.Struct({
   last_topic: Text,
   refused_at: Time,
   refusal_reason: Text,
+  /** Set if a watch knows the device from messages: the id of its gateway, and the name that it has there. */
+  gateway: Schema.optionalKey(Text),
+  reported_name: Schema.optionalKey(Text),
   /** Set if the device is listed under its login: the client id of its last connection. */
   connects_as: Schema.optionalKey(Schema.String),
   /** Set while several clients on its node share its login: up to ten of their ids. */

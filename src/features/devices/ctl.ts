@@ -56,7 +56,7 @@ const list = Command.make("list", {
     headings: ["CLIENT ID", "NAME", "STATE", "LAST SEEN", "TAGS", "REASON"],
     cells: (device) => [
       plain(device.client_id),
-      plain(device.display_name || "-"),
+      plain(device.display_name || device.reported_name || "-"),
       stateText(stateOfRow(device)),
       when(device.last_seen_at),
       plain(device.tags.join(",") || "-"),

@@ -36,6 +36,7 @@ export const deviceRow = (node: Parts<"extensions" | "services">, device: Device
     refusal_reason: record.refusal || null,
     ...record.client_id !== "" && { connects_as: record.client_id },
     ...clients.size > 1 && { login_shared_by: [...clients] },
+    ...device.reportedBy,
     user_name: record.user_name || null,
     address: record.address || null,
     protocol: record.protocol || null

@@ -26,13 +26,20 @@ export const devices: Feature = {
     },
     {
       noun: "watch",
-      phase: "listening",
+      // A gateway announces itself as soon as a listener is open.
+      phase: "joined",
       // A recovery broker runs no scans, but hands its topics over.
       inRecovery: true,
       isNeeded: ({ watches }) => watches.length > 0,
       provides: WatcherService,
       whileOff: {
-        ends: [ofWatches.deviceMissing, ofWatches.devicesNotInstalled, ofWatches.topicSilent, ofWatches.watchIncomplete]
+        ends: [
+          ofWatches.deviceMissing,
+          ofWatches.devicesNotInstalled,
+          ofWatches.topicSilent,
+          ofWatches.gatewayOptionOff,
+          ofWatches.watchIncomplete
+        ]
       },
       load: () => import("./watches/layer.ts")
     },

@@ -51,7 +51,9 @@ export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
   export: ({ query }) => exportCsv(node, query),
   show: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const scope = yield* scopeOf(node, query)
-    const device = yield* orNotFound(devicesOn(node).findClient(scope.idOf(clientId)), `there is no device ${clientId}`)
+    const id = scope.idOf(clientId)
+    const found = devicesOn(node).findSensor(id) ?? devicesOn(node).findClient(id)
+    const device = yield* orNotFound(found, `there is no device ${clientId}`)
     const { clock, now } = node.services.scheduler
     const kept = devicesOn(node).timelineOf(device)
     const timeline = kept === undefined ? null : summarize(kept, now, (at) => clock.toSystemTime(at))
@@ -89,7 +91,9 @@ const listing = (
     failuresFirst(devices.statusOf(device).state, keyOf?.(device) ?? scope.position(device.clientId), order)
   return {
     // A page is made fastest if its rows come early.
-    entries: state === "online" || state === "silent" ? devices.online() : devices.all(order === "desc"),
+    entries: devices.withSensors(
+      state === "online" || state === "silent" ? devices.online() : devices.all(order === "desc")
+    ),
     nameOf: ({ clientId }) => scope.position(clientId),
     searchedOf: ({ clientId }) => shownId(clientId),
     keyOf: query.failures_first === "true" ? rankedKeyOf : keyOf,

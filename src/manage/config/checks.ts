@@ -88,6 +88,7 @@ export const newKeys: Array<RegExp> = [
   /^tenants\.allowed_for_/,
   /^watches\.[^.]+\.severity$/,
   /^channels\.[^.]+\.(?:body|helo_name|server_name|topic_id)$/,
+  /^watches\..*\.(?:preset|time_field|o(?:n|ff)line_payload)$/,
   /^(?:tenant_)?quotas\.byte_rate$/,
   /^tenants\.max_record_bytes$/
 ]

@@ -29,6 +29,7 @@ export const takeStep = Effect.fnUntraced(
     if (step === "look") return traces
     // This comes first, or the end of the connection would make a new entry.
     if (step === "end") devicesOn(node).forget(key)
+    if (step === "end") devicesOn(node).watcher.value?.sensors?.remove(key)
     const session = node.sessions.ofClient(clientId)
     if (session !== undefined) {
       yield* askSession<void>((respond) =>
@@ -150,7 +151,7 @@ function* findTraces(
     session: session ? { subscriptions: session.subscriptions?.size ?? 0, messages: session.pending } : null,
     will_topic: will === undefined ? null : scope.shownTopic(will.topic),
     delayed,
-    has_entry: entry !== undefined,
+    has_entry: (entry ?? devicesOn(node).findSensor(key)) !== undefined,
     ...clientId !== key && { connects_as: shownId(clientId) }
   }
 }

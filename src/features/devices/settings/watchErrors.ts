@@ -1,12 +1,37 @@
 // Checks that the settings of a watch fit each other. Pure.
 import { isPlainFilter } from "../../../config/sections/streams.ts"
 import type { CrossError } from "../../../config/SettingsDeclaration.ts"
-import type { WatchSettings } from "./watches.ts"
+import { listsSensors, presetTopics, type WatchSettings } from "./watches.ts"
 
-const errorOf = (watch: WatchSettings): readonly [keys: ReadonlyArray<string>, message: string] | undefined => {
+type WatchError = readonly [keys: ReadonlyArray<string>, message: string]
+
+const presetFilters = { zigbee2mqtt: /^[^+]+\/#$/, sparkplug: /^(?:[^+]*\/)?spBv1\.0\/(?:[^+/]+\/)?#$/ }
+
+const sensorError = (
+  { offlineMillis, offlinePayload, onlinePayload, preset, topics }: WatchSettings
+): WatchError | undefined => {
+  const payloads = ["online_payload", "offline_payload"]
+  if (preset === "none") {
+    if (new Set(["", onlinePayload, offlinePayload]).size < 3) {
+      return [payloads, "expected two different payloads: online_payload and offline_payload"]
+    }
+    if (topics.length === 0) return [["topics"], "missing: the filters of the availability topics"]
+  } else if (onlinePayload + offlinePayload !== "") return [payloads, "a watch has a preset or payloads, not both"]
+  else if (topics.length === 0 || !topics.every((filter) => presetFilters[preset].test(filter))) {
+    return [["topics"], `this preset needs topics such as "${presetTopics[preset]}", without +`]
+  }
+  return offlineMillis === Infinity
+    ? [["offline_for"], "missing: a watch with a preset or payloads needs offline_for"]
+    : undefined
+}
+
+const errorOf = (watch: WatchSettings): WatchError | undefined => {
   const { devices, except, name, offlineMillis, silentMillis, tags, topics } = watch
   const hasDevices = devices.length + tags.length > 0
   if (!/^[\w-]{1,64}$/.test(name)) return [[], "a watch's name has 1 to 64 letters a-z, digits, - and _"]
+  const hasSensors = listsSensors(watch) || watch.onlinePayload !== ""
+  const error = hasSensors ? sensorError(watch) : undefined
+  if (error !== undefined) return error
   if (topics.length === 0) {
     if (!hasDevices) return [["devices", "tags", "topics"], "missing: a watch needs devices, tags or topics"]
     return Math.min(offlineMillis, silentMillis) === Infinity
@@ -14,8 +39,10 @@ const errorOf = (watch: WatchSettings): readonly [keys: ReadonlyArray<string>, m
       : undefined
   }
   if (hasDevices) return [["topics"], "a watch has topics or devices, not both. Make two watches"]
-  if (offlineMillis !== Infinity) return [["offline_for"], "only for devices. Topics take no_message_for"]
-  if (silentMillis === Infinity) return [["no_message_for"], "missing: a watch of topics needs it"]
+  if (!hasSensors && offlineMillis !== Infinity) {
+    return [["offline_for"], "only for devices. Topics take no_message_for"]
+  }
+  if (!hasSensors && silentMillis === Infinity) return [["no_message_for"], "missing: a watch of topics needs it"]
   return except.every(isPlainFilter) ? undefined : [["except"], "expected topic filters"]
 }
 

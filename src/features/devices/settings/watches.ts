@@ -1,10 +1,13 @@
 // `[watches.<name>]`: alerts for devices and topics that have stopped.
 import { isPlainFilter } from "../../../config/sections/streams.ts"
-import { choice, duration, integer, textList } from "../../../config/settingCodecs.ts"
+import { choice, duration, integer, text, textList } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
 
 const filters = textList(`topic filters such as "sensors/+", without a prefix such as $share/`, isPlainFilter)
 const limit = duration("1s", "365d", "never")
+
+export const presetTopics = { zigbee2mqtt: "zigbee2mqtt/#", sparkplug: "spBv1.0/#" }
+const presets = ["none", "zigbee2mqtt", "sparkplug"] as const
 
 const fields = {
   devices: setting("devices", "Client IDs", textList("client ids"), [])`
@@ -14,6 +17,16 @@ const fields = {
     The watch also covers each device that has one of these tags.`,
   topics: setting("topics", "Topic filters", filters, [])`
     Each topic that matches one of these filters is watched by itself. A watch has topics or devices, not both.`,
+  preset: setting("preset", "Gateway", choice(presets), "none")`
+    The kind of gateway that publishes these topics. Each of its sensors becomes a device in the list. The topics are
+    ["zigbee2mqtt/#"] or ["spBv1.0/#"], or the same with another base topic, a prefix or a group.`,
+  onlinePayload: setting("online_payload", "Payload for online", text("a payload"), "")`
+    The payload by which an availability topic says that its device is online. Each topic becomes a device in the list.`,
+  offlinePayload: setting("offline_payload", "Payload for offline", text("a payload"), "")`
+    The payload by which an availability topic says that its device is offline.`,
+  timeField: setting("time_field", "Time field", text("the name of a JSON field"), "last_seen")`
+    A message is no sign of life if this JSON field has the same value as before. "" = each message counts. A watch with
+    a preset or with payloads does not use it.`,
   except: setting("except", "Exceptions", textList("client ids or topic filters"), [])`
     The client ids or topic filters that the watch leaves out.`,
   offlineMillis: setting("offline_for", "Offline for", limit, "never")`
@@ -41,3 +54,7 @@ export const watches = namedSection({
 }, tableCodec(fields, watchDefaults))
 
 export type WatchSettings = Named<ValuesOf<typeof fields>>
+
+/** True if the watch turns its topics into devices. */
+export const listsSensors = ({ offlinePayload, preset }: WatchSettings): boolean =>
+  preset !== "none" || offlinePayload !== ""

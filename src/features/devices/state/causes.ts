@@ -57,7 +57,8 @@ export const causes = {
   gateway_down: { text: "its gateway is offline", advice: "Check the power and the network of the gateway." },
   reported_offline: { text: "its gateway reports it as offline", advice: "Check its battery and its radio range." },
   silenced: { text: "an operator has silenced its alerts", advice: "End the silence when the work is done." },
-  unknown: { text: "the cause is not recorded", advice: seeReason }
+  unknown: { text: "the cause is not recorded", advice: seeReason },
+  announced_offline: { text: "its status topic says so", advice: "Check its program, its power and its network." }
 } as const satisfies Record<string, { readonly text: string; readonly advice: string }>
 
 export type Cause = keyof typeof causes

@@ -9,6 +9,7 @@ import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { Device } from "../Device.ts"
 import { type Devices, isDeviceId } from "../Devices.ts"
 import { devicesOn } from "../DevicesService.ts"
+import type { Sensors } from "../gateways/Sensors.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 import { causes, stateText } from "../state/causes.ts"
 import { decideStatus, type Status } from "../state/decideStatus.ts"
@@ -43,9 +44,11 @@ export class DeviceWatches {
   sample: ReadonlyArray<string> = []
   private readonly node: Needs
   private readonly list: Devices
+  private readonly sensors: Sensors
   private watches: ReadonlyArray<{ settings: WatchSettings; selects: ReturnType<typeof deviceSelector> }> = []
 
-  constructor(node: Needs) {
+  constructor(node: Needs, sensors: Sensors) {
+    this.sensors = sensors
     this.node = node
     this.list = devicesOn(node)
   }
@@ -61,7 +64,9 @@ export class DeviceWatches {
 
   covering(clientId: string): ReadonlyArray<WatchSettings> {
     const tags = this.list.labels.find(clientId)?.tags
-    return this.watches.filter(({ selects }) => selects(clientId, tags)).map(({ settings }) => settings)
+    return this.watches.filter(({ selects }) => selects(clientId, tags)).map(({ settings }) => settings).concat(
+      this.sensors.covering(clientId)
+    )
   }
 
   /** True if the device is expected even if no node has seen it. */
@@ -84,7 +89,7 @@ export class DeviceWatches {
     }
     for (const [clientId, device] of this.candidates()) {
       yield 2
-      const covering = clientId === "" ? [] : this.covering(clientId)
+      const covering = clientId === "" || this.sensors.get(clientId) !== undefined ? [] : this.covering(clientId)
       if (covering.length === 0 || (device === undefined && !isFirstNode && !found.wasLate(clientId))) continue
       if (sample.length < sampleSize) sample.push(clientId)
       const suspect = suspectOf(clientId, device, now)
@@ -245,7 +250,7 @@ export class DeviceWatches {
   }
 
   /** `silentSince` is set if the watch misses only its messages. */
-  private failureOf(clientId: string, watch: WatchSettings, status: Status, silentSince?: number): Failure {
+  failureOf(clientId: string, watch: WatchSettings, status: Status, silentSince?: number): Failure {
     const { list, node } = this
     const { cause = "unknown", since, state } = status
     const label = list.labels.find(clientId)
@@ -267,6 +272,7 @@ export class DeviceWatches {
       const own = settings.node.worker > 0 || clusteredNode === undefined ? "" : nodeName(node)
       return [
         ...label?.tags.map((value) => ({ by: "tag", value })) ?? [],
+        { by: "gateway", value: this.sensors.get(clientId)?.gateway ?? "" },
         { by: "address", value: list.find(clientId)?.origin.split("\0")[1] ?? "" },
         { by: "node", value: this.roster.own.get(clientId)?.lostWith ?? (cause === "node_down" ? "" : own) }
       ].filter(({ value }) => value !== "")

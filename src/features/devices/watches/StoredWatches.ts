@@ -11,9 +11,10 @@ import { atMost } from "../../../manage/server/pageResponse.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { jsonCodec } from "../../../store/RecordKind.ts"
 import { loader, recordState, watchedTopicsKind, watchStateKind } from "../../../store/StoredState.ts"
+import { isSensorKey, Report } from "../gateways/Report.ts"
 import { Placement } from "./Failures.ts"
 import { Enrolled } from "./Roster.ts"
-import { topicEvents, type TopicRow, type WatchedTopics } from "./WatchedTopics.ts"
+import { topicEvents, type TopicRow, topicRow, type WatchedTopics } from "./WatchedTopics.ts"
 
 const Times = Schema.Array(Schema.Tuple([Schema.String, Schema.Finite]))
 const Placements = Schema.optionalKey(Schema.Array(Schema.Tuple([Schema.String, Placement])))
@@ -31,7 +32,26 @@ type ListName = Exclude<keyof WatchState, "runs">
 type Lists = { readonly [Name in ListName]: ReadonlyArray<ReadonlyMap<string, Required<WatchState>[Name][number][1]>> }
 
 const stateCodec = jsonCodec(State)
-const topicsCodec = jsonCodec(Schema.Array(Schema.Tuple([Schema.String, Schema.Literals(topicEvents), Schema.Finite])))
+const columns = [Schema.String, Schema.Literals(topicEvents), Schema.Finite] as const
+const topicsCodec = jsonCodec(Schema.Array(Schema.Tuple(columns)))
+
+/** 0.4.0 takes a fourth column for damage. So such a row is stored as JSON in a topic that none of its watches matches. */
+const wrapper = "$\0\0"
+const wrappedCodec = jsonCodec(Schema.Tuple([...columns, Schema.Union([Schema.String, Report])]))
+
+const storedRows = (row: TopicRow): ReadonlyArray<TopicRow> => {
+  const [topic, event, at, detail] = row
+  if (detail === undefined) return [row]
+  const wrapped: TopicRow = [wrapper + JSON.stringify(row), event, at]
+  return isSensorKey(topic) ? [wrapped] : [wrapped, [topic, event, at]]
+}
+
+const decodeRows = (key: string, value: Uint8Array): ReadonlyArray<TopicRow> | undefined => {
+  const rows = topicsCodec.decode(key, value)?.map((row): TopicRow | undefined =>
+    row[0].startsWith(wrapper) ? wrappedCodec.decode(key, Buffer.from(row[0].slice(wrapper.length))) : row
+  )
+  return rows?.every((row) => row !== undefined) ? rows : undefined
+}
 
 /** The lists are spread over records by the hash of each name, so that a change rewrites only one of them. */
 const rowsPerPart = 1_000
@@ -64,7 +84,7 @@ export class StoredWatches {
   }
 
   restore(node: Parts<"engine" | "losses">, takePart: (part: WatchState) => void) {
-    const takeTopics = loader(topicsCodec.decode, (rows) => rows.forEach((row) => this.topics.merge(...row)))
+    const takeTopics = loader(decodeRows, (rows) => rows.forEach((row) => this.topics.merge(...row)))
     return recordState(node, {
       [watchStateKind]: (row) => {
         this.digests.set(row.key, hash("sha256", row.value))
@@ -96,8 +116,8 @@ export class StoredWatches {
     topics.unsaved = "nothing"
     this.isStateUnsaved = false
     let rows: Array<TopicRow> = []
-    for (const { at, event, topic } of hasTopics ? atMost(topics.all.size, topics.all.values()) : []) {
-      if (rows.push([topic, event, Math.round(at)]) < topicsPerRecord) continue
+    for (const one of hasTopics ? atMost(topics.all.size, topics.all.values()) : []) {
+      if (rows.push(...storedRows(topicRow(one, Math.round(one.at)))) < topicsPerRecord) continue
       values.push(Buffer.from(JSON.stringify(rows)))
       rows = []
       yield topicsPerRecord

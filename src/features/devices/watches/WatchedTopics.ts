@@ -1,6 +1,7 @@
 // The topics that watches cover, each with the time of its last message. Plain code. In a cluster, each node knows all
 // of them: nodes exchange a topic when it is new, forgotten or due, and the later event wins. A forgotten topic leaves
 // a tombstone, so that neither another node nor its retained message brings it back.
+// The table also holds the sensors of gateways/Sensors.ts, under keys that are no topics.
 // Invariant: each topic matches a watch, and `held` of a watch has its topics without the tombstones.
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { sameMillis } from "../../../base/otp/SteadyClock.ts"
@@ -10,7 +11,10 @@ import type { MessageCounter } from "../../../broker/publish/MessageHooks.ts"
 import type { Retainer } from "../../../broker/retain/Retainer.ts"
 import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import type { WatchSettings } from "../settings/watches.ts"
+import { stampOf } from "../gateways/payloads.ts"
+import { isLater, isSensorKey, movedTo, nameOfKey, type Report } from "../gateways/Report.ts"
+import { longestText } from "../DeviceRecord.ts"
+import { listsSensors, type WatchSettings } from "../settings/watches.ts"
 import { topicSelector } from "./selection.ts"
 
 /** "retained": the watch has found a retained message at that time, and has seen no message since. */
@@ -18,7 +22,15 @@ export const topicEvents = ["message", "retained", "forgotten"] as const
 type TopicEvent = (typeof topicEvents)[number]
 
 /** The time is on the broker's clock in the store, and an age between nodes. */
-export type TopicRow = readonly [topic: string, event: TopicEvent, time: number]
+export type TopicRow = readonly [topic: string, event: TopicEvent, time: number, detail?: Detail | undefined]
+
+/** The stamp of a topic, or the report of a sensor. */
+type Detail = string | Report
+
+export const topicRow = ({ event, report, stamp, topic }: WatchedTopic, time: number): TopicRow => {
+  const detail = report ?? stamp
+  return detail === undefined ? [topic, event, time] : [topic, event, time, detail]
+}
 
 export interface WatchedTopic {
   readonly topic: string
@@ -26,6 +38,10 @@ export interface WatchedTopic {
   at: number
   /** The other nodes have not heard of this topic or its tombstone. */
   isNews: boolean
+  /** The name of the time field, from its first watch that has one, and its last value. */
+  timeField: string
+  stamp: string | undefined
+  report: Report | undefined
 }
 
 interface TopicWatch {
@@ -39,6 +55,18 @@ const longestTopic = 1_024
 const maxVictims = 16
 
 const isFull = ({ held, settings }: TopicWatch): boolean => held.size >= settings.maxTopics
+
+const timeFieldOf = (covering: ReadonlyArray<TopicWatch>): string =>
+  covering.find(({ settings }) => settings.timeField !== "")?.settings.timeField ?? ""
+
+/** A transfer makes a time a little later, which must not add up. */
+const replaces = (known: WatchedTopic, event: TopicEvent, at: number, detail: Detail | undefined): boolean => {
+  if (typeof detail === "object" && known.report !== undefined) return isLater(detail, known.report)
+  if (known.event === "retained") return event !== "retained" || at < known.at
+  // One node has seen the message, and the other one its repetition.
+  if (detail !== undefined && detail === known.stamp) return at < known.at
+  return event !== "retained" && at > known.at + (event === known.event ? sameMillis : 0)
+}
 
 export class WatchedTopics implements MessageCounter {
   readonly all = new Map<string, WatchedTopic>()
@@ -68,63 +96,78 @@ export class WatchedTopics implements MessageCounter {
         selector: topicSelector(settings.topics, settings.except),
         held: this.newTable()
       }))
-    for (const { event, topic } of this.all.values()) {
+    for (const one of this.all.values()) {
+      const { event, topic } = one
       const covering = this.covering(topic)
+      one.timeField = timeFieldOf(covering)
       if (event !== "forgotten") { for (const watch of covering) watch.held.set(topic, true) }
       if (covering.length === 0) this.delete(topic)
     }
   }
 
   covering(topic: string): ReadonlyArray<TopicWatch> {
-    return this.watches.filter(({ selector }) => selector.test(topic))
+    const name = nameOfKey(topic)
+    return this.watches.filter(({ selector, settings }) =>
+      listsSensors(settings) === isSensorKey(topic) && selector.test(name)
+    )
   }
 
   /** On the packet path. */
-  count({ payloadLength, retain, topic }: Message): void {
+  count(message: Message): void {
+    const { payloadLength, retain, topic } = message
     const { now } = this.clock
     const known = this.all.get(topic)
     const event = retain && payloadLength === 0 ? "forgotten" : "message"
     if (known?.event === event) {
+      const stamp = stampOf(message, known.timeField)
+      // A gateway repeats the cached state of a sensor.
+      if (stamp !== undefined && stamp === known.stamp) return
+      known.stamp = stamp
       known.at = now
       if (this.unsaved === "nothing") this.unsaved = "times"
       return
     }
-    for (const { selector } of this.watches) if (selector.test(topic)) return this.set(topic, event, now, true)
+    for (const { selector, settings } of this.watches) {
+      if (listsSensors(settings) || !selector.test(topic)) continue
+      return this.set([topic, event, now, stampOf(message, timeFieldOf(this.covering(topic)))], true)
+    }
+  }
+
+  report(key: string, report: Report): void {
+    this.set([key, report.order === 0 ? "retained" : "message", report.at, report], true)
   }
 
   /** Adds the topics of retained messages. */
   *seed(retainer: Pick<Retainer, "cursor">): Work<void> {
-    for (const filter of this.watches.flatMap(({ settings }) => settings.topics)) {
+    for (const filter of this.watches.flatMap(({ settings }) => listsSensors(settings) ? [] : settings.topics)) {
       for (const cursor = retainer.cursor(filter); !cursor.done; yield 5) {
         const topic = cursor.next(20)?.topic
-        if (topic !== undefined && !this.all.has(topic)) this.set(topic, "retained", this.clock.now, true)
+        if (topic !== undefined && !this.all.has(topic)) this.set([topic, "retained", this.clock.now], true)
       }
     }
   }
 
-  /** Takes a topic from another node or from the store. A transfer makes a time a little later, which must not add up. */
-  merge(topic: string, event: TopicEvent, at: number): boolean {
+  /** Takes a topic from another node or from the store. */
+  merge(topic: string, event: TopicEvent, at: number, detail?: Detail): boolean {
     const known = this.all.get(topic)
-    const wins = known === undefined ||
-      (known.event === "retained"
-        ? event !== "retained" || at < known.at
-        : event !== "retained" && at > known.at + (event === known.event ? sameMillis : 0))
-    if (wins) this.set(topic, event, at, false)
+    const wins = known === undefined || replaces(known, event, at, detail)
+    if (wins) this.set([topic, event, at, typeof detail === "object" ? movedTo(detail, at) : detail], false)
     return wins
   }
 
   forget(topic: string): void {
-    this.set(topic, "forgotten", this.clock.now, true)
+    this.set([topic, "forgotten", this.clock.now], true)
   }
 
-  private set(topic: string, event: TopicEvent, at: number, isNews: boolean): void {
+  private set([topic, event, at, detail]: TopicRow, isNews: boolean): void {
     const covering = this.covering(topic)
     if (covering.length === 0) return
     const known = this.all.get(topic)
     const added = Number(event !== "forgotten") - Number(known !== undefined && known.event !== "forgotten")
-    const isTooLong = topic.length > longestTopic
+    const longest = isSensorKey(topic) ? longestText : longestTopic
+    const isTooLong = nameOfKey(topic).length > longest
     if (added > 0 && (isTooLong || (covering.every(isFull) && !covering.some((one) => this.makeRoom(one, topic))))) {
-      const reason = isTooLong ? `a topic is longer than ${longestTopic} characters` : "it has reached max_topics"
+      const reason = isTooLong ? `a topic is longer than ${longest} characters` : "it has reached max_topics"
       for (const { settings } of covering) this.onRefused(settings.name, reason)
       return
     }
@@ -133,9 +176,12 @@ export class WatchedTopics implements MessageCounter {
       if (added > 0) held.set(topic, true)
       else if (added < 0) held.delete(topic)
     }
-    if (known === undefined) this.all.set(topic, { topic, event, at, isNews })
-    else Object.assign(known, { event, at, isNews: isNews || known.isNews })
-    if (added !== 0) this.unsaved = "topics"
+    const [stamp, report] = typeof detail === "object" ? [undefined, detail] : [detail, undefined]
+    const hasChanged = report?.is_online !== known?.report?.is_online || report?.node !== known?.report?.node
+    if (known === undefined) {
+      this.all.set(topic, { topic, event, at, isNews, timeField: timeFieldOf(covering), stamp, report })
+    } else Object.assign(known, { event, at, isNews: isNews || known.isNews, stamp, report })
+    if (added !== 0 || hasChanged) this.unsaved = "topics"
     else if (this.unsaved === "nothing") this.unsaved = "times"
     this.tombstones.delete(topic)
     if (event !== "forgotten") return
@@ -161,7 +207,7 @@ export class WatchedTopics implements MessageCounter {
 
   /** A made-up name gets no share, so that a stranger cannot displace a watched topic. */
   private tenantOf(topic: string): string | undefined {
-    const name = tenantOfTopic(topic)
+    const name = tenantOfTopic(nameOfKey(topic))
     return name !== undefined && this.isTenant(name) ? name : undefined
   }
 

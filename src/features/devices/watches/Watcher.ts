@@ -12,6 +12,10 @@ import type { Finding } from "../../../metrics/Alerts.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { Device } from "../Device.ts"
 import type { DeviceWatcher } from "../Devices.ts"
+import { devicesOn } from "../DevicesService.ts"
+import { judgeSensors, recordSensors } from "../gateways/judgeSensors.ts"
+import { isSensorKey, nameOfKey } from "../gateways/Report.ts"
+import { Sensors } from "../gateways/Sensors.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 import { topicSilent, watchFull } from "./alerts.ts"
 import { addAges, DeviceWatches } from "./DeviceWatches.ts"
@@ -21,7 +25,7 @@ import { coveredRequest, devicesRequest, saveRequest, topicsRequest } from "./pe
 import { RosterSync } from "./RosterSync.ts"
 import { StoredWatches } from "./StoredWatches.ts"
 import { Uptime } from "./Uptime.ts"
-import { type TopicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
+import { type TopicRow, topicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
 
 type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "losses" | "services">
 
@@ -37,6 +41,7 @@ const patienceMillis = 60_000
 
 export class Watcher implements DeviceWatcher {
   readonly topics: WatchedTopics
+  readonly sensors: Sensors
   readonly devices: DeviceWatches
   readonly rosterSync: RosterSync
   lateDevices = new Lateness()
@@ -73,7 +78,8 @@ export class Watcher implements DeviceWatcher {
       counters.watched_topics_refused_total++
       log.alerts.report(watchFull, watch, `The watch ${watch} leaves out topics: ${reason}.`)
     }, (name) => node.builtIn.tenants.keyOf(name) !== undefined)
-    this.devices = new DeviceWatches(node)
+    this.sensors = new Sensors(this.topics, node)
+    this.devices = new DeviceWatches(node, this.sensors)
     this.rosterSync = new RosterSync(node, this.devices.roster)
     this.stored = new StoredWatches(journal, this.topics, scheduler.now)
     this.uptime = new Uptime([], startedAt, scheduler.now)
@@ -108,7 +114,8 @@ export class Watcher implements DeviceWatcher {
     this.watches = watches
     this.topics.configure(watches)
     this.devices.configure(watches)
-    this.node.services.publish.hooks.watched = this.topics.watches.length > 0 ? this.topics : null
+    this.sensors.configure(watches)
+    this.node.services.publish.hooks.watched = this.topics.watches.length > 0 ? this.sensors : null
     this.needsSeed = this.sharesAll = true
     this.steps = 0
   }
@@ -164,7 +171,7 @@ export class Watcher implements DeviceWatcher {
       yield* this.inSlices(function* () {
         for (const { event, topic } of topics.all.values()) {
           yield 2
-          if (event === "forgotten" || !selector.test(topic)) continue
+          if (event === "forgotten" || !selector.test(nameOfKey(topic))) continue
           topics.forget(topic)
           count++
         }
@@ -178,8 +185,8 @@ export class Watcher implements DeviceWatcher {
   /** Responds to another node. */
   exchangeTopics(rows: ReadonlyArray<TopicRow>): ReadonlyArray<TopicRow> {
     const { now, topics } = this
-    return rows.flatMap(([topic, event, age]) => {
-      const known = topics.merge(topic, event, now - age) ? undefined : topics.all.get(topic)
+    return rows.flatMap(([topic, event, age, detail]) => {
+      const known = topics.merge(topic, event, now - age, detail) ? undefined : topics.all.get(topic)
       return known === undefined ? [] : [rowOf(known, now)]
     })
   }
@@ -240,6 +247,7 @@ export class Watcher implements DeviceWatcher {
     if (this.needsSeed) {
       this.needsSeed = false
       yield* this.inSlices(topics.seed(node.services.retainer))
+      yield* this.inSlices(this.sensors.seed())
     }
     const [lateDevices, lateTopics] = [new Lateness(this.lateDevices.foundAt), new Lateness(this.lateTopics.foundAt)]
     const { isFirstNode } = this
@@ -257,10 +265,13 @@ export class Watcher implements DeviceWatcher {
     const moment: Moment = { now, cutoff: (limit) => isSure ? uptime.cutoff(limit) : -Infinity }
     const expected = devices.expected.size
     yield* this.inSlices(devices.judge(suspects.values(), lateDevices, moment, isFirstNode))
+    yield* this.inSlices(this.sensors.settle())
+    yield* this.inSlices(judgeSensors(this.sensors, devices, lateDevices, moment))
     yield* this.inSlices(this.judgeTopics(lateTopics, moment))
     this.stored.isStateUnsaved ||= lateDevices.hasChanged || lateTopics.hasChanged || devices.expected.size > expected
     this.lateDevices = lateDevices
     this.lateTopics = lateTopics
+    yield* this.inSlices(recordSensors(this.sensors, devicesOn(node)))
     yield* this.inSlices(this.report(devices.failures, lateDevices))
     yield* this.inSlices(this.report(this.failedTopics, lateTopics))
     this.detachUnwatched()
@@ -338,7 +349,7 @@ export class Watcher implements DeviceWatcher {
           yield 1
         }
       }())
-      const merge = ([topic, event, age]: TopicRow) => void topics.merge(topic, event, this.now - age)
+      const merge = ([topic, event, age, detail]: TopicRow) => void topics.merge(topic, event, this.now - age, detail)
       const isShared = yield* this.askAll(topicsRequest, this.rowsOf(due), merge)
       this.sharesAll ||= !isShared
       return isShared
@@ -384,7 +395,9 @@ export class Watcher implements DeviceWatcher {
   private *judgeTopics(found: Lateness, moment: Moment): Work<void> {
     for (const { at, event, topic } of this.topics.all.values()) {
       yield 2
-      for (const { settings: watch } of event === "forgotten" ? [] : this.topics.covering(topic)) {
+      for (
+        const { settings: watch } of event === "forgotten" || isSensorKey(topic) ? [] : this.topics.covering(topic)
+      ) {
         const isLate = found.isLate(topic, moment, watch.silentMillis, at)
         found.count(watch, isLate)
         if (!isLate) continue
@@ -426,4 +439,4 @@ export class Watcher implements DeviceWatcher {
   }
 }
 
-const rowOf = ({ at, event, topic }: WatchedTopic, now: number): TopicRow => [topic, event, now - at]
+const rowOf = (one: WatchedTopic, now: number): TopicRow => topicRow(one, now - one.at)

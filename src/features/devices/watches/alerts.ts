@@ -42,6 +42,16 @@ export const watchIncomplete: AlertKind = {
   concern: "member"
 }
 
+export const gatewayOptionOff: AlertKind = {
+  name: "gateway_option_off",
+  severity: "warning",
+  title: "Zigbee2MQTT does not report dead sensors",
+  advice: "Change the named option in the settings of Zigbee2MQTT, and restart it.",
+  manual: "docs/reference/devices.md#devices-behind-gateways",
+  ends: "check",
+  concern: "settings"
+}
+
 export const watchFull: AlertKind = {
   name: "watch_full",
   severity: "warning",

@@ -4,11 +4,19 @@ import { Command, Flag } from "effect/cli"
 import { formatDuration } from "../../../base/std/Quantity.ts"
 import { counted } from "../../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
-import { listFlags, namedArgument, requiredFlag, switchFlag, textFlag } from "../../../base/terminal/flags.ts"
+import {
+  choiceFlag,
+  listFlags,
+  namedArgument,
+  requiredFlag,
+  switchFlag,
+  textFlag
+} from "../../../base/terminal/flags.ts"
 import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../../base/terminal/render.ts"
 import { changeSettings } from "../../../manage/config/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, printsJson, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import { presetTopics } from "../settings/watches.ts"
 import type { ListedWatch, WatchList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the watch, as in [watches.<name>]")
@@ -53,6 +61,10 @@ const add = Command.make(
     devices: repeated("device", "ID", "Watch this client id. * stands for any text"),
     tags: repeated("tag", "TAG", "Watch the devices with this tag"),
     topics: repeated("topic", "FILTER", "Watch each topic that matches"),
+    preset: choiceFlag("preset", ["zigbee2mqtt", "sparkplug"], "Watch each sensor behind such a gateway as a device"),
+    online_payload: textFlag("online-payload", "TEXT", "Take this payload of the topics for online"),
+    offline_payload: textFlag("offline-payload", "TEXT", "Take this payload of the topics for offline"),
+    time_field: textFlag("time-field", "NAME", "Ignore a message that repeats this JSON field (default: last_seen)"),
     except: repeated("except", "ID|FILTER", "Leave out these devices or topics"),
     severity: textFlag("severity", "LEVEL", "Give its alerts this severity: info, warning (default) or error"),
     offline_for: textFlag("offline-for", "DURATION", "Raise an alert when a device is offline for this long"),
@@ -60,8 +72,9 @@ const add = Command.make(
   },
   Effect.fnUntraced(function* ({ name, ...given }) {
     if (!/^[\w-]{1,64}$/.test(name)) return yield* wrongUsage("<name>: expected 1 to 64 letters a-z, digits, - and _")
+    if (given.preset !== undefined && given.topics.length === 0) given.topics = [presetTopics[given.preset]]
     if (given.devices.length + given.tags.length + given.topics.length === 0) {
-      return yield* wrongUsage("say what to watch: --device, --tag or --topic")
+      return yield* wrongUsage("say what to watch: --device, --tag, --topic or --preset")
     }
     if ((given.offline_for ?? given.no_message_for) === undefined) {
       return yield* wrongUsage("say when to raise an alert: --offline-for or --no-message-for")
@@ -71,14 +84,26 @@ const add = Command.make(
       return yield* exitWith(ExitCode.Refused, [line], "Refused")
     }
     const values = Object.entries(given).flatMap(([key, value]) =>
-      value === undefined || value.length === 0 ? [] : [[`watches.${name}.${key}`, value] as const]
+      value === undefined || (value.length === 0 && key !== "time_field")
+        ? []
+        : [[`watches.${name}.${key}`, value] as const]
     )
     yield* changeSettings({ set: Object.fromEntries(values) })
     const { watches } = yield* ask((api) => api.watches.list())
     const covered = watches.find((one) => one.name === name)?.covered ?? 0
-    const noun = given.devices.length + given.tags.length > 0 ? "device" : "topic"
+    const hasSensors = (given.preset ?? given.offline_payload) !== undefined
+    const noun = hasSensors || given.devices.length + given.tags.length > 0 ? "device" : "topic"
     if (!(yield* printsJson)) yield* Console.log(`matches now: ${counted(covered, noun)}`)
-    if (covered === 0 && noun === "topic") {
+    if (!hasSensors && given.topics.some((filter) => filter.startsWith("zigbee2mqtt/"))) {
+      printNotice(
+        "emqttd: Zigbee2MQTT repeats the state of dead sensors. Set its advanced.last_seen, or use --preset zigbee2mqtt"
+      )
+    }
+    if (covered === 0 && hasSensors) {
+      printNotice(
+        `emqttd: the watch covers no device yet. Check that the gateway publishes to ${plain(given.topics.join(", "))}`
+      )
+    } else if (covered === 0 && noun === "topic") {
       printNotice(
         "emqttd: the watch covers no topic yet. A topic counts from its next message. Check later with: emqttd ctl watches topics"
       )
@@ -93,7 +118,8 @@ const add = Command.make(
   Command.withDescription("Store a new watch on all nodes"),
   Command.withExamples([
     { command: "emqttd ctl watches add meters --device 'meter-*' --offline-for 5m" },
-    { command: "emqttd ctl watches add zigbee --topic 'zigbee2mqtt/+' --no-message-for 2h" }
+    { command: "emqttd ctl watches add zigbee --preset zigbee2mqtt --offline-for 5m" },
+    { command: "emqttd ctl watches add rooms --topic 'rooms/+' --no-message-for 2h" }
   ])
 )
 

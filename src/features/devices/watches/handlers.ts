@@ -5,6 +5,7 @@ import { commitChange, type Handlers } from "../../../manage/server/Handlers.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { pageResponse } from "../../../manage/server/pageResponse.ts"
 import { validateTopicFilter } from "../../../mqtt/Topic.ts"
+import { isSensorKey } from "../gateways/Report.ts"
 import type { WatchesApi } from "./api.ts"
 import { topicSelector } from "./selection.ts"
 import { WatcherService } from "./WatcherService.ts"
@@ -30,7 +31,7 @@ export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
         not_installed: watcher?.lateDevices.counts.get(name)?.notInstalled ?? 0,
         offline_for_seconds: secondsOf(offlineMillis),
         no_message_for_seconds: secondsOf(silentMillis),
-        ...watcher?.[topics.length > 0 ? "lateTopics" : "lateDevices"].counts.get(name) ?? { covered: 0, late: 0 }
+        ...watcher?.lateTopics.counts.get(name) ?? watcher?.lateDevices.counts.get(name) ?? { covered: 0, late: 0 }
       }))
     }
   }),
@@ -41,7 +42,8 @@ export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
     return yield* pageResponse(node, "topics", query, () => ({
       entries: watcher?.topics.all.values() ?? [],
       nameOf: ({ topic }) => topic,
-      matches: ({ at, event, topic }) => event !== "forgotten" && (query.state === undefined || isLate(topic, at)),
+      matches: ({ at, event, topic }) =>
+        event !== "forgotten" && !isSensorKey(topic) && (query.state === undefined || isLate(topic, at)),
       rowOf: ({ at, topic }) => ({
         topic,
         watches: watcher?.topics.covering(topic).map(({ settings }) => settings.name),

@@ -6,6 +6,7 @@ import { addHooks } from "../../../manage/feature/Extension.ts"
 import { parts } from "../../../manage/feature/parts.ts"
 import { storeTrouble } from "../../../store/alerts.ts"
 import { devicesOn } from "../DevicesService.ts"
+import { gatewayChecks } from "../gateways/checks.ts"
 import { checks } from "./checks.ts"
 import { topicSelector } from "./selection.ts"
 import { Watcher } from "./Watcher.ts"
@@ -28,6 +29,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   )
   devicesOn(node).watcher.set(watcher)
   node.monitor.add({ node, watcher }, checks)
+  node.monitor.add(watcher, gatewayChecks)
   yield* addHooks({
     apply: ({ watches }) => Effect.sync(() => watcher.configure(watches)),
     sweep: ({ deletes, target: { tenants: { recent } } }) =>

@@ -3,6 +3,7 @@ import type { Settings } from "../../../../src/config/Settings.ts"
 import {
   deviceMissing,
   devicesNotInstalled,
+  gatewayOptionOff,
   topicSilent,
   watchFull
 } from "../../../../src/features/devices/watches/alerts.ts"
@@ -38,6 +39,16 @@ export const causes: ReadonlyArray<Cause> = [{
     await pass(60_000)
     const end = () => gateway.publish("home/door", "", { qos: 1, retain: true })
     return { subject: "home/door", message: /^The topic home\/door has had no message since /, end }
+  }
+}, {
+  kind: gatewayOptionOff,
+  cause: async ({ start }) => {
+    const inner = await start(watching({ preset: "zigbee2mqtt", topics: ["z/#"], offlineMillis: 30_000 }))
+    const gateway = await inner.connect(5, { keepalive: 0 })
+    const tell = (enabled: boolean) =>
+      gateway.publish("z/bridge/info", JSON.stringify({ config: { availability: { enabled } } }), { qos: 1 })
+    await tell(false)
+    return { subject: "home", message: /set availability.enabled to true/, end: () => tell(true) }
   }
 }, {
   kind: watchFull,
