@@ -9,6 +9,7 @@ import { sumOf } from "../../../src/base/std/collections.ts"
 import { sessionIdOf, shownClient } from "../../../src/config/sessionIds.ts"
 import { neverSeen } from "../../../src/features/devices/DeviceRecord.ts"
 import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
+import { watchDefaults } from "../../../src/features/devices/settings/watches.ts"
 import { deviceMissing } from "../../../src/features/devices/watches/alerts.ts"
 import { WatchedTopics } from "../../../src/features/devices/watches/WatchedTopics.ts"
 import { RecentEvents } from "../../../src/manage/clients/ClientTroubles.ts"
@@ -55,7 +56,7 @@ const clientEvents = (clients: number, maxMemoryBytes: number) => (): Table => {
 
 const watchedTopics = (event: "message" | "forgotten", isTenant = true) => (): Table => {
   const topics = new WatchedTopics({ now: 1 }, () => {}, () => isTenant)
-  topics.configure([{ name: "all", topics: ["#"], except: [], maxTopics: 50 }])
+  topics.configure([{ ...watchDefaults, name: "all", topics: ["#"], except: [], maxTopics: 50 }])
   return { add: ({ topic }) => topics.merge(topic, event, 1), has: ({ topic }) => topics.all.has(topic) }
 }
 
