@@ -1,6 +1,7 @@
 // Prints the cost of a watch when a tenth of its devices fail at once. scripts/bench/devices.ts runs it with a count and
 // a data directory. The devices have no sockets: the healthy ones sleep, and have just been seen.
 import { Effect } from "effect"
+import { mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { Broker } from "../../../src/app/Broker.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
@@ -22,7 +23,7 @@ const heapBytes = (): number => {
 const measure = Effect.gen(function* () {
   const broker = yield* Broker.start({
     ...defaultSettings,
-    node: { ...defaultSettings.node, dataDir: join(dataDir, `watched-${count}`) },
+    node: { ...defaultSettings.node, dataDir: mkdtempSync(join(dataDir, "watched-")) },
     admin: { ...defaultSettings.admin, socket: "" },
     log: { ...defaultSettings.log, level: "error" },
     http: { ...defaultSettings.http, enabled: false },

@@ -21,7 +21,7 @@ import { relist } from "./relist.ts"
 import { Roster } from "./Roster.ts"
 import { deviceSelector, isPattern } from "./selection.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services">
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "services">
 
 /** What all nodes know of a device that may be late. */
 export interface Suspect {
