@@ -46,8 +46,9 @@ interface Surroundings {
   readonly toSystemTime: (time: number) => number
 }
 
-/** More new failures than this in one scan are a mass outage. */
+/** More failures than this within this time are a mass outage. */
 const maxAtOnce = 20
+const atOnceMillis = 15_000
 const namedInMessage = 3
 
 export class Failures {
@@ -73,8 +74,8 @@ export class Failures {
       const group = getOrInsert(groups, sessionIdOf(`(watch ${watch.name})`, tenant), () => ({ all: [], fresh: 0 }))
       group.all.push(failure)
       const former = before.get(key)
-      if (former === undefined) group.fresh++
-      else if (!former.isInSummary && former.sequence !== inherited) takeSlot(failure)
+      if (former === undefined || around.now - (former.sequence ?? 0) < atOnceMillis) group.fresh++
+      if (former?.isInSummary === false && former.sequence !== inherited) takeSlot(failure)
     }
     const placements = new Map<string, Placement>()
     const findings: Array<Finding> = []

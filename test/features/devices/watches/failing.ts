@@ -18,13 +18,15 @@ const failureOf = (key: string): Failure => ({
 })
 
 /** Returns a function that lets further devices fail, runs a scan, and returns its findings. */
-export const failing = (isSilenced = (_subject: string) => false) => {
+export const failing = (isSilenced = (_subject: string) => false, pauseMillis = 60_000) => {
   const failures = new Failures(deviceMissing, "device")
   const all = new Set<string>()
   let now = 0
   return (...keys: ReadonlyArray<string>) => {
     for (const key of keys) all.add(key)
-    atOnce(failures.update(Array.from(all, failureOf), { now: ++now, isSilenced, toSystemTime: (time) => time }))
+    atOnce(
+      failures.update(Array.from(all, failureOf), { now: now += pauseMillis, isSilenced, toSystemTime: (time) => time })
+    )
     return failures.findings
   }
 }

@@ -55,6 +55,12 @@ it("makes one alert of a mass outage, without its silenced devices, and another 
   expect(fail()[1]).toMatchObject({ count: 150, own: { silenced: true } })
 })
 
+it("recognizes an outage that spreads over several scans", () => {
+  const fail = failing(undefined, 500)
+  for (let at = 0; at < 60; at++) fail(`d${at}`)
+  expect([fail().length, fail().at(-1)?.count]).toEqual([21, 40])
+})
+
 it("bounds topics and tombstones, and lets the later event win", () => {
   const refused: Array<string> = []
   const topics = new WatchedTopics({ now: 50_000 }, (watch) => refused.push(watch), () => false)
