@@ -270,6 +270,7 @@ export class Notifier {
         isRipe,
         row.ended_at === null,
         row.silenced,
+        row.affected && [row.count, row.severity, row.affected[0]?.sequence, row.affected[0]?.state],
         row.flapping,
         row.needs_acknowledgement && Math.floor(row.last_at / 60_000)
       ])

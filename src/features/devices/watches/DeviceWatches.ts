@@ -213,8 +213,15 @@ export class DeviceWatches {
       relist(list, clientId, entry, { cause: isOwn ? "broker_crashed" : "node_down", since })
       Object.assign(suspect, suspectOf(clientId, list.find(clientId), moment.now))
     }
-    roster.dropOther(clientId)
-    roster.setOwn(clientId, { ...entry, node: nodeName(this.node), ...isMissing && !isOwn && { lostWith: entry.node } })
+    // A linked node withdraws its entry itself. It may be the one that keeps the device.
+    if (roster.stranded.has(clientId)) {
+      roster.dropOther(clientId)
+      roster.setOwn(clientId, {
+        ...entry,
+        node: nodeName(this.node),
+        ...isMissing && !isOwn && { lostWith: entry.node }
+      })
+    }
     if (failure === undefined) return
     found.inherit(clientId, failure.foundAt)
     if (!placements.has(clientId)) placements.set(clientId, { isInSummary: failure.isInSummary, sequence: inherited })

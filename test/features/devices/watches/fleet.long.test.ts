@@ -141,6 +141,9 @@ it(`tells each failure once, by name and cause (seed ${seed})`, async () => {
   // A device that has flapped within ten minutes keeps its alert.
   const ended = () => inbox.received.flatMap((one) => one.ended).map(({ subject }) => subject).sort()
   await eventually("the ends", async () => ended().length >= returned.length || void await pass(1))
+  const isListedOnce = (id: string) => nodes.some(({ broker }) => devicesOn(broker).find(id) === undefined)
+  await eventually("the moves are complete", () => [...online.keys()].every(isListedOnce))
+  await pass(1)
   const [lost] = nodes.splice(survivor === "b" ? 0 : 1, 1)
   happened.push(...idsOn(lost).map((id) => `Room ${id} offline node_down`))
   await lost.end()
