@@ -101,7 +101,7 @@ const errorLines = (file: string, { rows }: ImportPlan): ReadonlyArray<string> =
 const progressOf = (noun: string, total: number) => {
   let shownAt = performance.now()
   return (done: number): void => {
-    if (performance.now() - shownAt < 1_000) return
+    if (done === total || performance.now() - shownAt < 1_000) return
     shownAt = performance.now()
     printNotice(`${done} of ${total} ${noun}`)
   }
