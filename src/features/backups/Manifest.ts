@@ -14,6 +14,8 @@ export const Manifest = Schema.Struct({
   /** In ms since 1970. */
   made_at: Schema.Finite,
   had_schedule: Schema.Boolean,
+  /** See schedule/BackupCatalog.ts. */
+  series: Schema.optionalKey(Schema.String),
   /** In the order in which the broker reads them. Empty in a backup without secrets. */
   config_files: Schema.Array(ConfigFile)
 })
@@ -26,9 +28,10 @@ export const configFilesOf = ({ file, texts = [] }: LoadedSettings): ReadonlyArr
 export const wholeNodeName = ({ node: { name, worker } }: Settings): string =>
   (worker === 0 ? undefined : nodeOfWorker(name)) ?? name
 
-export const manifestOf = (loaded: LoadedSettings, madeAt: number): Manifest => ({
+export const manifestOf = (loaded: LoadedSettings, madeAt: number, series: string | undefined): Manifest => ({
   node: wholeNodeName(loaded.settings),
   made_at: madeAt,
+  ...series !== undefined && { series },
   had_schedule: loaded.settings.backup.directory !== "" || hasLostSchedule(loaded),
   config_files: configFilesOf(loaded)
 })

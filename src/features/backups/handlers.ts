@@ -18,6 +18,7 @@ import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
 import { LiveCopy } from "./LiveCopy.ts"
 import { manifestOf } from "./Manifest.ts"
+import { seriesOf } from "./schedule/BackupCatalog.ts"
 import { redactionOf } from "./Redaction.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "engine" | "nodeSettings" | "recordKinds" | "services">
@@ -43,7 +44,8 @@ export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
         const piece = yield* own.read(id, position)
         if (position > 0 || piece.size === null) return piece
         const { clock } = node.services.scheduler
-        const manifest = manifestOf(node.nodeSettings.inForce.base, clock.toSystemTime(clock.now()))
+        const { base } = node.nodeSettings.inForce
+        const manifest = manifestOf(base, clock.toSystemTime(clock.now()), seriesOf(base.settings.node.dataDir))
         return { ...piece, manifest: (yield* getsSecrets) ? manifest : { ...manifest, config_files: [] } }
       }
       const path = `${pathOf(id)}/stores/${encodeURIComponent(member)}?position=${position}`

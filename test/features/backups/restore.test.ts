@@ -102,3 +102,18 @@ it("chooses the newest good backup of its node, also one of release 0.4.0", asyn
   expect(stdout).toContain(at(good))
   expect((await statusOf("chosen", "")).backup?.state).toBe("unscheduled")
 })
+
+it("does not take the backup of a new, empty broker for that of the lost one", async () => {
+  const files = () => fs.readdirSync(at("usb")).sort().map((name) => `usb/${name}`)
+  const old = files()
+  await statusOf("empty", toml)
+  const empty = files().find((file) => !old.includes(file))!
+  const { code, stderr } = await restore("usb", "empty")
+  expect(code).toBe(74)
+  for (const file of [old.at(-1)!, empty]) expect(stderr).toContain(at(file))
+  expect((await restore(old.at(-1)!, "empty", "--config-to", at("card"))).stdout).toContain("emqttd check")
+  await statusOf("empty", toml)
+  expect(files()).toHaveLength(old.length + 2)
+  fs.rmSync(at(empty))
+  expect((await restore("usb", "third")).stdout).toContain(at(files().at(-1)!))
+})

@@ -31,7 +31,7 @@ const describe = Effect.fnUntraced(function* (file: string) {
   const at = manifest?.made_at ?? (yield* onFile("read", file, () => fs.statSync(file).mtimeMs))
   // A cluster backup of release 0.4.0 has the node only in the name of its file.
   const node = manifest?.node ?? /^(.+@.+)\.sqlite$/.exec(path.basename(file))?.[1]
-  return { file, at, node: node && nodeInName(node) }
+  return { file, at, manifest, node: node && nodeInName(node) }
 })
 
 const verify = Effect.fnUntraced(function* (file: string, copy: string) {
@@ -47,6 +47,25 @@ const verify = Effect.fnUntraced(function* (file: string, copy: string) {
   }
 }, Effect.scoped)
 
+/** A new, empty broker may have written the newest backup, and its clock may be wrong. So the operator has to choose. */
+const requireOneSeries = (newestFirst: ReadonlyArray<Effect.Success<ReturnType<typeof describe>>>) => {
+  const scheduled = newestFirst.filter(({ manifest }) => manifest?.had_schedule)
+  const all = [...new Set(scheduled.map(({ manifest }) => manifest?.series))]
+  if (all.length <= 1) return Effect.void
+  const lines = all.map((series) => {
+    const backups = scheduled.filter(({ manifest }) => manifest?.series === series)
+    return `  ${backups[0]?.file} (the newest of ${backups.length})`
+  })
+  return Effect.fail(storeFailure(
+    "other",
+    [
+      `the directory has backups of ${all.length} installations, and those of a new installation lack your data:`,
+      ...lines,
+      "Nothing is restored. Repeat the command with the file that you want instead of the directory."
+    ].map(plain).join("\n")
+  ))
+}
+
 export const chooseBackup = Effect.fnUntraced(function* (directory: string, { node: { dataDir, name } }: Settings) {
   const files = (yield* onFile("read", directory, () => fs.readdirSync(directory)))
     .filter((one) => one.endsWith(".sqlite")).map((one) => path.join(directory, one))
@@ -56,8 +75,10 @@ export const chooseBackup = Effect.fnUntraced(function* (directory: string, { no
   if (own.length === 0 && nodes.length > 1) {
     return yield* refuse(`${directory} has backups of the nodes ${nodes.join(", ")}. Choose one with --node-name`)
   }
+  own.sort((one, other) => other.at - one.at)
+  yield* requireOneSeries(own)
   const copy = yield* temporaryPath(dataDir)
-  for (const { file } of own.sort((one, other) => other.at - one.at)) {
+  for (const { file } of own) {
     if ((yield* orSkip(file, verify(file, copy))).length === 0) continue
     yield* Console.log(plain(`The newest good backup${nodes.length > 1 ? ` of ${name}` : ""} is ${file}`))
     return file

@@ -14,7 +14,7 @@ import { readManifest } from "../copy/backupFile.ts"
 import { backUpNode } from "../copy/backUpNode.ts"
 import { restoreBackup } from "../copy/restoreBackup.ts"
 import { manifestOf } from "../Manifest.ts"
-import { createCatalog } from "../schedule/BackupCatalog.ts"
+import { continueSeries, seriesOf } from "../schedule/BackupCatalog.ts"
 import { chooseBackup } from "./chooseBackup.ts"
 import { dataDirLines, offerLines, scheduleLine, writeConfig } from "./restoreConfig.ts"
 import { backupFromInput, backUpToOutput } from "./streamBackup.ts"
@@ -31,7 +31,7 @@ export const backup = Effect.fnUntraced(function* (loaded: LoadedSettings, file:
   yield* onlySqlite(settings, "pg_dump")
   const isSynced = settings.store.durability === "fsync"
   // oxlint-disable-next-line no-restricted-properties -- No broker runs here.
-  const manifest = manifestOf(loaded, Date.now())
+  const manifest = manifestOf(loaded, Date.now(), seriesOf(settings.node.dataDir))
   const job = { stores: yield* runJob(findStores(settings)), isSynced, manifest, verifiesRows: false }
   const summary = (bytes: number, stores: number) =>
     `${megabytes(bytes)}${stores > 1 ? `, the stores of ${stores} workers` : ""}`
@@ -84,8 +84,8 @@ const restoreStores = Effect.fnUntraced(function* (settings: Settings, from: str
 const restoreManifest = Effect.fnUntraced(function* (loaded: LoadedSettings, wanted: Restore) {
   const { configTo, file, isDryRun, isOnlyConfig } = wanted
   const { backup, node: { dataDir } } = loaded.settings
-  const { config_files: files = [], had_schedule = false } = (yield* readManifest(file)) ?? {}
-  if (had_schedule && !isDryRun && !isOnlyConfig) yield* onFile("write", dataDir, () => createCatalog(dataDir))
+  const { config_files: files = [], had_schedule = false, series } = (yield* readManifest(file)) ?? {}
+  if (had_schedule && !isDryRun && !isOnlyConfig) yield* onFile("write", dataDir, () => continueSeries(dataDir, series))
   if (configTo !== undefined && files.length === 0) {
     const message = "The backup has no config files. Remote backups and those of release 0.4.0 omit them."
     yield* isOnlyConfig ? Effect.fail(storeFailure("other", message)) : Console.log(message)
@@ -94,4 +94,8 @@ const restoreManifest = Effect.fnUntraced(function* (loaded: LoadedSettings, wan
   if (writes) yield* writeConfig(files, configTo)
   for (const line of writes ? dataDirLines(files, dataDir) : offerLines(files, loaded)) yield* Console.log(line)
   if (had_schedule && backup.directory === "") yield* Console.log(scheduleLine(writes ? files : []))
+  if (!writes || files.length === 0) return
+  yield* Console.log(
+    "A backup lacks the files that the settings name, such as password files. To find them, run: emqttd check"
+  )
 })

@@ -79,7 +79,7 @@ export class BackupSchedule {
     this.store = store
     this.catalog = new BackupCatalog(parts.settings.node.dataDir)
     try {
-      this.catalog.load()
+      if (!this.catalog.load()) this.catalog.series = crypto.randomUUID()
     } catch (error) {
       parts.log.warning("backup: the earlier backups are unknown, and will not be deleted", {
         reason: errorMessage(error)
@@ -167,7 +167,10 @@ export class BackupSchedule {
         return yield* Effect.fail(storeFailure("other", `the store of worker ${worker} is missing`))
       }
       const at = clock.now()
-      const manifest = { ...manifestOf(this.parts.loaded(), clock.toSystemTime(at)), had_schedule: true }
+      const manifest = {
+        ...manifestOf(this.parts.loaded(), clock.toSystemTime(at), catalog.series),
+        had_schedule: true
+      }
       const to = path.join(directory, scheduledName(manifest))
       if (yield* exists(to)) return yield* Effect.fail(storeFailure("other", `${to}: this file exists already`))
       catalog.unfinished = to
