@@ -1,14 +1,19 @@
 // A restore on a new machine: the choice of the backup, its config files, and the lost schedule.
-import { createHash } from "node:crypto"
+import { Effect, Result } from "effect"
+import { createHash, generateKeyPairSync } from "node:crypto"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { DatabaseSync } from "node:sqlite"
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { uploadOfPem, uploadRecord } from "../../../src/access/uploads/Upload.ts"
 import type { Manifest } from "../../../src/features/backups/Manifest.ts"
 import { statusLines } from "../../../src/manage/ctl/statusLines.ts"
 import { combinedStatus } from "../../../src/manage/node/api.ts"
 import { nodeStatus } from "../../../src/manage/node/nodeStatus.ts"
+import { log } from "../../../src/manage/store/storeJob.ts"
+import { noChanges } from "../../../src/store/Engine.ts"
+import { openSqlite } from "../../../src/store/sqlite/SqliteEngine.ts"
 import { runInProcess } from "../../cli/runInProcess.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
@@ -116,4 +121,16 @@ it("does not take the backup of a new, empty broker for that of the lost one", a
   expect(files()).toHaveLength(old.length + 2)
   fs.rmSync(at(empty))
   expect((await restore("usb", "third")).stdout).toContain(at(files().at(-1)!))
+})
+
+it("writes the uploads, so that a check before the first start finds them", async () => {
+  const pem = generateKeyPairSync("ed25519").publicKey.export({ type: "spki", format: "pem" }).toString()
+  const upload = Result.getOrThrow(uploadOfPem("key.pem", pem))
+  await Effect.runPromise(Effect.scoped(Effect.flatMap(
+    openSqlite({ file: at("old/store.sqlite"), durability: "fsync", log }),
+    (engine) => engine.commit({ ...noChanges, records: [uploadRecord(upload)] }, engine.highest.committedAt)
+  )))
+  await runInProcess(["store", "backup", at("uploads.sqlite"), "--data", at("old")])
+  await restore("uploads.sqlite", "uploads")
+  expect(read(`uploads/files/${upload.name}`)).toBe(pem)
 })

@@ -2,16 +2,24 @@
 // no worker.
 // Invariants: no store is replaced before all new ones are complete. Each replaced store is kept. No broker opens the
 // stores of an interrupted restore.
-import { Effect } from "effect"
+import { Console, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { createDataFolder, createFreshDataFile, syncFile, syncFolder } from "../../../base/platform/dataFiles.ts"
+import { uploadKind, uploadOf } from "../../../access/uploads/Upload.ts"
+import {
+  createDataFile,
+  createDataFolder,
+  createFreshDataFile,
+  syncFile,
+  syncFolder
+} from "../../../base/platform/dataFiles.ts"
 import { newDatabase } from "../../../base/platform/sqlite.ts"
+import { uploadsFolder } from "../../../config/guard/filesFolder.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { LogSink } from "../../../metrics/EventLog.ts"
 import { eachRecord, eachSession } from "../../../store/eachRecord.ts"
 import { growingChanges } from "../../../store/Engine.ts"
-import { attempt } from "../../../store/sqlite/openReader.ts"
+import { attempt, openSqliteReader } from "../../../store/sqlite/openReader.ts"
 import { isRescueOf } from "../../../store/sqlite/Rescue.ts"
 import { requireStore } from "../../../store/sqlite/schema.ts"
 import { openSqlite } from "../../../store/sqlite/SqliteEngine.ts"
@@ -49,6 +57,7 @@ export const restoreBackup = Effect.fnUntraced(
     // All workers have the same access records.
     const [first] = stores
     if (first && !(yield* review(yield* describeReturns(preparedFor(first.file), first.file)))) return []
+    if (first) yield* writeUploads(preparedFor(first.file), uploadsFolder(settings.node))
     for (const { file } of stores) yield* attempt(file, () => markRestore(file))
     const restored = yield* Effect.forEach(stores, (store) => attempt(store.file, () => replace(store, suffix)))
     // An interrupted restore of another backup may have marked more stores.
@@ -58,6 +67,25 @@ export const restoreBackup = Effect.fnUntraced(
     return restored
   },
   Effect.scoped
+)
+
+/** The broker writes them at its start, but `emqttd check` needs them before. A failure does not stop the restore. */
+const writeUploads = Effect.fnUntraced(
+  function* (store: string, folder: string) {
+    const texts = new Map<string, string>()
+    yield* eachRecord(yield* openSqliteReader(store), uploadKind.name, ({ key, value }) => {
+      const upload = uploadOf(key, value)
+      if (upload) texts.set(upload.name, upload.text)
+    })
+    if (texts.size === 0) return
+    yield* attempt(folder, () => {
+      createDataFolder(folder)
+      if (fs.lstatSync(folder).isSymbolicLink()) throw new Error("it is a symbolic link")
+      for (const [name, text] of texts) createDataFile(path.join(folder, name), text)
+    })
+  },
+  Effect.scoped,
+  Effect.catch(({ message }) => Console.error(`warning: the uploads are missing until the broker starts: ${message}`))
 )
 
 /** A write-ahead log may be left without its database. SQLite would apply it to the new one. */
