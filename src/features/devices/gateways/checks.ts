@@ -4,7 +4,7 @@ import { gatewayOptionOff } from "../watches/alerts.ts"
 import type { Watcher } from "../watches/Watcher.ts"
 import { neededOptions } from "./zigbee2mqtt.ts"
 
-export const gatewayChecks: ReadonlyArray<AlertCheck<Watcher>> = [{
+export const checks: ReadonlyArray<AlertCheck<Watcher>> = [{
   kinds: [gatewayOptionOff],
   *find({ sensors, topics }) {
     for (const { settings: watch } of sensors.isListing ? topics.watches : []) {
