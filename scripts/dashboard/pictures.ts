@@ -49,6 +49,7 @@ const clients = async (page: Page): Promise<void> => {
     await (await broker.connect("tank-level-3", { username: "devices" })).endAsync()
     await broker.api("PUT", "devices/tank-level-3", { display_name: "Rain tank", tags: ["battery"] })
     await broker.api("PUT", "devices/boiler-1", { display_name: "Boiler", tags: ["heating", "hall-2"] })
+    await broker.api("PUT", "devices/pump-7", { tags: ["hall-2"] })
     await page.emulateMedia({ colorScheme: "light" })
     await page.goto(await broker.loginLink())
     await page.getByRole("navigation").getByRole("button", { name: "Devices" }).click()

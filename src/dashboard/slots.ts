@@ -83,15 +83,16 @@ export interface ClientSearch {
 
 export interface ClientsView {
   readonly label: string
-  readonly searchLabel: string
+  /** Without it, the view has no search and no filter for tenants. */
+  readonly searchLabel?: string
   readonly command: string
   readonly list: ComponentChildren
 }
 
 export interface ClientsAddition {
-  /** Another list below the search. It comes before the core's lists. */
-  readonly useView: (search: ClientSearch) => ClientsView
-  /** Wraps the page, to add cards or to show a form in its place. */
+  /** Further lists. They come before the core's lists. */
+  readonly views: (search: ClientSearch) => ReadonlyArray<ClientsView>
+  /** Wraps the page, to show a form in its place. */
   readonly Wrapper: FunctionComponent<{ readonly children: ComponentChildren }>
 }
 
@@ -104,13 +105,15 @@ export interface ClientRecord {
   readonly error: string | undefined
   readonly lastTopic: string | undefined
   readonly firstActions: ComponentChildren
-  readonly lastActions: ComponentChildren
-  readonly summary: ComponentChildren
-  readonly footer: ComponentChildren
+  /** The id of its connection, if that differs. Null if it has no connection of its own. */
+  readonly connectsAs: string | null | undefined
+  readonly lastActions: (client: ClientDetails | undefined) => ComponentChildren
+  readonly summary: (client: ClientDetails | undefined) => ComponentChildren
+  readonly footer: (client: ClientDetails | undefined) => ComponentChildren
 }
 
 /** Hooks for the details of a client. */
-export const clientRecords = new LazySlot<(name: ClientName, client: ClientDetails | undefined) => ClientRecord>()
+export const clientRecords = new LazySlot<(name: ClientName) => ClientRecord>()
 
 export type ClientOrAddress = { readonly client: string; readonly tenant: string | undefined } | {
   readonly address: string

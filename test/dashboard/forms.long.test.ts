@@ -180,6 +180,7 @@ describe("the forms of the dashboard", patient, () => {
 
   it("adds, opens and removes watches, and forgets a silent topic", async () => {
     await ui.show("clients")
+    await ui.press("Watches")
     await ui.press("Watch devices")
     await ui.fill(form, { "Client IDs": "meter-*" }, "Save")
     await ui.sees("meter-*", ui.region("Watches"))

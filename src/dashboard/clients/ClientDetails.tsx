@@ -3,10 +3,10 @@ import { useState } from "preact/hooks"
 import type { ClientDetails as Details } from "../../manage/clients/api.ts"
 import type { ClientEvent, Events } from "../../manage/events/api.ts"
 import { addBan, BanFields } from "../access/Bans.tsx"
-import { bytesText, numberText, protocolText, spanText } from "../format/numbers.ts"
+import { bytesText, numberText, protocolText, spanText, withLocalTimes } from "../format/numbers.ts"
 import { Queue } from "../queues/Queue.tsx"
 import { type ClientPanel, clientPanels, clientRecords } from "../slots.ts"
-import { inPath, isOpen, mayChange } from "../state/api.ts"
+import { fitsInPath, inPath, isOpen, mayChange } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { type ClientName, clientText, inTenant, tenantFlag } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
@@ -29,13 +29,14 @@ const toneOf = ({ event, reason }: ClientEvent): Tone => {
   return event.endsWith("_denied") || event === "messages_dropped" ? "warn" : "idle"
 }
 
-export const ClientDetails = ({ id, tenant }: ClientName) => {
+export const ClientDetails = ({ id: name, tenant }: ClientName) => {
+  const records = clientRecords.fills.map((useRecord) => useRecord({ id: name, tenant }))
+  const known = records.find((one) => one.state !== undefined)
+  const id = known?.connectsAs && fitsInPath(known.connectsAs) ? known.connectsAs : name
   const pathIn = (list: string, rest = "") => inTenant(`${list}/${inPath(id)}${rest}`, tenant)
   const path = pathIn("clients")
   const subject = clientText({ id, tenant })
   const { error, status, value: client } = useLive<Details>(path)
-  const records = clientRecords.fills.map((useRecord) => useRecord({ id, tenant }, client))
-  const known = records.find((one) => one.state !== undefined)
   const ofClient = useLive<Events>(pathIn("clients", "/events")).value?.events
   const ofAddress = useLive<Events>(`addresses/${inPath(id)}/events`).value?.events ?? []
   const [panel, setPanel] = useState<ClientPanel>()
@@ -43,6 +44,18 @@ export const ClientDetails = ({ id, tenant }: ClientName) => {
     ofAddress.length > 0
   const events = [...isAddress ? ofAddress : ofClient ?? []].sort((one, other) => one.until - other.until).reverse()
   const state = client?.connected ? t.connected : client ? t.away : status ? t.gone : texts.page.loading
+  if (known?.connectsAs === null && client === undefined) {
+    return (
+      <>
+        <div class="row bar">
+          <span>{known.state}</span>
+          {known.firstActions}
+          {known.lastActions(client)}
+        </div>
+        {known.summary(client)}
+      </>
+    )
+  }
   return (
     <>
       <div class="row bar">
@@ -86,11 +99,11 @@ export const ClientDetails = ({ id, tenant }: ClientName) => {
             <BanFields />
           </Action>
         )}
-        {records.map((one) => one.lastActions)}
+        {records.map((one) => one.lastActions(client))}
       </div>
       <Alert of={status === 404 ? records.find((one) => one.error !== undefined)?.error : error} />
       {panel && <panel.View of={isAddress ? { address: id } : { client: id, tenant }} />}
-      {records.map((one) => one.summary)}
+      {records.map((one) => one.summary(client))}
       {client && <Connection client={client} />}
       <div class="row bar">
         <h3>{t.events}</h3>
@@ -102,7 +115,7 @@ export const ClientDetails = ({ id, tenant }: ClientName) => {
             <li key={index} class={toneOf(event)}>
               <Time at={event.until} />
               <p>
-                <Text of={event.message} />
+                <Text of={withLocalTimes(event.message)} />
                 {event.times > 1 && event.event !== "messages_dropped" && (
                   <span class="count">{t.times(event.times)}</span>
                 )}
@@ -122,7 +135,7 @@ export const ClientDetails = ({ id, tenant }: ClientName) => {
         tenant={tenant}
         topics={[...new Set([records.flatMap((one) => one.lastTopic ?? []), client?.published_to ?? []].flat())].sort()}
       />
-      {records.map((one) => one.footer)}
+      {records.map((one) => one.footer(client))}
     </>
   )
 }

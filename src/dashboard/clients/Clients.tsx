@@ -4,11 +4,11 @@ import { useState } from "preact/hooks"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import type { Attention } from "../../manage/overview/api.ts"
 import type { SessionsPage } from "../../manage/sessions/api.ts"
-import { counted, protocolText } from "../format/numbers.ts"
+import { counted, protocolText, withLocalTimes } from "../format/numbers.ts"
 import { clientPanels, clientRecords, clientsAdditions, type ClientSearch, type ClientsView } from "../slots.ts"
 import { fitsInPath, isOpen, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { route } from "../state/route.ts"
+import { route, setFilters } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { clientKey, clientText, goToClient, keyOfClientRow } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
@@ -51,7 +51,7 @@ const Refused = ({ find, tenant }: Pick<ListProps, "find" | "tenant">) => {
           cell: (row) => row.client_id ? <ClientLink id={row.client_id} tenant={row.tenant} /> : "–"
         },
         tenantColumn(response.value?.concerns.filter(({ kind }) => kind === "refused")),
-        { title: c.reason, cell: (row) => <Text of={row.message} most={480} /> }
+        { title: c.reason, cell: (row) => <Text of={withLocalTimes(row.message)} most={480} /> }
       ]}
     />
   )
@@ -170,8 +170,7 @@ const Clients = () => {
   const { parameters, part, subject } = useShared(route)
   const open = subject === undefined ? undefined : { id: subject, tenant: parameters.get("tenant") ?? undefined }
   const [tenant, tenantFilter] = useTenantFilter()
-  const [find, setFind] = useState("")
-  const [chosen, choose] = useState("")
+  const find = parameters.get("search") ?? ""
   const noMatch = (
     <>
       {t.noMatch}{" "}
@@ -182,21 +181,28 @@ const Clients = () => {
   )
   const search = { find, tenant, noMatch, current: open && clientKey(open) }
   const coreViews = useCoreViews(search)
-  const views = [...clientsAdditions.fills.map(({ useView }) => useView(search)), ...coreViews]
-  const view = views.find(({ label }) => label === chosen) ?? views[0] ?? coreViews[0]
+  const views = [...clientsAdditions.fills.flatMap((one) => one.views(search)), ...coreViews]
+  const view = views.find(({ label }) => label.toLowerCase() === parameters.get("view")) ?? views[0] ?? coreViews[0]
+  const choose = (label: string) => setFilters({ view: label === views[0]?.label ? "" : label.toLowerCase() })
   return (
-    <div class="split">
+    <div class="split clients">
       <Card
         title={part.title}
         command={view.command}
         tools={
           <>
-            {tenantFilter}
+            {view.searchLabel && tenantFilter}
             <Switch options={views.map(({ label }) => [label, label])} chosen={view.label} choose={choose} />
           </>
         }
       >
-        <Search label={view.searchLabel} onSearch={setFind} />
+        {view.searchLabel && (
+          <Search
+            label={view.searchLabel}
+            initial={find}
+            onSearch={(search) => setFilters({ search })}
+          />
+        )}
         {view.list}
       </Card>
       {open && (

@@ -1,4 +1,5 @@
 // Writes numbers, sizes and times for people, in the format and the time zone of the browser.
+import { replaceUtcTimes } from "../../base/std/replaceUtcTimes.ts"
 
 const whole = new Intl.NumberFormat(undefined, { maximumFractionDigits: 0 })
 const fine = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 })
@@ -31,5 +32,7 @@ export const spanText = (seconds: number): string => {
 /** A time of today has no date. */
 export const timeText = (millis: number): string =>
   (new Date(millis).toDateString() === new Date().toDateString() ? clock : calendar).format(millis)
+
+export const withLocalTimes = (message: string): string => replaceUtcTimes(message, timeText)
 
 export const protocolText = (level: number): string => level === 3 ? "3.1" : level === 4 ? "3.1.1" : String(level)

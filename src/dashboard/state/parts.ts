@@ -21,6 +21,8 @@ interface Declaration {
   readonly manual: ManualSection
   /** The endpoint without which the part has no use. A part that names none needs the status of the broker. */
   readonly reads?: string
+  /** These parameters of the address stay while a row or a form of the part opens and closes. */
+  readonly filters?: ReadonlyArray<string>
   /** False leaves the part out of the navigation. Links still open it. */
   readonly isListed?: () => boolean
   /** Alerts of this concern link to the part. */
@@ -38,10 +40,12 @@ const parts = new Map<string, Part>()
 export const addPart = (name: string, View: FunctionComponent, declaration: Declaration): void =>
   void parts.set(name, { name, View, ...declaration })
 
-/** Lets a feature give a core part another title or manual. */
+/** Lets a feature give a core part another title or manual, and further filters. */
 export const changePart = (name: PartName, changes: Partial<Declaration>): void => {
   const part = parts.get(name)
-  if (part !== undefined) parts.set(name, { ...part, ...changes })
+  if (part !== undefined) {
+    parts.set(name, { ...part, ...changes, filters: [...part.filters ?? [], ...changes.filters ?? []] })
+  }
 }
 
 export const partAbout = (concern: string): Part | undefined =>

@@ -51,11 +51,24 @@ addEventListener("hashchange", () => {
 })
 addEventListener("beforeunload", (event) => guard && event.preventDefault())
 
+const hashOf = (part: string, parameters: ReadonlyArray<Array<string>>): string =>
+  parameters.length === 0 ? `#${part}` : `#${part}?${new URLSearchParams([...parameters])}`
+
 export const go = (to: PartName | Part, subject?: string, parameters: Parameters | URLSearchParams = {}): void => {
   const part = typeof to === "string" ? to : to.name
   const open = subject === undefined ? [] : [["open", subject]]
-  const query = String(new URLSearchParams([...open, ...new URLSearchParams(parameters)]))
-  goToHash(query === "" ? `#${part}` : `#${part}?${query}`)
+  const given = new URLSearchParams(parameters)
+  const { filters, name } = route.value.part
+  const kept = [...route.value.parameters].filter(([key]) => name === part && filters?.includes(key) && !given.has(key))
+  goToHash(hashOf(part, [...open, ...given, ...kept]))
+}
+
+/** Changes parameters without a new entry in the history. An empty value removes its parameter. */
+export const setFilters = (changes: Readonly<Record<string, string | undefined>>): void => {
+  const others = [...route.value.parameters].filter(([key]) => !Object.hasOwn(changes, key))
+  const changed = Object.entries(changes).flatMap(([key, value]) => value ? [[key, value]] : [])
+  history.replaceState(null, "", hashOf(route.value.part.name, [...others, ...changed]))
+  follow()
 }
 
 /** Opens the form for a new row of a part, such as a stream, that takes the messages of a topic filter. */

@@ -1,6 +1,6 @@
 // Forms and their fields. A form shows why the broker has refused it, and keeps what the user has typed.
 import type { ComponentChildren } from "preact"
-import { useEffect, useId, useState } from "preact/hooks"
+import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks"
 import type { ManualSection } from "../manualSections.ts"
 import { messageOf } from "../state/api.ts"
 import { texts } from "../texts.ts"
@@ -110,8 +110,14 @@ interface SearchProps {
 /** Reports its text when the user pauses. */
 export const Search = ({ initial = "", label, onSearch }: SearchProps) => {
   const [text, setText] = useState<string>()
+  const reported = useRef(initial)
+  // The back button can change the search.
+  useLayoutEffect(() => {
+    if (initial !== reported.current) setText(undefined)
+    reported.current = initial
+  }, [initial])
   useEffect(() => {
-    const timer = setTimeout(() => text !== undefined && onSearch(text), 150)
+    const timer = setTimeout(() => text !== undefined && onSearch(reported.current = text), 150)
     return () => clearTimeout(timer)
   }, [text])
   return (

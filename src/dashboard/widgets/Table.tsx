@@ -11,10 +11,12 @@ import { Paragraph, Text } from "./Text.tsx"
 
 export interface Column<Row> {
   readonly title: string
+  /** Stands in the head in place of the title. */
+  readonly head?: ComponentChildren
   /** Texts and numbers get their usual format. */
   readonly cell: (row: Row) => ComponentChildren
   /** Narrow tables leave out "minor" columns, and only wide ones have "extra" columns. */
-  readonly kind?: "number" | "minor" | "number minor" | "extra" | "actions"
+  readonly kind?: "number" | "minor" | "number minor" | "extra" | "actions" | "selector"
   readonly sort?: string
 }
 
@@ -66,13 +68,13 @@ export const Table = <Row extends object | number>(
   if (rows === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   const columns = props.columns.filter((column) => column !== false)
   if (props.actions) columns.push({ title: texts.columns.actions, kind: "actions", cell: props.actions })
-  const heading = ({ kind, sort, title }: Column<Row>) => {
+  const heading = ({ head, kind, sort, title }: Column<Row>) => {
     const order = sort !== undefined && sorting?.sort === sort ? sorting.order : undefined
     const next = order === "desc" || (order === undefined && kind === undefined) ? "asc" : "desc"
     return (
       <th key={title} class={kind} aria-sort={order && `${order}ending`}>
         {sort === undefined
-          ? <span>{title}</span>
+          ? <span>{head ?? title}</span>
           : <button onClick={() => onSort?.({ sort, order: next })}>{title}</button>}
       </th>
     )

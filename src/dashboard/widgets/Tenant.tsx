@@ -1,9 +1,9 @@
 // Shows and asks for the tenant of a row. None of this appears on a broker without tenants, or for a tenant's login.
-import { useEffect, useId, useState } from "preact/hooks"
+import { useEffect, useId, useLayoutEffect, useState } from "preact/hooks"
 import { tenantSearch } from "../slots.ts"
 import { isOpen } from "../state/api.ts"
 import { useInUse } from "../state/inUse.ts"
-import { route } from "../state/route.ts"
+import { route, setFilters } from "../state/route.ts"
 import { type ClientName, goToClient } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { plainText } from "./Form.tsx"
@@ -48,6 +48,7 @@ const TenantInput = ({ choose, initial = "", onText, ...rest }: InputProps) => {
   const [text, setText] = useState(initial)
   const [names, setNames] = useState<ReadonlyArray<string>>([])
   const [isUsed, setUsed] = useState(false)
+  useLayoutEffect(() => setText(initial), [initial])
   useEffect(() => {
     if (!isUsed) return
     let isWanted = true
@@ -109,7 +110,11 @@ export const ClientTenantField = ({ tenant }: OfTenant) => {
 
 /** Returns the tenant to which a list is narrowed, and the field for it. A link can set it with the parameter `of`. */
 export const useTenantFilter = () => {
-  const [name, setName] = useState(route.value.parameters.get("of") ?? "")
+  const linked = route.value.parameters.get("of") ?? ""
+  const local = useState(linked)
+  const [name, setName] = route.value.part.filters?.includes("of")
+    ? [linked, (of: string) => setFilters({ of })]
+    : local
   const hasField = useInUse("tenants") || (name !== "" && isOpen("tenants"))
   const field = hasField && (
     <span class="tenant-filter">

@@ -82,7 +82,8 @@ const listing = (
   }
   const keys = {
     client_id: undefined,
-    name: ({ clientId }: Device) => (labels.find(clientId)?.display_name || shownId(clientId)).toLowerCase(),
+    name: ({ clientId, reportedBy }: Device) =>
+      (labels.find(clientId)?.display_name || reportedBy?.reported_name || shownId(clientId)).toLowerCase(),
     last_seen: ({ lastSeenAt }: Device) => lastSeenAt && lastSeenAt + behind,
     first_seen: ({ firstSeenAt }: Device) => firstSeenAt && firstSeenAt + behind
   }

@@ -6,9 +6,7 @@ import { plain } from "../../base/terminal/render.ts"
 import { isInvalid } from "../../manage/ctl/RemoteFailed.ts"
 import { ask, printPage, printsJson, type Table, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import type { DeviceRow, DevicesQuery } from "./api.ts"
-
-/** So few ids bury nothing, and are often the first devices of a new broker. */
-const maxUnfolded = 3
+import { maxUnfolded } from "./state/stateOfRow.ts"
 
 /** Each node with a client of the login has a row of the device. */
 const sharedLogins = (rows: ReadonlyArray<DeviceRow>): ReadonlyArray<string> => {

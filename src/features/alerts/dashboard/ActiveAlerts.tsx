@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import { sumOf } from "../../../base/std/collections.ts"
+import { withLocalTimes } from "../../../dashboard/format/numbers.ts"
 import type { ManualSection } from "../../../dashboard/manualSections.ts"
 import { isOpen } from "../../../dashboard/state/api.ts"
 import { change } from "../../../dashboard/state/live.ts"
@@ -106,7 +107,11 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
   const [isExpanded, setExpanded] = useState(false)
   const [first] = group
   const isSingle = group.length === 1
-  const subjects = [...new Set(group.map(({ subject }) => subject))]
+  const subjects = [
+    ...new Set(group.map(({ affected, outage, subject }) => (!outage && affected?.[0]?.name) || subject))
+  ]
+  // Devices fail for different causes.
+  const advisesEach = isExpanded && group.some(({ advice }) => advice !== first.advice)
   return (
     <li>
       <h3 class="row">
@@ -126,7 +131,7 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
             </span>
             <Extent of={group} />
           </div>
-          {!isExpanded && <Paragraph of={`${first.subject}: ${first.message}`} most={480} />}
+          {!isExpanded && <Paragraph of={`${first.subject}: ${withLocalTimes(first.message)}`} most={480} />}
         </>
       )}
       {!isSingle && isExpanded && (
@@ -134,6 +139,7 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
           {group.map((one) => (
             <li key={one.id}>
               <One of={one} namesNodes={namesNodes} />
+              {advisesEach && <Advice of={one} />}
               <div class="row tools">
                 <Actions of={[one]} />
               </div>
@@ -141,9 +147,7 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
           ))}
         </ul>
       )}
-      <p class="quiet">
-        <b>{t.advice}</b> <Text of={first.advice} most={1_000} />
-      </p>
+      {!advisesEach && <Advice of={first} />}
       <div class="row tools">
         <Actions of={group} />
         {part && <button class="plain" onClick={() => go(part)}>{part.title}</button>}
@@ -152,6 +156,12 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
     </li>
   )
 }
+
+const Advice = ({ of }: { readonly of: AlertRow }) => (
+  <p class="quiet">
+    <b>{t.advice}</b> <Text of={of.advice} most={1_000} />
+  </p>
+)
 
 /** The subject, and a link to the events of the client. */
 export const Subject = ({ of: { client_id, subject, tenant } }: { readonly of: AlertRow }) => (
@@ -177,18 +187,27 @@ const One = ({ namesNodes, of }: { readonly of: ActiveAlert; readonly namesNodes
       )}
       <Extent of={[of]} />
     </div>
-    <Paragraph of={of.message} most={1_000} />
+    <Paragraph of={withLocalTimes(of.message)} most={1_000} />
   </>
 )
+
+/** Beside the number of alerts, a second number has to say what it counts. */
+const countText = (group: Group): string | undefined => {
+  const count = sumOf(group, (one) => one.count)
+  if (count <= group.length) return undefined
+  if (group[0].affected !== undefined) return t.affected(count)
+  if (group.length === 1) return t.count(count)
+  return group[0].needs_acknowledgement ? t.losses(count) : undefined
+}
 
 /** The count and the time span. Only a loss has a last event; other alerts last until now. */
 const Extent = ({ of: group }: { readonly of: Group }) => {
   const [{ needs_acknowledgement: isLoss, started_at }] = group
-  const count = sumOf(group, (one) => one.count)
+  const count = countText(group)
   const lastAt = Math.max(...group.map((one) => one.last_at))
   return (
     <span class="quiet extent">
-      {count > group.length && `${t.count(count)} · `}
+      {count && `${count} · `}
       {!isLoss && started_at > 0 && `${texts.page.since} `}
       {started_at > 0 && <Time at={started_at} />}
       {isLoss && lastAt - started_at >= 1_000 && [" – ", <Time key="last" at={lastAt} />]}
@@ -205,7 +224,7 @@ const Actions = ({ of: group }: { readonly of: Group }) => {
       {needs_acknowledgement && isOpen("alerts/acknowledge", "POST") && (
         <Action
           words={isSingle ? t.acknowledge : t.acknowledgeAll(group.length)}
-          subject={isSingle ? `${subject}: ${message}` : title}
+          subject={isSingle ? `${subject}: ${withLocalTimes(message)}` : title}
           run={() => change("POST", "alerts/acknowledge", { alerts: group.map(({ count, id }) => ({ id, count })) })}
         />
       )}

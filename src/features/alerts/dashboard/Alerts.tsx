@@ -1,5 +1,6 @@
 // The page of the alerts: the active ones, who is told, what is silenced, and the history.
 import { useState } from "preact/hooks"
+import { withLocalTimes } from "../../../dashboard/format/numbers.ts"
 import { WithBasis } from "../../../dashboard/forms/basis.tsx"
 import { ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
 import { isOpen, withQuery } from "../../../dashboard/state/api.ts"
@@ -86,7 +87,7 @@ const History = ({ tenant }: { readonly tenant: string | undefined }) => {
                 <div class="row">
                   <Subject of={row} />
                 </div>
-                <Paragraph class="quiet" of={row.message} most={480} />
+                <Paragraph class="quiet" of={withLocalTimes(row.message)} most={480} />
               </>
             )
           },

@@ -35,7 +35,7 @@ export const useOfferedKinds = (): AlertKinds["kinds"] => {
   return useKinds().filter(({ name }) => isOfferedAlertKind(name))
 }
 
-const addSilence = (kind: string | undefined, subject: string | undefined, field: Fields) =>
+export const addSilence = (kind: string | undefined, subject: string | undefined, field: Fields) =>
   change("POST", "alerts/silences", {
     kind: kind || null,
     subject: subject || null,
@@ -45,7 +45,7 @@ const addSilence = (kind: string | undefined, subject: string | undefined, field
     milliseconds: Number(field("minutes")) * 60_000 || null
   })
 
-const TimeAndNote = () => (
+export const TimeAndNote = () => (
   <>
     <Field label={t.duration} name="minutes" options={t.minutes} defaultValue="60" />
     <Field label={t.note} name="note" />

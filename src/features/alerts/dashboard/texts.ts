@@ -17,6 +17,8 @@ export const alertTexts = {
   several: (count: number) => counted(count, "alert"),
   unlisted: (count: number) => `The list has no room for ${counted(count, "further alert")}.`,
   count: (count: number) => `count ${numberText(count)}`,
+  affected: (count: number) => `${numberText(count)} affected`,
+  losses: (count: number) => `${numberText(count)} losses in all`,
   silenced: "silenced",
   on: "on",
   advice: "What to do:",

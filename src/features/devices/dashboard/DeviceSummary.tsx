@@ -1,5 +1,5 @@
-// Shows one device, also while it is offline: its label, times and credentials.
-import { protocolText } from "../../../dashboard/format/numbers.ts"
+// Shows one device, also while it is offline: its state with cause and advice, its alerts, label, times and credentials.
+import { protocolText, withLocalTimes } from "../../../dashboard/format/numbers.ts"
 import type { ClientRecord } from "../../../dashboard/slots.ts"
 import { inPath, isOpen, login, mayChange, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
@@ -10,26 +10,29 @@ import { question } from "../../../dashboard/widgets/Dialog.tsx"
 import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
 import { Alert } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
-import { Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
-import type { ClientDetails } from "../../../manage/clients/api.ts"
+import { ClientLink } from "../../../dashboard/widgets/Tenant.tsx"
+import { Paragraph, Text, Time } from "../../../dashboard/widgets/Text.tsx"
 import type { UsersPage } from "../../../manage/users/api.ts"
+import { SeverityBadge, useActiveAlerts } from "../../alerts/dashboard/index.ts"
 import type { ClientCertificatesPage } from "../../certificates/dashboard/index.ts"
-import type { DeviceRow } from "../api.ts"
-import { StateBadge, Tags } from "./DeviceList.tsx"
+import type { DeviceDetails } from "../api.ts"
+import { stateOfRow } from "../state/stateOfRow.ts"
+import { StateBadge, Tags, tones } from "./DeviceList.tsx"
+import { DeviceTimeline } from "./DeviceTimeline.tsx"
 import { RemoveDevice } from "./RemoveDevice.tsx"
-import { deviceTexts as t } from "./texts.ts"
+import { deviceTexts as t, nameOf, tagsIn } from "./texts.ts"
 
 const c = texts.columns
 
 interface Props {
-  readonly device: DeviceRow
+  readonly device: DeviceDetails
 }
 
 const EditDevice = ({ device: { client_id, display_name, note, tags, tenant } }: Props) => {
   const run = (field: Fields) =>
     change("PUT", inTenant(`devices/${inPath(client_id)}`, tenant), {
       display_name: field("name").trim(),
-      tags: field("tags").split(",").map((tag) => tag.trim()).filter((tag) => tag !== ""),
+      tags: tagsIn(field("tags")),
       note: field("note")
     })
   const children = (
@@ -46,18 +49,52 @@ const EditDevice = ({ device: { client_id, display_name, note, tags, tenant } }:
 
 const time = (at: number | null) => at !== null && <Time at={at} />
 
+/** The exact reason follows the cause. A node of 0.4.0 knows only the reason. */
+const Cause = ({ device }: Props) => {
+  const { advice, cause_text, disconnect_reason, refusal_reason, state } = device
+  const status = stateOfRow(device)
+  const reason = state === "refused" ? refusal_reason : state === "offline" ? disconnect_reason : null
+  return !cause_text && !reason ? null : (
+    <div class={`note ${tones[status]}`}>
+      {cause_text && <Paragraph class="cause" of={`${cause_text}.`} />}
+      {reason && <Paragraph of={`${c.reason}: ${withLocalTimes(reason)}`} />}
+      {advice && <Paragraph of={`${t.advice} ${advice}`} />}
+    </div>
+  )
+}
+
+const DeviceAlerts = ({ device: { client_id, tenant } }: Props) => {
+  const subject = tenant === undefined ? client_id : `${client_id} (tenant ${tenant})`
+  const alerts = useActiveAlerts().alerts?.filter((alert) =>
+    (alert.client_id === client_id && alert.tenant === tenant) || alert.affected?.some((one) => one.subject === subject)
+  )
+  return !alerts?.length ? null : (
+    <ul aria-label={t.alerts}>
+      {alerts.map((alert) => (
+        <li key={alert.id} class="note">
+          <SeverityBadge of={alert} /> <Text of={withLocalTimes(alert.message)} most={1_000} />
+          {alert.silenced && <span class="count">{t.silenced}</span>}
+        </li>
+      ))}
+    </ul>
+  )
+}
+
 /** The connection of a device that is online shows its user, address and protocol itself. */
 const DeviceSummary = ({ device, hasSession }: Props & { readonly hasSession: boolean }) => {
-  const { disconnect_reason, refusal_reason, state } = device
+  const { gateway, login_shared_by, state, tenant, timeline } = device
   const isAway = state === "offline" || state === "refused"
-  const reason = state === "refused" ? refusal_reason : isAway ? disconnect_reason : state === "silent" && t.silent
   return (
     <>
-      {reason && <Paragraph class={state === "offline" ? "note" : "note warn"} of={`${t.states[state]}: ${reason}`} />}
+      <Cause device={device} />
+      <DeviceAlerts device={device} />
+      {login_shared_by && <Paragraph class="note warn" of={t.sharedLogin(login_shared_by)} most={1_000} />}
+      {timeline !== undefined && <DeviceTimeline of={timeline} />}
       {device.note && <Paragraph class="note device-note" of={device.note} most={2_000} lines />}
       <Properties
         of={[
-          [t.name, device.display_name],
+          [t.gateway, gateway && <ClientLink id={gateway} tenant={tenant} />],
+          [t.connectsAs, device.connects_as],
           [t.tags, device.tags.length > 0 && <Tags of={device.tags} />],
           [t.lastSeen, time(device.last_seen_at) || texts.page.never],
           [t.lastMessage, time(device.last_message_at)],
@@ -101,20 +138,36 @@ const Credentials = ({ name }: { readonly name: string }) => {
   )
 }
 
-export const useDeviceRecord = ({ id, tenant }: ClientName, client: ClientDetails | undefined): ClientRecord => {
-  const { error, status, value: device } = useLive<DeviceRow>(inTenant(`devices/${inPath(id)}`, tenant))
+export const useDeviceRecord = ({ id, tenant }: ClientName): ClientRecord => {
+  const { error, status, value: device } = useLive<DeviceDetails>(inTenant(`devices/${inPath(id)}`, tenant))
   // The user name of a tenant's client is TENANT/NAME, also if it comes from a certificate.
   const owner = tenant ?? login.value?.tenant
-  const loginName = owner === undefined
-    ? client?.connection?.certificate_name ?? device?.user_name ?? id
-    : device?.user_name ?? `${owner}/${id}`
+  const loginName = (certified: string | null | undefined) =>
+    owner === undefined ? certified ?? device?.user_name ?? id : device?.user_name ?? `${owner}/${id}`
   return {
-    state: device && <StateBadge of={device.state} />,
+    state: device && (
+      <>
+        {nameOf(device) !== id && (
+          <b class="device-name">
+            <Text of={nameOf(device)} isName />
+          </b>
+        )}
+        <StateBadge of={stateOfRow(device)} />
+        {device.status_since && (
+          <span class="quiet">
+            {` ${texts.page.since} `}
+            <Time at={device.status_since} />
+          </span>
+        )}
+      </>
+    ),
+    // Only a device that a watch knows from messages has the field `gateway`.
+    connectsAs: device?.gateway !== undefined ? null : device?.client_id === id ? device.connects_as : undefined,
     error: status === 404 ? undefined : error,
     lastTopic: device?.last_topic ?? undefined,
     firstActions: device && <EditDevice device={device} />,
-    lastActions: (device ?? client) && <RemoveDevice id={id} tenant={tenant} />,
-    summary: device && <DeviceSummary device={device} hasSession={client !== undefined} />,
-    footer: device && <Credentials name={loginName} />
+    lastActions: (client) => (device ?? client) && <RemoveDevice id={id} tenant={tenant} />,
+    summary: (client) => device && <DeviceSummary device={device} hasSession={client !== undefined} />,
+    footer: (client) => device && <Credentials name={loginName(client?.connection?.certificate_name)} />
   }
 }

@@ -16,11 +16,13 @@ const manual = "docs/guides/devices.md#remove-a-stolen-device"
 /** A choice is a parameter of the request. */
 type Choice = readonly [name: string, value: string]
 
-const Warnings = ({ of: { kept, missing } }: { readonly of: DeviceRemoval }) => (
+export const warningsOf = (
+  { kept, missing }: DeviceRemoval
+): ReadonlyArray<string> => [...kept.map(({ text }) => text), ...missing.map(t.missing)]
+
+const Warnings = ({ of }: { readonly of: DeviceRemoval }) => (
   <>
-    {[...kept.map(({ text }) => text), ...missing.map(t.missing)].map((text) => (
-      <Paragraph key={text} class="note warn" of={text} />
-    ))}
+    {warningsOf(of).map((text) => <Paragraph key={text} class="note warn" of={text} />)}
   </>
 )
 
@@ -79,6 +81,37 @@ const Preview = ({ path, tenant }: { readonly path: string; readonly tenant: str
       {[...revocable].sort().map((name) => check(t.revoke(name), "revoke", name))}
       {removal ? <Outcome of={removal} /> : shown ? <Alert of={shown.error} /> : <p>{texts.page.loading}</p>}
       {removal && shown.query === query && <input type="hidden" name="query" value={`plan=${removal.plan}&${query}`} />}
+    </div>
+  )
+}
+
+/** Shows the dry runs of several devices, one after the other. The form gets the field "shown" after the last one. */
+export const Previews = (
+  { of }: { readonly of: ReadonlyArray<{ readonly title: string; readonly path: () => string }> }
+) => {
+  const [results, setResults] = useState<ReadonlyArray<DeviceRemoval | string>>([])
+  const next = of[results.length]
+  useEffect(() => {
+    if (next === undefined) return
+    void Promise.resolve().then(() => send<DeviceRemoval>("DELETE", next.path(), {})).catch(messageOf)
+      .then((result) => setResults([...results, result]))
+  }, [next])
+  return (
+    <div class="removal scroll" tabIndex={0} aria-busy={next !== undefined}>
+      {next ? <p>{texts.page.loading}</p> : <input type="hidden" name="shown" value="true" />}
+      {results.map((result, at) => (
+        <div key={at} class="removal">
+          <h3>
+            <Text of={of[at]?.title ?? ""} isName />
+          </h3>
+          {typeof result === "string" ? <Alert of={result} /> : (
+            <>
+              <Outcome of={result} />
+              <input type="hidden" name={`plan${at}`} value={result.plan} />
+            </>
+          )}
+        </div>
+      ))}
     </div>
   )
 }

@@ -1,17 +1,9 @@
-// The watches and their late topics, and the form for one watch. The page of the devices shows them.
-import type { ComponentChildren } from "preact"
-import { nameFor } from "../../../dashboard/format/names.ts"
-import { counted, spanText } from "../../../dashboard/format/numbers.ts"
-import { useDraft } from "../../../dashboard/forms/basis.tsx"
-import { Editor } from "../../../dashboard/forms/Editor.tsx"
-import { Fields, MoreFields, NameField } from "../../../dashboard/forms/Fields.tsx"
-import { AddButton, FormLink, type FormProps, ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
+// The tab of the watches and their late topics.
+import { counted, numberText, spanText } from "../../../dashboard/format/numbers.ts"
+import { AddButton, FormLink } from "../../../dashboard/forms/ListOrForm.tsx"
 import { change, useLive } from "../../../dashboard/state/live.ts"
-import { route } from "../../../dashboard/state/route.ts"
-import { useShared } from "../../../dashboard/state/Shared.ts"
 import { texts } from "../../../dashboard/texts.ts"
-import { Card } from "../../../dashboard/widgets/Card.tsx"
-import { ctl } from "../../../dashboard/widgets/Copy.tsx"
+import { CopyCommand, ctl } from "../../../dashboard/widgets/Copy.tsx"
 import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
@@ -24,16 +16,17 @@ const t = {
   none: "No watches. A watch raises an alert when a device or a topic stops.",
   addDevices: "Watch devices",
   addTopics: "Watch topics",
-  new: "New watch",
-  one: (name: string) => `Watch ${name}`,
+  addGateway: "Watch a gateway",
+  count: (watches: number) => watches === 1 ? "1 watch" : `${numberText(watches)} watches`,
+  severity: "Severity",
+  notInstalled: "Not installed",
   selects: "Selects",
   raises: "Alert after",
   covers: "Covers",
-  late: "Late",
+  failed: "Missing",
   lateTopics: "Silent topics",
   topic: "Topic",
   since: "No message since",
-  remove: { verb: "Remove", title: "Remove this watch?", effect: "Its alerts end." },
   forget: { verb: "Forget", title: "Forget this topic?", effect: "It is watched again from its next message." }
 }
 
@@ -49,16 +42,20 @@ const subjectOf = ({ topics }: ListedWatch) => topics.length > 0 ? "topics" : "d
 export const Watches = () => {
   const response = useLive<WatchList>("watches")
   const watches = response.value?.watches
-  const tools = (
-    <>
-      <AddButton isMinor verb={t.addDevices} parameters={{ watch: "devices" }} />
-      <AddButton isMinor verb={t.addTopics} parameters={{ watch: "topics" }} />
-    </>
-  )
   return (
     <>
-      {(watches?.length ?? 0) > 0 && <NoChannel />}
-      <Card title={t.title} count={watches?.length} command={ctl("watches", "list")} tools={tools}>
+      <section aria-label={t.title}>
+        <div class="row bar">
+          <span class="quiet">{watches && t.count(watches.length)}</span>
+          <AddButton isMinor verb={t.addDevices} parameters={{ watch: "devices" }} />
+          <AddButton isMinor verb={t.addGateway} parameters={{ watch: "gateway" }} />
+          <AddButton isMinor verb={t.addTopics} parameters={{ watch: "topics" }} />
+        </div>
+        {(watches?.length ?? 0) > 0 && (
+          <div class="watch-hint">
+            <NoChannel />
+          </div>
+        )}
         <Table
           stacks
           response={response}
@@ -72,22 +69,25 @@ export const Watches = () => {
             },
             { title: t.selects, cell: (row) => <Text of={selectionOf(row)} /> },
             { title: t.raises, cell: limitsOf },
+            { title: t.severity, cell: (row) => row.severity },
             {
               title: t.covers,
               kind: "number",
-              cell: ({ covered, topics }) => {
-                const text = counted(covered, topics.length > 0 ? "topic" : "device")
+              cell: ({ covered, offline_for_seconds, topics }) => {
+                const text = counted(covered, topics.length > 0 && offline_for_seconds === null ? "topic" : "device")
                 return covered === 0 ? <Badge tone="warn">{text}</Badge> : text
               }
             },
+            watches?.some((row) => row.not_installed) === true &&
+            { title: t.notInstalled, kind: "number", cell: (row) => row.not_installed ?? 0 },
             {
-              title: t.late,
+              title: t.failed,
               kind: "number",
-              cell: ({ late }) => late === 0 ? 0 : <Badge tone="bad">{`${late}`}</Badge>
+              cell: ({ late, failed = late }) => failed === 0 ? 0 : <Badge tone="bad">{numberText(failed)}</Badge>
             }
           ]}
         />
-      </Card>
+      </section>
       {watches?.some(({ late, topics }) => late > 0 && topics.length > 0) && <LateTopics />}
     </>
   )
@@ -96,8 +96,13 @@ export const Watches = () => {
 const LateTopics = () => {
   const response = useLive<WatchedTopicsPage>("watches/topics?state=late&limit=100")
   const forget = (filter: string) => change("POST", "watches/topics/forget", { filter })
-  return (
-    <Card title={t.lateTopics} count={response.value?.total} command={ctl("watches", "topics", "--late")}>
+  // The late sensors of a gateway are in the list of devices.
+  return response.value?.total === 0 ? null : (
+    <section aria-label={t.lateTopics}>
+      <div class="row bar">
+        <h3>{t.lateTopics} {response.value && <span class="count">{numberText(response.value.total)}</span>}</h3>
+        <CopyCommand text={ctl("watches", "topics", "--late")} />
+      </div>
       <Table
         response={response}
         rows={response.value?.topics}
@@ -109,34 +114,6 @@ const LateTopics = () => {
         ]}
         actions={({ topic }) => <Action words={t.forget} subject={topic} run={() => forget(topic)} />}
       />
-    </Card>
+    </section>
   )
 }
-
-const WatchForm = ({ name }: FormProps) => {
-  const isOfTopics = route.value.parameters.get("watch") === "topics"
-  const watch = useDraft("watches", name, (entered) => ({
-    name: nameFor(String(entered["topics"] || entered["tags"] || entered["devices"] || "watch")),
-    entries: isOfTopics ? { no_message_for: "2h" } : { offline_for: "5m" }
-  }))
-  const usual = isOfTopics ? ["topics", "no_message_for"] : ["devices", "tags", "offline_for", "no_message_for"]
-  const foreign = isOfTopics ? ["devices", "tags", "offline_for"] : ["topics", "max_topics"]
-  return (
-    <Editor
-      manual="docs/reference/devices.md#watches"
-      title={name === undefined ? t.new : t.one(name)}
-      drafts={[watch]}
-      removal={t.remove}
-    >
-      <Fields of={watch} names={usual} examples={{ devices: "meter-*", topics: "zigbee2mqtt/+" }} />
-      <NameField of={watch} />
-      <MoreFields of={watch} besides={[...usual, ...foreign]} />
-    </Editor>
-  )
-}
-
-/** Shows the form of a watch in place of the page, if the address says so. */
-export const OrWatchForm = ({ children }: { readonly children: ComponentChildren }) =>
-  useShared(route).parameters.has("watch")
-    ? <ListOrForm kind="watches" form={WatchForm}>{children}</ListOrForm>
-    : <>{children}</>

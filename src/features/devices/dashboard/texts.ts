@@ -1,5 +1,38 @@
 // The texts of the list of devices, of one device, and of its removal.
-import { counted } from "../../../dashboard/format/numbers.ts"
+import { counted, numberText } from "../../../dashboard/format/numbers.ts"
+import type { DeviceRow } from "../api.ts"
+
+export const nameOf = (row: DeviceRow): string => row.display_name || row.reported_name || row.client_id
+
+export const tagsIn = (text: string): ReadonlyArray<string> =>
+  text.split(",").map((tag) => tag.trim()).filter((tag) => tag !== "")
+
+export const selectionTexts = {
+  column: "Selection",
+  page: "Select all on this page",
+  one: (name: string) => `Select ${name}`,
+  count: (devices: number) => `${numberText(devices)} selected`,
+  clear: "Clear",
+  tag: (devices: number) => ({ verb: "Tag", title: `Tag ${counted(devices, "device")}` }),
+  addTags: "Add tags",
+  removeTags: "Remove tags",
+  commas: "separated by commas",
+  noTag: "Enter a tag to add or to remove.",
+  watch: "Watch",
+  silence: (devices: number) => ({
+    verb: "Silence",
+    title: `Silence ${counted(devices, "device")}?`,
+    effect: "They are in maintenance, and no channel hears that they are missing. You can end a silence under Alerts."
+  }),
+  remove: (devices: number) => ({ verb: "Remove", title: `Remove ${counted(devices, "device")}?` }),
+  noPlan: "It stays, because its dry run has failed.",
+  result: (done: number, all: number) => ({
+    verb: "Close",
+    cancelVerb: false as const,
+    title: `Done for ${numberText(done)} of ${counted(all, "device")}`,
+    ...done < all && { effect: "The others stay selected, so you can try again." }
+  })
+} as const
 
 export const removalTexts = {
   ask: { verb: "Remove", title: "Remove this device?" },
@@ -17,8 +50,31 @@ export const removalTexts = {
 export const deviceTexts = {
   list: "List",
   search: "Search by name, client id, tag, user or address",
-  states: { online: "Online", silent: "Silent", offline: "Offline", refused: "Refused" },
-  anyState: "All states",
+  states: {
+    online: "Online",
+    silent: "Silent",
+    offline: "Offline",
+    refused: "Refused",
+    flapping: "Flapping",
+    maintenance: "Maintenance",
+    never_connected: "Never connected"
+  },
+  anyState: "All",
+  watches: "Watches",
+  uncounted: (nodes: ReadonlyArray<string>) => `These counts leave out the devices of ${nodes.join(", ")}.`,
+  cameOnce: (ids: number) => `${counted(ids, "client id")} came only once.`,
+  onlyOnce: "These client ids came only once.",
+  unfold: "Show them",
+  fold: "Show the other devices",
+  via: "via",
+  gateway: "Gateway",
+  connectsAs: "Connects as",
+  sharesLogin: "several clients share its login",
+  sharedLogin: (ids: ReadonlyArray<string>) =>
+    `Several clients share this login: ${ids.join(", ")}. Give each its own login.`,
+  advice: "What to do:",
+  alerts: "Active alerts",
+  silenced: "silenced",
   device: "Device",
   name: "Display name",
   tag: "Tag",
@@ -36,7 +92,6 @@ export const deviceTexts = {
   lastTopic: "Last topic",
   lastConnect: "Last connect",
   refusedAt: "Last refusal",
-  silent: "it is connected, but a watch misses its messages",
   open: "Edit",
   edit: { verb: "Save", title: "Edit this device" },
   credentials: "Credentials",

@@ -1,7 +1,8 @@
 // Checks that the settings of a watch fit each other. Pure.
 import { isPlainFilter } from "../../../config/sections/streams.ts"
 import type { CrossError } from "../../../config/SettingsDeclaration.ts"
-import { listsSensors, presetTopics, type WatchSettings } from "./watches.ts"
+import { presetTopics } from "./presetTopics.ts"
+import { listsSensors, type WatchSettings } from "./watches.ts"
 
 type WatchError = readonly [keys: ReadonlyArray<string>, message: string]
 

@@ -6,7 +6,6 @@ import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesO
 const filters = textList(`topic filters such as "sensors/+", without a prefix such as $share/`, isPlainFilter)
 const limit = duration("1s", "365d", "never")
 
-export const presetTopics = { zigbee2mqtt: "zigbee2mqtt/#", sparkplug: "spBv1.0/#" }
 const presets = ["none", "zigbee2mqtt", "sparkplug"] as const
 
 const fields = {

@@ -8,3 +8,6 @@ export const stateOfRow = ({ connected_at, state, status }: DeviceRow): State =>
 /** Applies the filter `status`, which the socket of a node of 0.4.0 ignores. */
 export const hasStatus = (wanted: State | undefined) => (row: DeviceRow): boolean =>
   wanted === undefined || stateOfRow(row) === wanted
+
+/** Lists fold the ids that came once, unless they are so few. Those are often the first devices of a new broker. */
+export const maxUnfolded = 3

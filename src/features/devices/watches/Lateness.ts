@@ -20,7 +20,7 @@ export class Lateness {
   /** When each was first found late, by client id or topic. */
   readonly foundAt = new Map<string, number>()
   /** By the name of the watch. */
-  readonly counts = new Map<string, { covered: number; late: number; notInstalled: number }>()
+  readonly counts = new Map<string, { covered: number; late: number; failed: number; notInstalled: number }>()
   /** A device that is not installed is late, but has not failed. One that flaps has failed, but is not late. */
   readonly failures = new Map<string, Failure>()
   private readonly before: Map<string, number>
@@ -50,9 +50,10 @@ export class Lateness {
   }
 
   count({ name }: WatchSettings, isLate: boolean, isInstalled = true): void {
-    const counts = getOrInsert(this.counts, name, () => ({ covered: 0, late: 0, notInstalled: 0 }))
+    const counts = getOrInsert(this.counts, name, () => ({ covered: 0, late: 0, failed: 0, notInstalled: 0 }))
     counts.covered++
     if (isLate) counts.late++
+    if (isLate && isInstalled) counts.failed++
     if (!isInstalled) counts.notInstalled++
   }
 

@@ -1,6 +1,7 @@
 // The endpoints for watches. They are tables of the settings, so PATCH /api/v1/config adds and removes them.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
+import { sumOf } from "../../../base/std/collections.ts"
 import { type All, alone, joinByName, merged, missing } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../../manage/errors.ts"
@@ -21,12 +22,19 @@ const ListedWatch = Schema.Struct({
   late: Schema.Int,
   /** The devices that have never connected. They become late too, but raise no alert of their own. */
   not_installed: Schema.optionalKey(Schema.Int),
+  /** The late ones without those that have never connected. */
+  failed: Schema.optionalKey(Schema.Int),
   severity: Schema.optionalKey(Schema.String)
 })
 export type ListedWatch = typeof ListedWatch.Type
 
 export const WatchList = Schema.Struct({ watches: Schema.Array(ListedWatch), missing })
 export type WatchList = typeof WatchList.Type
+
+const WatchMatches = Schema.Struct({ devices: Schema.Int, missing })
+export type WatchMatches = typeof WatchMatches.Type
+
+const repeated = Schema.optional(Schema.Union([Schema.String, Texts]))
 
 const ListedTopic = Schema.Struct({
   topic: Schema.String,
@@ -46,6 +54,7 @@ const together = (one: ListedWatch, other: ListedWatch): ListedWatch => {
     ...one,
     covered: join(one.covered, other.covered),
     late: join(one.late, other.late),
+    failed: join(one.failed ?? one.late, other.failed ?? other.late),
     not_installed: join(one.not_installed ?? 0, other.not_installed ?? 0)
   }
 }
@@ -63,6 +72,15 @@ export const WatchesApi = group("watches", {
     summary: "List the watches",
     description: "Returns how many devices or topics each one covers, and how many of them are late.",
     combining: merged("members", combinedWatches)
+  })),
+  HttpApiEndpoint.get("matches", "/matches", {
+    query: { devices: repeated, tags: repeated, except: repeated },
+    success: WatchMatches
+  }).pipe(declared({
+    summary: "Count the devices that a watch would cover",
+    description:
+      "devices, tags and except work as in the settings of a watch, and can be repeated. Only listed devices count.",
+    combining: merged<WatchMatches>("members", (all) => ({ devices: sumOf(all, ({ devices }) => devices) }))
   })),
   HttpApiEndpoint.get("topics", "/topics", {
     query: { ...pageQuery, state: Schema.optional(Schema.Literals(["late"])) },

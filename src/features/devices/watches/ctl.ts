@@ -16,7 +16,7 @@ import { printNotice } from "../../../base/terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../../base/terminal/render.ts"
 import { changeSettings } from "../../../manage/config/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, printsJson, wrongUsage } from "../../../manage/ctl/subcommand.ts"
-import { presetTopics } from "../settings/watches.ts"
+import { presetTopics } from "../settings/presetTopics.ts"
 import type { ListedWatch, WatchList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the watch, as in [watches.<name>]")

@@ -1,13 +1,14 @@
-// Lists the watches and their topics, and forgets topics.
+// Lists the watches and their topics, counts matches, and forgets topics.
 import { Effect } from "effect"
 import { Invalid, NotFound } from "../../../manage/errors.ts"
 import { commitChange, type Handlers } from "../../../manage/server/Handlers.ts"
-import type { Parts } from "../../../manage/server/NodeParts.ts"
+import { type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import { pageResponse } from "../../../manage/server/pageResponse.ts"
 import { validateTopicFilter } from "../../../mqtt/Topic.ts"
+import { devicesOn } from "../DevicesService.ts"
 import { isSensorKey } from "../gateways/Report.ts"
 import type { WatchesApi } from "./api.ts"
-import { topicSelector } from "./selection.ts"
+import { deviceSelector, topicSelector } from "./selection.ts"
 import { WatcherService } from "./WatcherService.ts"
 
 type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
@@ -35,6 +36,18 @@ export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
       }))
     }
   }),
+  matches: ({ query: { devices = [], except = [], tags = [] } }) =>
+    runInSlices(node, function* () {
+      const given = { devices: [devices].flat(), except: [except].flat(), tags: [tags].flat() }
+      const selects = deviceSelector(given)
+      const list = devicesOn(node)
+      let count = 0
+      for (const device of list.withSensors(list.all())) {
+        if (device !== undefined && selects(device.clientId, list.labels.find(device.clientId)?.tags)) count++
+        yield 2 + given.devices.length + given.except.length
+      }
+      return { devices: count }
+    }),
   topics: Effect.fnUntraced(function* ({ query }) {
     const watcher = node.extensions.get(WatcherService)
     if (watcher !== undefined) yield* watcher.look(query.state === undefined)

@@ -13,7 +13,7 @@ const anyId = (given: ReadonlyArray<string>): (clientId: string) => boolean => {
 }
 
 /** The device of a tenant has the name TENANT/CLIENT-ID here. */
-export const deviceSelector = ({ devices, except, tags }: WatchSettings) => {
+export const deviceSelector = ({ devices, except, tags }: Pick<WatchSettings, "devices" | "except" | "tags">) => {
   const [isListed, isExcepted] = [anyId(devices), anyId(except)]
   return (clientKey: string, hasTags: ReadonlyArray<string> = []): boolean => {
     const { tenant } = shownTenant(clientKey)

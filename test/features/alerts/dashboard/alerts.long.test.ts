@@ -89,7 +89,7 @@ describe.skipIf(chromiumMissing !== undefined)("alerts in the page", patient, ()
     }
     await publish("all", 4)
     await health("degraded")
-    await ui.sees("count 36", active())
+    await ui.sees("36 losses in all", active())
     assert.strictEqual(await active().getByRole("heading", { level: 3 }).count(), 1)
     await ui.sees("What to do:", active())
     assert.match(await active().getByRole("link").first().getAttribute("href"), /^manual\/.*\.html#/)

@@ -35,14 +35,14 @@ describe("the page of devices", patient, () => {
 
   it("finds the devices that are offline, in the order in which they were last seen", async () => {
     await lists("meter-1", "meter-2", "tracker")
-    await ui.page.getByLabel("State").selectOption("Offline")
+    await ui.press("2 Offline")
     await lists("meter-1", "meter-2")
     await ui.page.getByRole("button", { name: "Last seen" }).click()
     await ui.page.locator("[aria-sort=descending]").waitFor()
     await ui.page.getByRole("button", { name: "Last seen" }).click()
     await lists("meter-2", "meter-1")
     await ui.press("meter-2")
-    await ui.sees("Offline: the client sent DISCONNECT", ui.details)
+    await ui.sees("Reason: the client sent DISCONNECT", ui.details)
     await ui.sees("watts 410", ui.details)
     await ui.sees("User fleet", ui.details)
   })
@@ -66,7 +66,7 @@ describe("the page of devices", patient, () => {
     assert.lengthOf(rows, 1)
     assert.match(rows[0], /^meter-2,.*'=Cellar/)
     await ui.enter({ Tag: "" })
-    await ui.page.getByLabel("State").selectOption("All states")
+    await ui.press("3 All")
   })
 
   it("exports with semicolons where Excel expects them", async () => {

@@ -3,6 +3,7 @@
 import packageJson from "../../../../../package.json" with { type: "json" }
 import { sumOf } from "../../../../base/std/collections.ts"
 import { unicodeEscape } from "../../../../base/std/text.ts"
+import { replaceUtcTimes } from "../../../../base/std/replaceUtcTimes.ts"
 import { zonedTime } from "../../../../base/std/zonedTime.ts"
 import { defaultNodeName } from "../../../../config/defaultNodeName.ts"
 import { grouped } from "../../../../config/settingCodecs.ts"
@@ -73,12 +74,7 @@ const quoted = (text: string, bytes = longest.quote): string =>
 const clockOf = ({ currentSettings }: ChannelHost, now?: number) => (time: number): string =>
   zonedTime(time, currentSettings.alerts.timeZone, now)
 
-/** The messages of alerts have UTC, because programs read them too. */
-const withZonedTimes = (message: string, host: ChannelHost): string =>
-  message.replace(
-    /(?<= (?:at|from|since|until) )(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z| UTC)/g,
-    (_, day, time) => clockOf(host)(Date.parse(`${day}T${time}Z`))
-  )
+const withZonedTimes = (message: string, host: ChannelHost): string => replaceUtcTimes(message, clockOf(host))
 
 const listed = (names: ReadonlyArray<string>, hasOthers = false): string => {
   const more = names.length - namedSubjects

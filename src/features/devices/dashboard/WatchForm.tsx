@@ -1,0 +1,141 @@
+// The form for one watch. It says what the watch matches before the user saves it.
+import type { ComponentChildren } from "preact"
+import { useEffect, useState } from "preact/hooks"
+import { nameFor } from "../../../dashboard/format/names.ts"
+import { counted } from "../../../dashboard/format/numbers.ts"
+import { type OpenDraft, useDraft } from "../../../dashboard/forms/basis.tsx"
+import { type Draft, valueOf } from "../../../dashboard/forms/draft.ts"
+import { Editor } from "../../../dashboard/forms/Editor.tsx"
+import { FieldRow, Fields, MoreFields, NameField } from "../../../dashboard/forms/Fields.tsx"
+import { type FormProps, ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
+import { ask, messageOf, withQuery } from "../../../dashboard/state/api.ts"
+import { route } from "../../../dashboard/state/route.ts"
+import { useShared } from "../../../dashboard/state/Shared.ts"
+import { texts } from "../../../dashboard/texts.ts"
+import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
+import { presetTopics } from "../settings/presetTopics.ts"
+import type { WatchMatches } from "../watches/api.ts"
+
+const t = {
+  new: "New watch",
+  one: (name: string) => `Watch ${name}`,
+  remove: { verb: "Remove", title: "Remove this watch?", effect: "Its alerts end." },
+  matches: "Matches now",
+  noDevice: "No device. Check the client IDs and tags.",
+  star: (filter: string) => `${filter}: * is no wildcard in a topic. Use + for one level, or # for all further levels.`,
+  tooLong: "The list of watches shows the count after you save.",
+  retained: (filter: string, count: number) =>
+    `${filter}: ${counted(count, "retained topic")}. Other topics count from their next message.`
+}
+
+interface Line {
+  readonly text: string
+  readonly isWarning: boolean
+}
+
+/** Proxies refuse much longer addresses. */
+const longestQuery = 6_000
+const maxCountedFilters = 10
+
+const listIn = (watch: OpenDraft, key: string): ReadonlyArray<string> => {
+  const declaration = watch.table.settings.find((one) => one.key === key)
+  const value = declaration && valueOf(declaration, watch.text(key))
+  return Array.isArray(value) ? value.map(String) : []
+}
+
+const countMatches = async (watch: OpenDraft): Promise<ReadonlyArray<Line>> => {
+  const topics = listIn(watch, "topics")
+  const query = new URLSearchParams(
+    ["devices", "tags", "except"].flatMap((key) => listIn(watch, key).map((one) => [key, one]))
+  )
+  if (String(query).length > longestQuery || topics.length > maxCountedFilters) {
+    return [{ text: t.tooLong, isWarning: false }]
+  }
+  if (query.has("devices") || query.has("tags")) {
+    const { devices, missing = [] } = await ask<WatchMatches>(`watches/matches?${query}`)
+    return [
+      { text: devices === 0 ? t.noDevice : counted(devices, "device"), isWarning: devices === 0 },
+      ...missing.map(({ node }) => ({ text: texts.page.missing([node]), isWarning: true }))
+    ]
+  }
+  return Promise.all(topics.map(async (filter) => {
+    const { total } = await ask<{ readonly total: number }>(withQuery("retained", { filter, limit: 0 }))
+    return {
+      text: total === 0 && filter.includes("*") ? t.star(filter) : t.retained(filter, total),
+      isWarning: total === 0
+    }
+  }))
+}
+
+const Matches = ({ of }: { readonly of: OpenDraft }) => {
+  const [lines, setLines] = useState<ReadonlyArray<Line>>([])
+  useEffect(() => {
+    let isWanted = true
+    const count = async () => {
+      const found = await countMatches(of).catch((error) => [{ text: messageOf(error), isWarning: true }])
+      if (isWanted) setLines(found)
+    }
+    const timer = setTimeout(count, 350)
+    return () => {
+      isWanted = false
+      clearTimeout(timer)
+    }
+  }, ["devices", "tags", "topics", "except"].map(of.text))
+  return (
+    <FieldRow label={t.matches}>
+      {({ id }) => (
+        <output id={id} class="matches">
+          {lines.length === 0 && <p class="note">–</p>}
+          {lines.map(({ isWarning, text }) => (
+            <Paragraph key={text} class={isWarning ? "note warn" : "note"} of={text} />
+          ))}
+        </output>
+      )}
+    </FieldRow>
+  )
+}
+
+const propose = (entered: Draft["entries"]): Draft["entries"] => {
+  const { parameters } = route.value
+  if (parameters.get("watch") === "devices") return { devices: parameters.get("devices") ?? "", offline_for: "5m" }
+  const preset = entered["preset"] ?? (parameters.get("watch") === "gateway" ? "zigbee2mqtt" : "")
+  const topics = Object.entries(presetTopics).find(([name]) => name === preset)?.[1]
+  if (topics !== undefined) return { preset, topics, offline_for: "5m" }
+  return entered["online_payload"] || entered["offline_payload"] ? { offline_for: "5m" } : { no_message_for: "2h" }
+}
+
+const topicKeys = ["preset", "topics", "online_payload", "offline_payload", "time_field", "max_topics"]
+
+const WatchForm = ({ name }: FormProps) => {
+  const isOfDevices = route.value.parameters.get("watch") === "devices"
+  const watch = useDraft("watches", name, (entered) => {
+    const entries = propose(entered)
+    const { devices, tags, topics } = { ...entries, ...entered }
+    return { name: nameFor(String(entries["preset"] || topics || tags || devices || "watch")), entries }
+  })
+  const hasDevices = isOfDevices || watch.text("preset") !== "none" || watch.text("offline_for") !== "never" ||
+    watch.isEntered("offline_for") || watch.text("offline_payload") !== ""
+  const selection = isOfDevices ? ["devices", "tags"] : ["preset", "topics"]
+  const alerting = [...hasDevices ? ["offline_for"] : [], "no_message_for", "severity"]
+  const foreign = isOfDevices ? topicKeys : ["devices", "tags", "offline_for"]
+  return (
+    <Editor
+      manual="docs/reference/devices.md#watches"
+      title={name === undefined ? t.new : t.one(name)}
+      drafts={[watch]}
+      removal={t.remove}
+    >
+      <Fields of={watch} names={selection} examples={{ devices: "meter-*", topics: "sensors/+" }} />
+      <Matches of={watch} />
+      <Fields of={watch} names={alerting} />
+      <NameField of={watch} />
+      <MoreFields of={watch} besides={[...selection, ...alerting, ...foreign]} />
+    </Editor>
+  )
+}
+
+/** Shows the form of a watch in place of the page, if the address says so. */
+export const OrWatchForm = ({ children }: { readonly children: ComponentChildren }) =>
+  useShared(route).parameters.has("watch")
+    ? <ListOrForm kind="watches" form={WatchForm}>{children}</ListOrForm>
+    : <>{children}</>

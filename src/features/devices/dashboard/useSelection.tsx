@@ -1,0 +1,160 @@
+// Selects several devices in the list, to tag, watch, silence or remove them.
+// Invariant: a change of the filters ends the selection, so no action reaches a device that the user has filtered out.
+import type { ComponentChildren } from "preact"
+import { useLayoutEffect, useState } from "preact/hooks"
+import { textOf } from "../../../dashboard/forms/draft.ts"
+import { AddButton } from "../../../dashboard/forms/ListOrForm.tsx"
+import { ask, inPath, isOpen, mayChange, messageOf, withQuery } from "../../../dashboard/state/api.ts"
+import { change } from "../../../dashboard/state/live.ts"
+import { clientText, keyOfClientRow } from "../../../dashboard/state/tenants.ts"
+import { Action, question } from "../../../dashboard/widgets/Dialog.tsx"
+import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
+import type { Column } from "../../../dashboard/widgets/Table.tsx"
+import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
+import { addSilence, TimeAndNote } from "../../alerts/dashboard/index.ts"
+import type { DeviceRow } from "../api.ts"
+import { Previews, warningsOf } from "./RemoveDevice.tsx"
+import { nameOf, removalTexts, selectionTexts as t, tagsIn } from "./texts.ts"
+
+const manual = "docs/guides/devices.md#change-several-devices"
+
+const pathOf = ({ client_id, tenant }: DeviceRow, query = {}) =>
+  withQuery(`devices/${inPath(client_id)}`, { tenant, ...query })
+
+const titleOf = (row: DeviceRow) => clientText({ id: nameOf(row), tenant: row.tenant })
+
+/** Changes one device, and returns warnings. */
+type Step = (row: DeviceRow, field: Fields, at: number) => Promise<ReadonlyArray<string>>
+
+const retag: Step = async (row, field) => {
+  // The selected row may be old.
+  const { tags } = await ask<DeviceRow>(pathOf(row))
+  const kept = tags.filter((tag) => !tagsIn(field("remove")).includes(tag))
+  await change("PUT", pathOf(row), { tags: [...kept, ...tagsIn(field("add"))] })
+  return []
+}
+
+const silence: Step = async ({ client_id: id, tenant }, field) => {
+  await addSilence("device_missing", clientText({ id, tenant }), field)
+  return []
+}
+
+const remove: Step = async (row, field, at) => {
+  const plan = field(`plan${at}`)
+  if (plan === "") throw new Error(t.noPlan)
+  return warningsOf(await (await change("DELETE", pathOf(row, { plan }))).json())
+}
+
+interface ActionsProps {
+  readonly rows: ReadonlyArray<DeviceRow>
+  readonly deselect: (rows: ReadonlyArray<DeviceRow>) => void
+}
+
+const Actions = ({ deselect, rows }: ActionsProps) => {
+  /** An error does not stop the other devices, but closing the dialog does. Unchanged devices stay selected. */
+  const forEach = async (step: Step, field: Fields) => {
+    const asked = question.value
+    const done: Array<DeviceRow> = []
+    const notes: Array<string> = []
+    for (const [at, row] of rows.entries()) {
+      if (question.value !== asked) break
+      try {
+        notes.push(...(await step(row, field, at)).map((text) => `${titleOf(row)}: ${text}`))
+        done.push(row)
+      } catch (error) {
+        notes.unshift(`${titleOf(row)}: ${messageOf(error)}`)
+      }
+    }
+    deselect(done)
+    if (done.length === rows.length && notes.length === 0) return
+    const children = (
+      <div class="removal scroll" tabIndex={0}>
+        {notes.map((text, at) => <Paragraph key={at} class="note warn" of={text} />)}
+      </div>
+    )
+    question.set({ words: t.result(done.length, rows.length), isQuiet: true, manual, children, run: () => {} })
+  }
+  const shared = { subject: rows.map(titleOf).join(", "), manual } as const
+  const devices = textOf(
+    rows.map(({ client_id, tenant }) => tenant === undefined ? client_id : `${tenant}/${client_id}`)
+  )
+  const tagAll = (field: Fields) => {
+    if (tagsIn(field("add") + field("remove")).length === 0) throw new Error(t.noTag)
+    return forEach(retag, field)
+  }
+  const removeAll = (field: Fields) => {
+    if (field("shown") === "") throw new Error(removalTexts.notShown)
+    return forEach(remove, field)
+  }
+  return (
+    <>
+      <Action {...shared} words={t.tag(rows.length)} run={tagAll}>
+        <Field label={t.addTags} name="add" placeholder={t.commas} wide />
+        <Field label={t.removeTags} name="remove" placeholder={t.commas} wide />
+      </Action>
+      <AddButton isMinor verb={t.watch} parameters={{ view: "watches", watch: "devices", devices }} />
+      {isOpen("alerts/silences", "POST") && (
+        <Action
+          {...shared}
+          words={t.silence(rows.length)}
+          run={(field) => forEach(silence, field)}
+        >
+          <TimeAndNote />
+        </Action>
+      )}
+      <Action manual={manual} words={t.remove(rows.length)} isDangerous run={removeAll}>
+        <Previews of={rows.map((row) => ({ title: titleOf(row), path: () => pathOf(row, { dry_run: "true" }) }))} />
+      </Action>
+      <button class="plain" onClick={() => deselect(rows)}>{t.clear}</button>
+    </>
+  )
+}
+
+/** Returns the column of check boxes and the bar of actions. A viewer gets neither. */
+export const useSelection = (
+  filters: string,
+  page: ReadonlyArray<DeviceRow> = []
+): { readonly column: Column<DeviceRow> | false; readonly bar: ComponentChildren } => {
+  const [selected, setSelected] = useState<ReadonlyMap<string, DeviceRow>>(new Map())
+  useLayoutEffect(() => setSelected(new Map()), [filters])
+  const mark = (rows: ReadonlyArray<DeviceRow>, isSelected: boolean) =>
+    setSelected((before) => {
+      const next = new Map(before)
+      for (const row of rows) {
+        if (isSelected) next.set(keyOfClientRow(row), row)
+        else next.delete(keyOfClientRow(row))
+      }
+      return next
+    })
+  const box = (label: string, rows: ReadonlyArray<DeviceRow>) => {
+    const count = rows.filter((row) => selected.has(keyOfClientRow(row))).length
+    return (
+      <input
+        type="checkbox"
+        aria-label={label}
+        checked={count === rows.length}
+        indeterminate={count > 0 && count < rows.length}
+        onChange={() => mark(rows, count < rows.length)}
+      />
+    )
+  }
+  return {
+    column: mayChange() && {
+      title: t.column,
+      kind: "selector",
+      head: (
+        <label>
+          {box(t.page, page)}
+          <span>{t.column}</span>
+        </label>
+      ),
+      cell: (row) => <label>{box(t.one(titleOf(row)), [row])}</label>
+    },
+    bar: selected.size > 0 && (
+      <div class="row selection" role="group" aria-label={t.column}>
+        <b role="status">{t.count(selected.size)}</b>
+        <Actions rows={[...selected.values()]} deselect={(rows) => mark(rows, false)} />
+      </div>
+    )
+  }
+}
