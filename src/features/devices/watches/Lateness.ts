@@ -1,14 +1,14 @@
 // The devices or topics that one scan has found late. All times are in ms on the broker's clock.
 // Invariant: what was late stays late until there is a later sign of life, also during a grace period.
 import { getOrInsert } from "../../../base/std/collections.ts"
-import { zonedTime } from "../../../base/std/zonedTime.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { isAtLeast } from "../../../metrics/AlertKind.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 import type { Failure } from "./Failures.ts"
 
-export const timeText = (node: Parts<"currentSettings" | "services">, at: number): string =>
-  zonedTime(node.services.scheduler.clock.toSystemTime(at), node.currentSettings.alerts.timeZone)
+/** Messages have UTC. Channels and the dashboard rewrite it for their readers (base/std/replaceUtcTimes.ts). */
+export const timeText = ({ services }: Parts<"services">, at: number): string =>
+  `${new Date(services.scheduler.clock.toSystemTime(at)).toISOString().slice(0, 19).replace("T", " ")} UTC`
 
 export interface Moment {
   readonly now: number

@@ -84,7 +84,7 @@ describe("one node", () => {
     expect([await late(node), await counts(node)]).toEqual([[], ["pumps 0/4"]])
     await pass(2, node)
     expect(await counts(node)).toEqual(["pumps 3/4"])
-    expect((await alerts(node)).map(({ message }) => message.replace(/\d{4}-.*(?=: it)/, "TIME")).sort()).toEqual([
+    expect((await alerts(node)).map(({ message }) => message.replace(/\d{4}-.* UTC/, "TIME")).sort()).toEqual([
       "The device Old boiler (boiler) is offline since TIME: it has disconnected by itself. The watch pumps allows 10m.",
       "The device pump-1 is offline since TIME: it has disconnected by itself. The watch pumps allows 10m."
     ])
