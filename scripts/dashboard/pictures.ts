@@ -50,10 +50,11 @@ const clients = async (page: Page): Promise<void> => {
     await broker.api("PUT", "devices/tank-level-3", { display_name: "Rain tank", tags: ["battery"] })
     await broker.api("PUT", "devices/boiler-1", { display_name: "Boiler", tags: ["heating", "hall-2"] })
     await broker.api("PUT", "devices/pump-7", { tags: ["hall-2"] })
+    for (let round = 0; round < 5; round++) await broker.connect("pump-7", { username: "devices" })
     await page.emulateMedia({ colorScheme: "light" })
     await page.goto(await broker.loginLink())
     await page.getByRole("navigation").getByRole("button", { name: "Devices" }).click()
-    await page.getByRole("button", { name: "pump-7" }).click()
+    await page.getByRole("table").getByRole("button", { name: "pump-7" }).click()
     await page.mouse.move(0, 0)
     await shoot(page, "clients")
   } finally {

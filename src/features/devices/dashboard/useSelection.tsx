@@ -16,7 +16,7 @@ import type { DeviceRow } from "../api.ts"
 import { Previews, warningsOf } from "./RemoveDevice.tsx"
 import { nameOf, removalTexts, selectionTexts as t, tagsIn } from "./texts.ts"
 
-const manual = "docs/guides/devices.md#change-several-devices"
+const manual = "docs/reference/devices.md#change-several-devices"
 
 const pathOf = ({ client_id, tenant }: DeviceRow, query = {}) =>
   withQuery(`devices/${inPath(client_id)}`, { tenant, ...query })
