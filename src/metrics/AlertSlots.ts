@@ -10,10 +10,13 @@ import { parseSharedFilter } from "../mqtt/Topic.ts"
 export const otherSubjects = "\0"
 
 const noSlot = "\0no slot\0"
+const topicMark = "\0topic\0"
 
 /** Marks a subject that takes no slot. The check has to bound these itself. */
 export const withoutSlot = (shown: string): string => noSlot + shown
-export const shownSubject = (subject: string): string => subject.replace(noSlot, "")
+/** Marks the id of a device as a topic. A client can choose any id, so an id without the mark names no tenant. */
+export const asTopic = (shown: string): string => topicMark + shown
+export const shownSubject = (subject: string): string => subject.replace(noSlot, "").replace(topicMark, "")
 const takesNoSlot = (subject: string): boolean => subject === otherSubjects || subject.startsWith(noSlot)
 
 /** The limit for each tenant, and for all subjects without a tenant. */
@@ -26,8 +29,10 @@ export interface Subject {
 }
 
 /** An alert belongs to the tenant of its client. Without a client, its subject may be a topic or a shared group. */
-export const tenantOfAlert = ({ clientId, subject }: Subject): ShareOwner =>
-  clientId === undefined ? tenantOfTopic(parseSharedFilter(subject)?.filter ?? "") : shownTenant(clientId).tenant
+export const tenantOfAlert = ({ clientId, subject }: Subject): ShareOwner => {
+  if (subject.startsWith(topicMark)) return tenantOfTopic(shownSubject(subject))
+  return clientId === undefined ? tenantOfTopic(parseSharedFilter(subject)?.filter ?? "") : shownTenant(clientId).tenant
+}
 
 /** The keys are the subjects. */
 export class AlertSlots<A extends Subject> extends BoundedMap<string, A> {

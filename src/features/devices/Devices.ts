@@ -34,13 +34,14 @@ import {
   neverSeen,
   pack,
   slotOf,
+  timelineIn,
   unpack
 } from "./DeviceRecord.ts"
 import type { WatchSettings } from "./settings/watches.ts"
 import { deviceSelector } from "./watches/selection.ts"
 import { causeOfEnd, causeOfRefusal } from "./state/causeOf.ts"
 import { decideStatus, type DeviceFacts, type Status } from "./state/decideStatus.ts"
-import { advanced, lastStateOf } from "./timeline/Timeline.ts"
+import { advanced, condensed, lastStateOf } from "./timeline/Timeline.ts"
 
 export type DeviceState = "online" | "silent" | "offline" | "refused"
 
@@ -133,6 +134,8 @@ export class Devices implements ConnectionObserver {
   /** The packed records, by client id. */
   private readonly entries = new Map<string, string>()
   private readonly ownerCounts = new Shares()
+  /** By tenant. The operator's own devices do not count. */
+  private readonly timelineBytes = new Shares()
   /** By owner: the ids that were not established when they came, oldest first. */
   private readonly newcomers = new Map<string, Array<string>>()
   /** The connections of removed devices, whose ends must not bring them back. */
@@ -386,7 +389,7 @@ export class Devices implements ConnectionObserver {
     const packed = this.entries.get(clientId)
     if (packed === undefined) return
     this.entries.delete(clientId)
-    this.ownerCounts.child(ownerOf(clientId, packed)).add(-1)
+    this.count(clientId, packed, -1)
     if (mayBeStored(packed)) this.unsaved?.add(clientId)
   }
 
@@ -416,6 +419,10 @@ export class Devices implements ConnectionObserver {
 
   private get now(): number {
     return this.node.services.scheduler.now
+  }
+
+  private get limit(): number {
+    return this.node.live.current.devices.maxDevices || this.defaultLimit
   }
 
   private *reversed(): Iterable<readonly [string, string]> {
@@ -507,7 +514,8 @@ export class Devices implements ConnectionObserver {
   /** Adds an entry within the limits, or replaces one. A device keeps its first owner, so no other one can displace it. */
   private put(clientId: string, given: DeviceRecord): void {
     const former = this.entries.get(clientId)
-    const record = former === undefined || hasNeverConnected(former) ? given : { ...given, owner_slot: slotOf(former) }
+    const owner_slot = former === undefined || hasNeverConnected(former) ? given.owner_slot : slotOf(former)
+    const record = { ...given, owner_slot, timeline: this.withinShare(clientId, given.timeline) }
     const packed = pack(record, former !== undefined && mayBeStored(former))
     const isWanted = this.isWanted(new Device(clientId, packed, undefined))
     // Even without room: the store may have got it while it was connected.
@@ -516,6 +524,24 @@ export class Devices implements ConnectionObserver {
       return this.reportFull(clientId, record)
     }
     this.set(clientId, isWanted && !mayBeStored(packed) ? pack(record, true) : packed)
+  }
+
+  /** The timelines of all tenants get as many bytes as the list. Each tenant leaves as much room free as it takes. */
+  private withinShare(clientId: string, timeline: string): string {
+    const { timelineBytes } = this
+    const tenant = tenantOfSession(clientId)
+    if (tenant === undefined || timelineBytes.amount + timelineBytes.amountOf(tenant) < this.limit * bytesPerDevice) {
+      return timeline
+    }
+    const short = condensed(timeline)
+    if (short !== timeline) this.node.services.counters.device_timelines_condensed_total++
+    return short
+  }
+
+  private count(clientId: string, packed: string, sign: 1 | -1): void {
+    const owner = ownerOf(clientId, packed)
+    this.ownerCounts.child(owner).add(sign)
+    if (isTenant(owner)) this.timelineBytes.child(owner).add(sign * timelineIn(packed).length)
   }
 
   /** The entry of a device that never connected ends with its label, which another node may have removed. */
@@ -527,8 +553,8 @@ export class Devices implements ConnectionObserver {
     const former = this.entries.get(clientId)
     const owner = ownerOf(clientId, packed)
     this.entries.set(clientId, packed)
-    this.ownerCounts.child(owner).add(1)
-    if (former !== undefined) return this.ownerCounts.child(ownerOf(clientId, former)).add(-1)
+    this.count(clientId, packed, 1)
+    if (former !== undefined) return this.count(clientId, former, -1)
     if (isEstablished(packed)) return
     const count = this.ownerCounts.amountOf(owner)
     if (getOrInsert(this.newcomers, owner, () => []).push(clientId) > 2 * count + 16) this.compact(owner)
@@ -551,7 +577,7 @@ export class Devices implements ConnectionObserver {
    * gives way to a larger owner. Established devices never give way, so a tenant leaves as much room free as it takes.
    */
   private makeRoom(owner: string): boolean {
-    const limit = this.node.live.current.devices.maxDevices || this.defaultLimit
+    const { limit } = this
     const own = this.ownerCounts.amountOf(owner)
     if (own >= limit / 2) return this.displace(owner)
     if (this.entries.size + (isTenant(owner) ? own : 0) < limit) return true

@@ -9,7 +9,9 @@ import { sumOf } from "../../../src/base/std/collections.ts"
 import { sessionIdOf, shownClient } from "../../../src/config/sessionIds.ts"
 import { neverSeen } from "../../../src/features/devices/DeviceRecord.ts"
 import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
+import { sensorKey } from "../../../src/features/devices/gateways/Report.ts"
 import { watchDefaults } from "../../../src/features/devices/settings/watches.ts"
+import { advanced } from "../../../src/features/devices/timeline/Timeline.ts"
 import { deviceMissing } from "../../../src/features/devices/watches/alerts.ts"
 import { WatchedTopics } from "../../../src/features/devices/watches/WatchedTopics.ts"
 import { RecentEvents } from "../../../src/manage/clients/ClientTroubles.ts"
@@ -20,6 +22,7 @@ import { Alerts } from "../../../src/metrics/Alerts.ts"
 import { maxSubjectsOfAll } from "../../../src/metrics/AlertSlots.ts"
 import { ClientEvents } from "../../../src/metrics/ClientEvents.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
+import { alerts as alertsOf, pass } from "../devices/gateways/support.ts"
 import { failing } from "../devices/watches/failing.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
@@ -83,6 +86,22 @@ const tables: Record<string, () => Table | Promise<Table>> = {
       has: ({ id }) => fail().some(({ message }) => message === id)
     }
   },
+  "late sensors": () => {
+    const [alerts, fail] = [new Alerts(() => 1), failing()]
+    return {
+      flood: 110,
+      add: ({ topic }) => alerts.update([deviceMissing], fail(topic)),
+      has: ({ topic }) => alerts.active.some(({ detail }) => detail === topic)
+    }
+  },
+  "watched sensors": () => {
+    const topics = new WatchedTopics({ now: 1 }, () => {}, () => true)
+    topics.configure([{ ...watchDefaults, name: "all", preset: "sparkplug", topics: ["#"], maxTopics: 50 }])
+    return {
+      add: ({ topic }) => topics.merge(sensorKey(topic), "message", 1),
+      has: ({ topic }) => topics.all.has(sensorKey(topic))
+    }
+  },
   "clients with events": clientEvents(50, 1e9),
   "memory of events": clientEvents(1e9, 20_000),
   "watched topics": watchedTopics("message"),
@@ -143,6 +162,20 @@ const tables: Record<string, () => Table | Promise<Table>> = {
       add: ({ id, tenant }) => devices.takeIn(id, { ...seen, is_established: tenant !== "small" }),
       has: ({ id }) => devices.find(id) !== undefined
     }
+  },
+  "timelines of devices": async () => {
+    const devices = devicesOn((await start(fromToml("devices.max_devices = 200"))).broker)
+    let timeline = ""
+    for (let at = 1; at <= 64; at++) {
+      const since = at * 3_600_000
+      timeline = advanced(timeline, [], { state: at % 2 ? "online" : "offline", cause: undefined, since }, since)
+    }
+    const seen = { ...neverSeen, first_seen_at: 1, connected_at: 1, protocol: 5, is_established: true, timeline }
+    return {
+      flood: 60,
+      add: ({ id }) => devices.takeIn(id, seen),
+      has: ({ id }) => devices.find(id)?.timeline === timeline
+    }
   }
 }
 
@@ -190,6 +223,23 @@ it("the late devices of many tenants keep their alerts from scan to scan", () =>
   // The last three tenants find no free slot, and get a summary each.
   expect([sumOf(alerts.active, (one) => one.count), alerts.active.length, alerts.ended.length])
     .toEqual([800, maxSubjectsOfAll + 3, 0])
+})
+
+it("the failed sensors of one tenant do not hide that of another, and only the operator sees them", async () => {
+  const node = await start(fromToml(`[watches.all]
+    topics = ["tenants/+/+/status"]
+    online_payload = "up"
+    offline_payload = "down"
+    offline_for = "1m"`))
+  for (const [tenant, count] of [["large", 60], ["small", 1]] as const) {
+    await addCustomer(node, tenant)
+    const gateway = await device(node, tenant, "gateway")
+    for (let at = 1; at <= count; at++) await gateway.publish(`${at}/status`, "down", { qos: at === count ? 1 : 0 })
+  }
+  await pass(2, node)
+  expect(Object.fromEntries((await alertsOf(node)).map(({ count, subject }) => [subject, count])))
+    .toEqual({ "(watch all) (sensors) (tenant large)": 60, "tenants/small/1/status": 1 })
+  for (const tenant of ["large", "small"]) expect((await ok(node, "GET /alerts", undefined, tenant)).alerts).toEqual([])
 })
 
 it("a made-up tenant displaces no watched topic", () => {

@@ -13,6 +13,8 @@ export const keptDays = 30
 const maxSpans = 64
 /** The latest spans never merge. */
 const exactSpans = 20
+/** The same two limits for a timeline whose owner has no room. */
+const [fewSpans, fewExactSpans] = [8, 4]
 export const longestTimeline = maxSpans * 40
 
 interface Sums {
@@ -69,8 +71,8 @@ const continues = (last: Span | undefined, next: Span): boolean =>
   last?.state === next.state && (last.merged ?? next.merged) === undefined &&
   (last.cause === next.cause || next.state === "flapping")
 
-const mergeShortest = (spans: Array<Span>): void => {
-  const lengths = spans.slice(0, -exactSpans - 1).map(({ since }, at) => (spans[at + 2]?.since ?? Infinity) - since)
+const mergeShortest = (spans: Array<Span>, exact: number): void => {
+  const lengths = spans.slice(0, -exact - 1).map(({ since }, at) => (spans[at + 2]?.since ?? Infinity) - since)
   const at = lengths.indexOf(Math.min(...lengths))
   const [first, second, next] = spans.slice(at, at + 3)
   if (first === undefined || second === undefined || next === undefined) return
@@ -78,12 +80,15 @@ const mergeShortest = (spans: Array<Span>): void => {
   spans.splice(at, 2, { ...first, merged: { online: one.online + other.online, failed: one.failed + other.failed } })
 }
 
-const bounded = (all: ReadonlyArray<Span>): string => {
+const bounded = (all: ReadonlyArray<Span>, most = maxSpans, exact = exactSpans): string => {
   const oldest = (all.at(-1)?.since ?? 0) - keptDays * dayMillis
   const spans = all.filter((_, at) => (all[at + 1]?.since ?? Infinity) > oldest)
-  for (let over = spans.length - maxSpans; over > 0; over--) mergeShortest(spans)
+  for (let over = spans.length - most; over > 0; over--) mergeShortest(spans, exact)
   return encode(spans)
 }
+
+/** Merges all but a few spans. The sums stay. */
+export const condensed = (timeline: string): string => bounded(spansOf(timeline), fewSpans, fewExactSpans)
 
 /**
  * Brings a timeline up to the `present` status. `events` are the last connect and disconnect, oldest first. The

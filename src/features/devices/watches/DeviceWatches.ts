@@ -4,6 +4,7 @@
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { formatDuration } from "../../../base/std/Quantity.ts"
 import { sessionIdOf, shownId, tenantOfSession } from "../../../config/sessionIds.ts"
+import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import { absentMembers } from "../../../manage/cluster/checks.ts"
 import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { Device } from "../Device.ts"
@@ -215,12 +216,12 @@ export class DeviceWatches {
     }
     // A linked node withdraws its entry itself. It may be the one that keeps the device.
     if (roster.stranded.has(clientId)) {
-      roster.dropOther(clientId)
       roster.setOwn(clientId, {
         ...entry,
         node: nodeName(this.node),
         ...isMissing && !isOwn && { lostWith: entry.node }
       })
+      roster.dropOther(clientId)
     }
     if (failure === undefined) return
     found.inherit(clientId, failure.foundAt)
@@ -287,7 +288,7 @@ export class DeviceWatches {
     return {
       key: clientId,
       clientId,
-      tenant,
+      tenant: this.sensors.get(clientId) === undefined ? tenant : node.builtIn.tenants.keyOf(tenantOfTopic(id) ?? ""),
       watch,
       state,
       cause,

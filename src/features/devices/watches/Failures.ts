@@ -5,12 +5,12 @@ import { Schema } from "effect"
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { counted } from "../../../base/std/text.ts"
-import { sessionIdOf, shownClient } from "../../../config/sessionIds.ts"
+import { isOfTenant, sessionIdOf, shownClient } from "../../../config/sessionIds.ts"
 import type { TenantKey } from "../../../config/tenantNames.ts"
 import type { AlertKind } from "../../../metrics/AlertKind.ts"
 import { type Affected, maxAffected, type Outage } from "../../../metrics/AlertRow.ts"
 import type { Finding } from "../../../metrics/Alerts.ts"
-import { AlertSlots, type Subject, withoutSlot } from "../../../metrics/AlertSlots.ts"
+import { AlertSlots, asTopic, type Subject, withoutSlot } from "../../../metrics/AlertSlots.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 import { type Cause, causes, type State } from "../state/causes.ts"
 
@@ -18,6 +18,7 @@ export interface Failure {
   /** The key of the client, or the topic. */
   readonly key: string
   readonly clientId?: string | undefined
+  /** The tenant of the client, or that of the mount point in which a topic or a sensor is. */
   readonly tenant: TenantKey | undefined
   readonly watch: Pick<WatchSettings, "name" | "severity">
   readonly state: State
@@ -51,6 +52,16 @@ const maxAtOnce = 20
 const atOnceMillis = 15_000
 const namedInMessage = 3
 
+const isTenantsSensor = ({ clientId, tenant }: Failure): boolean =>
+  tenant !== undefined && clientId !== undefined && !isOfTenant(clientId)
+
+const subjectOf = (failure: Failure): string =>
+  isTenantsSensor(failure) ? asTopic(failure.key) : shownClient(failure.key)
+
+/** A tenant sees the summary of its clients, but only the operator sees sensors. So these have a summary of their own. */
+const summaryKeyOf = (failure: Failure): string =>
+  sessionIdOf(`(watch ${failure.watch.name})${isTenantsSensor(failure) ? " (sensors)" : ""}`, failure.tenant)
+
 export class Failures {
   placements = new Map<string, Placement>()
   findings: ReadonlyArray<Finding> = []
@@ -66,14 +77,13 @@ export class Failures {
   *update(failures: Iterable<Failure>, around: Surroundings): Work<boolean> {
     const before = this.placements
     const slots = new AlertSlots<Subject>()
-    const takeSlot = ({ clientId, key }: Failure): boolean => slots.putIfFree({ clientId, subject: shownClient(key) })
+    const takeSlot = (one: Failure): boolean => slots.putIfFree({ clientId: one.clientId, subject: subjectOf(one) })
     const groups = new Map<string, { readonly all: Array<Failure>; fresh: number }>()
     for (const failure of failures) {
       yield 1
-      const { key, tenant, watch } = failure
-      const group = getOrInsert(groups, sessionIdOf(`(watch ${watch.name})`, tenant), () => ({ all: [], fresh: 0 }))
+      const group = getOrInsert(groups, summaryKeyOf(failure), () => ({ all: [], fresh: 0 }))
       group.all.push(failure)
-      const former = before.get(key)
+      const former = before.get(failure.key)
       if (former === undefined || around.now - (former.sequence ?? 0) < atOnceMillis) group.fresh++
       if (former?.isInSummary === false && former.sequence !== inherited) takeSlot(failure)
     }
@@ -104,7 +114,7 @@ export class Failures {
     const { clientId, key, message, since, watch: { severity } } = member.failure
     const affected = this.affectedOf(member, around)
     const own = { severity, advice: affected.advice, affected: [affected] }
-    const subject = member.sequence === inherited ? withoutSlot(shownClient(key)) : shownClient(key)
+    const subject = member.sequence === inherited ? withoutSlot(shownClient(key)) : subjectOf(member.failure)
     return { kind: this.kind, subject, clientId, since, message: message(), own }
   }
 
@@ -124,7 +134,7 @@ export class Failures {
     }
     const affected = members.toSorted((one, other) => (other.sequence ?? 0) - (one.sequence ?? 0))
       .slice(0, maxAffected).map((one) => this.affectedOf(one, around))
-    const { tenant, watch: { name: watch, severity } } = first
+    const { name: watch, severity } = first.watch
     const message = [
       `The watch ${watch} misses ${counted(members.length, this.noun)}.`,
       ...common.length === 0 ? [] : [`In common: ${common.map(({ by, value }) => `${by} ${value}`).join(", ")}.`],
@@ -133,7 +143,7 @@ export class Failures {
     return [{
       kind: this.kind,
       subject: withoutSlot(shownClient(key)),
-      clientId: tenant !== undefined && first.clientId !== undefined ? key : undefined,
+      clientId: isOfTenant(first.clientId ?? "") ? key : undefined,
       count: members.length,
       since,
       message,

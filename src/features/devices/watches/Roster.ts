@@ -43,8 +43,11 @@ export class Roster {
   readonly sharers = new Set<string>()
   /** A removal must not wait for the budget of writes, or a crash would bring the device back. */
   unsaved: "nothing" | "changes" | "removal" = "nothing"
-  /** The ids that each peer has to hear of. They also wait while it is away. */
-  private readonly unsent = new Map<string, Set<string>>()
+  /**
+   * The ids that each peer has to hear of, each with whether the peer may have an entry of it. They also wait while it is
+   * away. An id that comes and goes meanwhile leaves nothing, so these are at most the own ids and those of that peer.
+   */
+  private readonly unsent = new Map<string, Map<string, boolean>>()
   private readonly restored = new WeakSet<Enrolled>()
 
   restore(clientId: string, entry: Enrolled): void {
@@ -61,9 +64,14 @@ export class Roster {
 
   /** Enrols a device of this node, or withdraws it. */
   setOwn(clientId: string, entry: Enrolled | undefined): void {
+    const wasListed = this.own.has(clientId) || this.others.has(clientId)
     if (entry === undefined) this.own.delete(clientId)
     else this.own.set(clientId, entry)
-    for (const ids of this.unsent.values()) ids.add(clientId)
+    for (const ids of this.unsent.values()) {
+      const mayBeKnown = ids.get(clientId) ?? wasListed
+      if (entry === undefined && !mayBeKnown) ids.delete(clientId)
+      else ids.set(clientId, mayBeKnown)
+    }
     this.changed()
   }
 
@@ -101,13 +109,13 @@ export class Roster {
   *resendTo(node: string): Work<void> {
     const ids = this.unsentTo(node)
     for (const clientId of this.own.keys()) {
-      ids.add(clientId)
+      ids.set(clientId, true)
       yield 1
     }
   }
 
-  unsentTo(node: string): Set<string> {
-    return getOrInsert(this.unsent, node, () => new Set())
+  unsentTo(node: string): Map<string, boolean> {
+    return getOrInsert(this.unsent, node, () => new Map())
   }
 
   rowOf(clientId: string, now: number): RosterRow {

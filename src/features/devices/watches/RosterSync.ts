@@ -56,11 +56,11 @@ export class RosterSync {
     const { node: { clusteredNode, services: { scheduler } }, roster } = this
     const unsent = roster.unsentTo(link.name)
     while (clusteredNode?.state === "member" && (unsent.size > 0 || !this.greeted.has(link))) {
-      const ids = [...atMost(rowsPerRequest, unsent)]
+      const ids = [...atMost(rowsPerRequest, unsent.keys())]
       for (const clientId of ids) unsent.delete(clientId)
       const request = { node: nodeName(this.node), rows: ids.map((clientId) => roster.rowOf(clientId, scheduler.now)) }
       const result = await clusteredNode.requests.ask(rosterRequest, link.name, request, { signal })
-      if ("error" in result && result.error !== "unsupported") return ids.forEach((clientId) => unsent.add(clientId))
+      if ("error" in result && result.error !== "unsupported") return ids.forEach((id) => unsent.set(id, true))
       this.greeted.add(link)
     }
   }

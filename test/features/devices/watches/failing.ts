@@ -1,13 +1,20 @@
 // Runs `Failures` without a broker.
 import { atOnce } from "../../../../src/base/otp/inSlices.ts"
 import { tenantOfSession } from "../../../../src/config/sessionIds.ts"
+import { tenantKey, tenantOfTopic } from "../../../../src/config/tenantNames.ts"
 import { deviceMissing } from "../../../../src/features/devices/watches/alerts.ts"
 import { type Failure, Failures } from "../../../../src/features/devices/watches/Failures.ts"
+
+/** A key in a mount point stands for a sensor. */
+const tenantOf = (key: string) => {
+  const name = tenantOfTopic(key)
+  return name === undefined ? tenantOfSession(key) : tenantKey(name, 1)
+}
 
 const failureOf = (key: string): Failure => ({
   key,
   clientId: key,
-  tenant: tenantOfSession(key),
+  tenant: tenantOf(key),
   watch: { name: "w", severity: "error" },
   state: "offline",
   cause: "connection_lost",

@@ -1,6 +1,7 @@
 // The plain parts of the watches: what they select, their grace periods, and the table of topics.
 import { expect, it } from "vitest"
 import { watchDefaults } from "../../../../src/features/devices/settings/watches.ts"
+import { Roster } from "../../../../src/features/devices/watches/Roster.ts"
 import { deviceSelector, topicSelector } from "../../../../src/features/devices/watches/selection.ts"
 import { Uptime } from "../../../../src/features/devices/watches/Uptime.ts"
 import { WatchedTopics } from "../../../../src/features/devices/watches/WatchedTopics.ts"
@@ -59,6 +60,18 @@ it("recognizes an outage that spreads over several scans", () => {
   const fail = failing(undefined, 500)
   for (let at = 0; at < 60; at++) fail(`d${at}`)
   expect([fail().length, fail().at(-1)?.count]).toEqual([21, 40])
+})
+
+it("keeps for an absent peer only the withdrawals of devices that it may know", () => {
+  const [roster, entry] = [new Roster(), { node: "a", firstSeenAt: 1, protocol: 5 }]
+  roster.setOwn("told", entry)
+  roster.restore("of the former run", entry)
+  const unsent = roster.unsentTo("b")
+  for (const id of ["told", "of the former run", "random"]) {
+    for (const next of [entry, undefined, entry, undefined]) roster.setOwn(id, next)
+  }
+  roster.setOwn("new", entry)
+  expect([...unsent.keys()]).toEqual(["told", "of the former run", "new"])
 })
 
 it("bounds topics and tombstones, and lets the later event win", () => {
