@@ -62,6 +62,28 @@ const subjectOf = (failure: Failure): string =>
 const summaryKeyOf = (failure: Failure): string =>
   sessionIdOf(`(watch ${failure.watch.name})${isTenantsSensor(failure) ? " (sensors)" : ""}`, failure.tenant)
 
+/**
+ * Finds the few failures that lack a trait or the state of nearly all others. They probably have a cause of their own.
+ * In the summary nobody would notice them, and it could not say what the others have in common.
+ */
+function* outliersOf(outage: ReadonlyArray<Failure>): Work<ReadonlySet<Failure>> {
+  const marksOf = ({ state, traits }: Failure) => [state, ...traits().map(({ by, value }) => `${by} ${value}`)]
+  const counts = new Map<string, number>()
+  for (const failure of outage) {
+    yield 2
+    for (const mark of marksOf(failure)) counts.set(mark, (counts.get(mark) ?? 0) + 1)
+  }
+  const least = outage.length - Math.min(maxAtOnce, outage.length / 10)
+  const usual = [...counts].filter(([, count]) => count >= least && count < outage.length)
+  const outliers = new Set<Failure>()
+  for (const failure of usual.length === 0 ? [] : outage) {
+    yield 2
+    const marks = marksOf(failure)
+    if (!usual.every(([mark]) => marks.includes(mark))) outliers.add(failure)
+  }
+  return outliers
+}
+
 export class Failures {
   placements = new Map<string, Placement>()
   findings: ReadonlyArray<Finding> = []
@@ -78,13 +100,13 @@ export class Failures {
     const before = this.placements
     const slots = new AlertSlots<Subject>()
     const takeSlot = (one: Failure): boolean => slots.putIfFree({ clientId: one.clientId, subject: subjectOf(one) })
-    const groups = new Map<string, { readonly all: Array<Failure>; fresh: number }>()
+    const groups = new Map<string, Record<"all" | "fresh", Array<Failure>>>()
     for (const failure of failures) {
       yield 1
-      const group = getOrInsert(groups, summaryKeyOf(failure), () => ({ all: [], fresh: 0 }))
+      const group = getOrInsert(groups, summaryKeyOf(failure), () => ({ all: [], fresh: [] }))
       group.all.push(failure)
       const former = before.get(failure.key)
-      if (former === undefined || around.now - (former.sequence ?? 0) < atOnceMillis) group.fresh++
+      if (former === undefined || around.now - (former.sequence ?? 0) < atOnceMillis) group.fresh.push(failure)
       if (former?.isInSummary === false && former.sequence !== inherited) takeSlot(failure)
     }
     const placements = new Map<string, Placement>()
@@ -92,11 +114,13 @@ export class Failures {
     let hasChanged = false
     for (const [groupKey, { all, fresh }] of groups) {
       const members: Array<Member> = []
+      const isOutage = fresh.length > maxAtOnce
+      const outliers = yield* outliersOf(isOutage && fresh.some(({ key }) => !before.has(key)) ? fresh : [])
       for (const failure of all) {
         yield 2
         const subject = shownClient(failure.key)
         const former = before.get(failure.key)
-        const isInSummary = former?.isInSummary ?? (fresh > maxAtOnce || !takeSlot(failure))
+        const isInSummary = former?.isInSummary ?? ((isOutage && !outliers.has(failure)) || !takeSlot(failure))
         const sequence = isInSummary && around.isSilenced(subject) ? null : former?.sequence ?? Math.round(around.now)
         hasChanged ||= sequence !== former?.sequence
         placements.set(failure.key, { isInSummary, sequence })

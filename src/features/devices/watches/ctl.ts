@@ -34,7 +34,7 @@ const listLines = ({ missing = [], watches }: WatchList): ReadonlyArray<string> 
       limitText(watch.offline_for_seconds),
       limitText(watch.no_message_for_seconds),
       String(watch.covered),
-      String(watch.late),
+      String(watch.failed ?? watch.late),
       plain(selectionOf(watch))
     ])
   ]),

@@ -21,7 +21,7 @@ const failureOf = (key: string): Failure => ({
   since: 1,
   name: null,
   message: () => key,
-  traits: () => [{ by: "tag", value: "cellar" }, { by: "address", value: key }]
+  traits: () => [{ by: "tag", value: key.startsWith("roof") ? "roof" : "cellar" }, { by: "address", value: key }]
 })
 
 /** Returns a function that lets further devices fail, runs a scan, and returns its findings. */

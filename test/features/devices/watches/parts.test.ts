@@ -56,6 +56,16 @@ it("makes one alert of a mass outage, without its silenced devices, and another 
   expect(fail()[1]).toMatchObject({ count: 150, own: { silenced: true } })
 })
 
+it("tells a failure on its own if it only coincides with an outage", () => {
+  const outage = (cellar: number, roof: number) =>
+    failing()(...Array.from({ length: cellar + roof }, (_, at) => at < roof ? `roof${at}` : `d${at}`))
+  expect(outage(25, 1)).toMatchObject([
+    { subject: "roof0" },
+    { count: 25, own: { outage: { common: [{ by: "tag", value: "cellar" }] } } }
+  ])
+  expect([outage(25, 5), outage(500, 21)]).toMatchObject([[{ count: 30 }], [{ count: 521 }]])
+})
+
 it("recognizes an outage that spreads over several scans", () => {
   const fail = failing(undefined, 500)
   for (let at = 0; at < 60; at++) fail(`d${at}`)
