@@ -62,6 +62,8 @@ export interface DeviceWatcher {
   isSilent(device: Device): boolean
   /** True if a watch has waited too long for its connection. Only asked for a device that is offline. */
   isOverdue(device: Device): boolean
+  /** The key of the summary that reports its failure. `shownClient` makes the subject of it. */
+  summaryOf(device: Device): string | undefined
 }
 
 /** A refused CONNECT, with the names that it claims. */

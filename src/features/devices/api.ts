@@ -58,7 +58,9 @@ export const DeviceRow = Schema.Struct({
 /** The timeline is null unless the device is named or watched. */
 export const DeviceDetails = Schema.Struct({
   ...DeviceRow.fields,
-  timeline: Schema.optional(Schema.NullOr(DeviceTimeline))
+  timeline: Schema.optional(Schema.NullOr(DeviceTimeline)),
+  /** The subject of the alert that reports its failure together with others. That alert names only the latest 50. */
+  summary_subject: Schema.optional(Schema.String)
 })
 
 /** `counts` has each value of `status`. */

@@ -8,6 +8,7 @@ import { isForbidden } from "../../manage/ctl/RemoteFailed.ts"
 import { ask, print, tenantRows } from "../../manage/ctl/subcommand.ts"
 import { askEvents, eventLines } from "../../manage/events/ctl.ts"
 import type { KeptUser } from "../../manage/users/api.ts"
+import { concernsDevice } from "./state/concernsDevice.ts"
 import { stateText } from "./state/causes.ts"
 import { stateOfRow } from "./state/stateOfRow.ts"
 import { timelineRows } from "./timeline/timelineRows.ts"
@@ -38,11 +39,7 @@ const askDetails = Effect.fnUntraced(function* ({ tenant, ...named }: NamedClien
   )
   const { events } = yield* askEvents(params.clientId, { tenant })
   const active = yield* ask((api) => api.alerts.active({ query: { tenant } }))
-  const subject = device.tenant === undefined ? device.client_id : `${device.client_id} (tenant ${device.tenant})`
-  const alerts = active.alerts.filter((alert) =>
-    (alert.client_id === device.client_id && alert.tenant === device.tenant) ||
-    alert.affected?.some((one) => one.subject === subject)
-  )
+  const alerts = active.alerts.filter((alert) => concernsDevice(alert, device))
   return { ...device, client, users, certificates, events, alerts }
 })
 

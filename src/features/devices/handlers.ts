@@ -3,7 +3,7 @@ import { Effect, Option, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { until } from "../../base/otp/until.ts"
 import { searchFor } from "../../base/std/text.ts"
-import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
+import { shownClient, shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { Invalid } from "../../manage/errors.ts"
 import { type Scope, scopeOf } from "../../manage/Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
@@ -57,7 +57,9 @@ export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
     const { clock, now } = node.services.scheduler
     const kept = devicesOn(node).timelineOf(device)
     const timeline = kept === undefined ? null : summarize(kept, now, (at) => clock.toSystemTime(at))
-    return { ...deviceRow(node, device, scope), timeline }
+    const summary = devicesOn(node).watcher.value?.summaryOf(device)
+    const summary_subject = summary && (scope.isConfined ? shownId : shownClient)(summary)
+    return { ...deviceRow(node, device, scope), timeline, summary_subject }
   }),
   set: ({ params: { clientId }, payload, query }) =>
     Effect.flatMap(scopeOf(node, query), (scope) => setLabel(node, scope.idOf(clientId), payload))

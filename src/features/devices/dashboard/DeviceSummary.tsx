@@ -16,6 +16,7 @@ import type { UsersPage } from "../../../manage/users/api.ts"
 import { SeverityBadge, useActiveAlerts } from "../../alerts/dashboard/index.ts"
 import type { ClientCertificatesPage } from "../../certificates/dashboard/index.ts"
 import type { DeviceDetails } from "../api.ts"
+import { concernsDevice } from "../state/concernsDevice.ts"
 import { stateOfRow } from "../state/stateOfRow.ts"
 import { StateBadge, Tags, tones } from "./DeviceList.tsx"
 import { DeviceTimeline } from "./DeviceTimeline.tsx"
@@ -63,11 +64,8 @@ const Cause = ({ device }: Props) => {
   )
 }
 
-const DeviceAlerts = ({ device: { client_id, tenant } }: Props) => {
-  const subject = tenant === undefined ? client_id : `${client_id} (tenant ${tenant})`
-  const alerts = useActiveAlerts().alerts?.filter((alert) =>
-    (alert.client_id === client_id && alert.tenant === tenant) || alert.affected?.some((one) => one.subject === subject)
-  )
+const DeviceAlerts = ({ device }: Props) => {
+  const alerts = useActiveAlerts().alerts?.filter((alert) => concernsDevice(alert, device))
   return !alerts?.length ? null : (
     <ul aria-label={t.alerts}>
       {alerts.map((alert) => (

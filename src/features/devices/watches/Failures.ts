@@ -59,7 +59,7 @@ const subjectOf = (failure: Failure): string =>
   isTenantsSensor(failure) ? asTopic(failure.key) : shownClient(failure.key)
 
 /** A tenant sees the summary of its clients, but only the operator sees sensors. So these have a summary of their own. */
-const summaryKeyOf = (failure: Failure): string =>
+export const summaryKeyOf = (failure: Failure): string =>
   sessionIdOf(`(watch ${failure.watch.name})${isTenantsSensor(failure) ? " (sensors)" : ""}`, failure.tenant)
 
 /**

@@ -19,7 +19,7 @@ import { Sensors } from "../gateways/Sensors.ts"
 import type { WatchSettings } from "../settings/watches.ts"
 import { topicSilent, watchFull } from "./alerts.ts"
 import { addAges, DeviceWatches } from "./DeviceWatches.ts"
-import { Failures } from "./Failures.ts"
+import { Failures, summaryKeyOf } from "./Failures.ts"
 import { Lateness, type Moment, timeText } from "./Lateness.ts"
 import { coveredRequest, devicesRequest, saveRequest, topicsRequest } from "./peerRequests.ts"
 import { RosterSync } from "./RosterSync.ts"
@@ -131,6 +131,11 @@ export class Watcher implements DeviceWatcher {
 
   isOverdue({ clientId, lastSeenAt }: Device): boolean {
     return lastSeenAt < (this.lateDevices.foundAt.get(clientId) ?? -Infinity)
+  }
+
+  summaryOf({ clientId }: Device): string | undefined {
+    const failure = this.lateDevices.failures.get(clientId)
+    return failure && this.devices.failures.placements.get(clientId)?.isInSummary ? summaryKeyOf(failure) : undefined
   }
 
   forget(clientId: string): void {

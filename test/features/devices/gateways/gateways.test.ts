@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
+import { concernsDevice } from "../../../../src/features/devices/state/concernsDevice.ts"
 import { watchErrors } from "../../../../src/features/devices/settings/watchErrors.ts"
 import { watchDefaults } from "../../../../src/features/devices/settings/watches.ts"
 import { encoded } from "../../../mqtt/sparkplug/eclipse.ts"
@@ -24,6 +25,19 @@ const publisher = async (node: Pick<DurableBroker, "connect">) => {
     for (const [topic, payload] of Object.entries(messages)) await client.publish(topic, payload, { qos: 1, retain })
   }
 }
+
+it("a device shows the summary that counts it, also if that has no room for its name", async () => {
+  const node = await start(
+    `[watches.s]\ntopics = ["+"]\nonline_payload = "1"\noffline_payload = "0"\noffline_for = "1m"`
+  )
+  const publish = await publisher(node)
+  await publish({ well: "1", ...Object.fromEntries(Array.from({ length: 51 }, (_, at) => [`s${at}`, "0"])) })
+  await pass(2, node)
+  const [summary] = await alerts(node)
+  const isShown = async (id) => concernsDevice(summary, (await adminCall(node, "GET", `/api/v1/devices/${id}`)).body)
+  expect(summary.affected?.map(({ subject }) => subject)).not.toContain("s50")
+  expect([await isShown("s50"), await isShown("well")]).toEqual([true, false])
+})
 
 it("a repeated time field is no sign of life, also after a restart", async () => {
   const node = await start(`[watches.t]\ntopics = ["t/+"]\nno_message_for = "2m"`)
