@@ -78,10 +78,20 @@ export const shownTenant = (sessionId: string): { readonly tenant?: string } => 
 
 const noTenant = Object.freeze({})
 
-/** The id and the tenant in one text, for sentences and the subjects of alerts. */
+/** Splits a result of `shownClient` into the id and the suffix about its tenant, which may be empty. */
+export const splitShownClient = (shown: string): readonly [id: string, suffix: string] => {
+  const suffix = shown.endsWith(")") && / \((?:tenant [^()]+|no tenant)\)$/.exec(shown.slice(-100))?.[0]
+  return suffix ? [shown.slice(0, -suffix.length), suffix] : [shown, ""]
+}
+
+/**
+ * The id and the tenant in one text, for sentences and the subjects of alerts. An id that imitates this form gets
+ * "(no tenant)", so that it cannot pass for the client of a tenant.
+ */
 export const shownClient = (sessionId: string): string => {
-  const { tenant } = shownTenant(sessionId)
-  return tenant === undefined ? shownId(sessionId) : `${shownId(sessionId)} (tenant ${tenant})`
+  const [id, { tenant }] = [shownId(sessionId), shownTenant(sessionId)]
+  if (tenant !== undefined) return `${id} (tenant ${tenant})`
+  return splitShownClient(id)[1] === "" ? id : `${id} (no tenant)`
 }
 
 /**

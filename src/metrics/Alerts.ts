@@ -5,10 +5,10 @@ import { randomBytes } from "node:crypto"
 import { getOrInsert } from "../base/std/collections.ts"
 import { Signal } from "../base/std/hooks.ts"
 import { Shares } from "../base/std/Shares.ts"
-import { clientKeyOf, shownClient } from "../config/sessionIds.ts"
+import { clientKeyOf, shownClient, shownId, splitShownClient } from "../config/sessionIds.ts"
 import { type AlertKind, fiveMinutes, type Severity } from "./AlertKind.ts"
 import type { AlertRow, Particulars } from "./AlertRow.ts"
-import { AlertSlots, otherSubjects, type Subject, tenantOfAlert } from "./AlertSlots.ts"
+import { AlertSlots, otherSubjects, shownSubject, type Subject, tenantOfAlert } from "./AlertSlots.ts"
 
 /** The subject of an alert about the node itself. */
 export const thisNode = ""
@@ -104,7 +104,7 @@ export class Alerts {
   report(kind: AlertKind, subject: string, detail: string, count = 1, clientId?: string): Alert {
     const known = this.find(kind, subject, clientId)
     const alert = known ?? this.begin(kind, { subject, clientId }, this.clock())
-    if (clientId !== undefined) alert.clientId = shortened(clientId)
+    if (clientId !== undefined) alert.clientId = shortenedClient(clientId)
     alert.count += count
     if (known !== undefined && isLoss(known)) this.grown.emit(known)
     return this.seen(alert, detail, known === undefined)
@@ -126,7 +126,7 @@ export class Alerts {
       const known = this.find(kind, subject, clientId)
       const alert = known ?? this.begin(kind, { subject, clientId }, since ?? this.clock())
       alert.count = rest.delete(alert) || known === undefined ? count : alert.count + count
-      alert.clientId = clientId && shortened(clientId)
+      alert.clientId = clientId && shortenedClient(clientId)
       alert.own = own
       this.seen(alert, message, known === undefined)
     }
@@ -193,7 +193,7 @@ export class Alerts {
   }
 
   private begin(kind: AlertKind, given: Subject, startedAt: number): Alert {
-    const wanted = { subject: shortened(given.subject), clientId: given.clientId && shortened(given.clientId) }
+    const wanted = { subject: shortened(given.subject), clientId: given.clientId && shortenedClient(given.clientId) }
     const subject = this.slotsOf(kind).hasRoomFor(wanted) ? wanted.subject : otherSubjects
     const alert = this.reopen(kind, subject) ?? {
       id: newId(),
@@ -286,8 +286,16 @@ const merged = (known: Alert, taken: Alert): Alert => {
 
 const keyOf = (kind: AlertKind, subject: string): string => `${kind.name} ${subject}`
 
-/** A slice would keep the whole text in memory, so this makes a copy. */
+/** Cuts only `name`, which `suffix` follows at the end of `text`. A slice would keep the whole text in memory, so this copies. */
+const withShortName = (text: string, name: string, suffix = ""): string => {
+  if (name.length <= longestSubject) return text
+  const kept = text.slice(0, text.length - suffix.length - name.length + longestSubject)
+  return [...kept.toWellFormed(), `… (${name.length} characters)`, ...suffix].join("")
+}
+
+/** A subject and the key of its client lose the same part of the id, and both keep the tenant. */
 const shortened = (subject: string): string =>
-  subject.length <= longestSubject
-    ? subject
-    : [...subject.slice(0, longestSubject).toWellFormed(), `… (${subject.length} characters)`].join("")
+  subject.length <= longestSubject ? subject : withShortName(subject, ...splitShownClient(shownSubject(subject)))
+
+const shortenedClient = (clientId: string): string =>
+  clientId.length <= longestSubject ? clientId : withShortName(clientId, shownId(clientId))

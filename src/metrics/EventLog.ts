@@ -4,7 +4,7 @@
 // No field is much longer than `longestField`. So a long client id cannot make a line that a journal would split.
 import { SetOnce } from "../base/std/hooks.ts"
 import { historyDefaults } from "../config/sections/history.ts"
-import { clientKeyOf, isOfTenant, shownClient, shownId, shownTenant } from "../config/sessionIds.ts"
+import { clientKeyOf, shownClient, shownId, shownTenant } from "../config/sessionIds.ts"
 import { type Alerting, isAlertKind } from "./AlertKind.ts"
 import { Alerts, thisNode } from "./Alerts.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
@@ -197,7 +197,7 @@ export class EventLog {
       ? message
       : subjectField === undefined
       ? thisNode
-      : subjectField === "client_id" && typeof sessionId === "string" && isOfTenant(sessionId)
+      : subjectField === "client_id" && typeof sessionId === "string"
       ? shownClient(sessionId)
       : String(fields[subjectField] ?? thisNode)
     const detail = isOwnSubject ? withFields(message, fields) : reason === undefined ? message : `${message}: ${reason}`

@@ -4,6 +4,8 @@ import type { AlertKind } from "../../src/metrics/AlertKind.ts"
 import { Alerts, flappingMillis, maxEnded } from "../../src/metrics/Alerts.ts"
 import { maxSubjects, otherSubjects } from "../../src/metrics/AlertSlots.ts"
 import { defect } from "../../src/metrics/generalAlerts.ts"
+import { sessionIdOf, shownClient } from "../../src/config/sessionIds.ts"
+import type { TenantKey } from "../../src/config/tenantNames.ts"
 import { sumOf } from "../../src/base/std/collections.ts"
 
 const event: AlertKind = { ...defect, name: "event", ends: 1_000 }
@@ -85,6 +87,28 @@ it("subjects above the limit share one alert, so no event is uncounted, and othe
     assert.strictEqual(sumOf(ofKind, ({ count }) => count), each * subjects.length)
   }
 })
+
+it.each([7, 250, 256, 300])(
+  "a client id of %i characters has one alert in each tenant, which nobody imitates",
+  (length) => {
+    const { alerts } = newAlerts()
+    const id = "x".repeat(length)
+    const clients = [
+      sessionIdOf(id, "acme@1" as TenantKey),
+      sessionIdOf(id, "b c@1" as TenantKey),
+      `${id} (tenant b c)`
+    ]
+    for (const client of [...clients, ...clients]) alerts.reportOfClient(loss, client, "")
+    assert.deepStrictEqual(alerts.active.map(({ count }) => count), [2, 2, 2])
+    // A tenant sees an alert only if these two agree.
+    for (const { clientId = "", subject } of alerts.active.slice(0, 2)) {
+      assert.strictEqual(
+        subject,
+        shownClient(clientId)
+      )
+    }
+  }
+)
 
 it("a long client id is cut off wherever an alert keeps it", () => {
   const { alerts } = newAlerts()
