@@ -8,7 +8,7 @@ import { tenantOfAlert } from "../../../metrics/AlertSlots.ts"
 import type { Notification } from "./Channel.ts"
 import { joinedOutage, newsOf, type Progress, progressOf } from "./failureNews.ts"
 import { holdMillis, type Sighting } from "./OwnAlerts.ts"
-import { afterSending, allowedAt, burst, refillMillis, type Urgency } from "./throttle.ts"
+import { afterSending, allowedAt, allowedForTenantAt, burst, refillMillis, type Urgency } from "./throttle.ts"
 
 /** A notification waits until nothing has changed for this long, so that one failure makes one notification. */
 export const groupMillis = 5_000
@@ -79,6 +79,10 @@ export type Changes = ReadonlyArray<Change>
 
 const keyOf = ({ kind, subject }: AlertRow): string => `${kind} ${subject}`
 
+/** Empty without a tenant. The row of an outage of topics has its tenant only in these topics. */
+const tenantOf = ({ affected, client_id, subject, tenant }: AlertRow): string =>
+  tenant ?? (client_id === undefined ? tenantOfAlert({ subject: affected?.[0]?.subject ?? subject }) : "") ?? ""
+
 const isRepetition = (type: Change["type"]): boolean => type === "daily" || type === "flapping"
 
 const urgencyOf = ({ row, type }: Change): Urgency =>
@@ -121,6 +125,8 @@ export class NotificationLog {
   private readonly entries = new Map<string, Entry>()
   private readonly untold = new Map<string, Tracked>()
   private changes = new Map<string, Change>()
+  /** The throttles of the tenants in recent notifications. The limit of the channel needs none, so they are not stored. */
+  private readonly fullAtOfTenants = new Map<string, number>()
 
   get state(): LogState {
     return { entries: [...this.entries], untold: [...this.untold], fullAt: this.fullAt, sentAt: this.sentAt }
@@ -192,23 +198,27 @@ export class NotificationLog {
     this.dropTombstones(now)
   }
 
-  /** When the waiting changes may leave, or Infinity. Without `isGrouping`, only the throttle counts. */
+  /** When the first waiting change may leave, or Infinity. Without `isGrouping`, only the throttle counts. */
   dueAt(isGrouping = true): number {
-    const { waiting } = this
-    const lastAt = waiting.reduce((last, { since }) => Math.max(last, since), 0)
-    const settledAt = waiting.reduce(
-      (at, { movedAt = -Infinity }) => Math.max(at, movedAt + outageMillis.quiet),
-      0
-    )
-    return waiting.reduce((dueAt, change) => {
+    const { holds } = this
+    const lastAt = holds.reduce((last, { change: { since } }) => Math.max(last, since), 0)
+    return holds.reduce((dueAt, { change, heldUntil }) => {
       const urgency = urgencyOf(change)
       const groupedAt = Math.min(
         lastAt + groupMillis,
         change.since + (urgency === "critical" ? groupMillis : longestGroupMillis)
       )
-      const heldUntil = change.row.affected === undefined ? 0 : Math.min(settledAt, change.since + outageMillis.longest)
-      return Math.min(dueAt, Math.max(isGrouping ? Math.max(groupedAt, heldUntil) : 0, allowedAt(this.fullAt, urgency)))
+      const tokenAt = Math.max(
+        allowedAt(this.fullAt, urgency),
+        allowedForTenantAt(this.fullAtOfTenants.get(tenantOf(change.row)) ?? 0, urgency)
+      )
+      return Math.min(dueAt, Math.max(isGrouping ? Math.max(groupedAt, heldUntil) : 0, tokenAt))
     }, Infinity)
+  }
+
+  /** The changes for a notification that is due. Those that a growing outage holds back stay. */
+  readyAt(now: number): Changes {
+    return this.holds.flatMap(({ change, heldUntil }) => heldUntil <= now ? change : [])
   }
 
   /** The lists of a notification. `systemTime` is the end of the alerts whose node has not named one. */
@@ -257,6 +267,22 @@ export class NotificationLog {
     if (isRefresh) return
     this.fullAt = afterSending(this.fullAt, now)
     this.version++
+    const { fullAtOfTenants } = this
+    for (const [tenant, fullAt] of fullAtOfTenants) if (fullAt <= now) fullAtOfTenants.delete(tenant)
+    for (const tenant of new Set(changes.map(({ row }) => tenantOf(row)))) {
+      if (tenant !== "") fullAtOfTenants.set(tenant, afterSending(fullAtOfTenants.get(tenant) ?? 0, now))
+    }
+  }
+
+  /** A growing outage holds back the changes about the devices and topics of its own tenant, so that they come together. */
+  private get holds(): ReadonlyArray<{ readonly change: Change; readonly heldUntil: number }> {
+    return [...Map.groupBy(this.waiting, ({ row }) => tenantOf(row)).values()].flatMap((ofTenant) => {
+      const settledAt = ofTenant.reduce((at, { movedAt = -Infinity }) => Math.max(at, movedAt + outageMillis.quiet), 0)
+      return ofTenant.map((change) => ({
+        change,
+        heldUntil: change.row.affected === undefined ? 0 : Math.min(settledAt, change.since + outageMillis.longest)
+      }))
+    })
   }
 
   private get open(): ReadonlyArray<Tracked> {
@@ -295,7 +321,7 @@ export class NotificationLog {
     const tracked = (key: string) => this.entries.get(key)?.open ?? this.untold.get(key)
     const isNews = ({ isRipe, row }: Sighting) => isRipe && !row.silenced && isWanted(row)
     const sizes = new Map<string, number>()
-    const shareOf = ({ kind, subject, tenant }: AlertRow) => `${kind} ${tenant ?? tenantOfAlert({ subject }) ?? ""}`
+    const shareOf = (row: AlertRow) => `${row.kind} ${tenantOf(row)}`
     const count = (row: AlertRow) => [row.kind, shareOf(row)].forEach((key) => increment(sizes, key))
     for (const { row } of [...this.open, ...this.untold.values()]) count(row)
     const groups = new Map<string, { subject: string; sightings: Array<Sighting> }>()

@@ -96,7 +96,7 @@ export class Sender {
     const areChangesDue = log.dueAt(!isLast) <= now
     const isLeader = this.leads(rivals, areChangesDue || this.refreshAt <= now, now)
     if (this.isSending || (!isLast && now < (this.failure?.retryAt ?? 0))) return undefined
-    const changes = isLeader && areChangesDue ? log.waiting : []
+    const changes = isLeader && areChangesDue ? log.readyAt(isLast ? Infinity : now) : []
     const hasToken = changes.length > 0 || allowedAt(log.fullAt, "routine") <= now
     const results = [...this.results].filter(({ count, dueAt }) => hasToken && (isLast ? count > 0 : dueAt <= now))
     const isRefresh = changes.length + results.length === 0

@@ -12,5 +12,12 @@ const reserves: Readonly<Record<Urgency, number>> = { critical: 0, alert: 5, rou
 export const allowedAt = (fullAt: number, urgency: Urgency): number =>
   fullAt - (burst - reserves[urgency] - 1) * refillMillis
 
+/** A tenant leaves this many more tokens than the reserve, so that its failures delay nobody else's notification. */
+const reserveForOthers = 5
+
+/** Like `allowedAt`, for a bucket that counts only the notifications about one tenant. */
+export const allowedForTenantAt = (fullAt: number, urgency: Urgency): number =>
+  allowedAt(fullAt, urgency) + reserveForOthers * refillMillis
+
 /** Returns the new `fullAt`. */
 export const afterSending = (fullAt: number, now: number): number => Math.max(fullAt, now) + refillMillis

@@ -100,7 +100,8 @@ class Rig {
       count,
       needs_acknowledgement: kind.ends === "acknowledgement",
       acknowledged_by: acknowledgedBy ?? null,
-      silenced: this.silenced.has(subject)
+      silenced: this.silenced.has(subject),
+      ...alert.own
     }
   }
 }
@@ -302,6 +303,45 @@ describe("notifications about alerts", () => {
     rig.begin(down, "tenants/small/freezer")
     rig.pass(minute)
     assert.includeMembers(rig.lines.join(" ").split(" "), ["+tenants/small/freezer", "+(others)"])
+  })
+
+  it("wait for a growing outage only if it is one of their own tenant", () => {
+    const rig = new Rig()
+    const failed = (subject: string, topic = subject) => {
+      const one = {
+        subject: topic,
+        name: null,
+        state: "silent",
+        cause: "",
+        reason: "",
+        advice: "",
+        since: 0,
+        sequence: 1
+      }
+      return { kind: down, subject, message: "", own: { affected: [one] } }
+    }
+    const summary = failed("outage", "tenants/acme/1")
+    const outage = { ...summary, own: { ...summary.own, outage: { watch: "all", common: [] } } }
+    const singles = [failed("tenants/acme/pump"), failed("tenants/globex/freezer")]
+    let count = 20
+    const grow = () => rig.alerts.update([down], [{ ...outage, count: ++count }, ...singles])
+    rig.pass(6 * second, grow)
+    assert.deepStrictEqual(rig.lines, ["+tenants/globex/freezer"])
+    rig.pass(minute, grow)
+    rig.pass(15 * second)
+    assert.deepStrictEqual(rig.lines.slice(1), ["+outage +tenants/acme/pump"])
+  })
+
+  it.each([down, fatal])("keep tokens for the others while one tenant keeps failing: $severity", (of) => {
+    const rig = new Rig()
+    let count = 0
+    for (let other = 0; other < 8; other++) {
+      rig.pass(31 * minute, () => rig.begin(of, `tenants/acme/${++count % 90}`), 30 * second)
+      rig.begin(of, `tenants/globex/${other}`)
+      rig.pass(6 * second)
+      assert.include(rig.lines.at(-1), `+tenants/globex/${other}`)
+      rig.alerts.update([of], [])
+    }
   })
 
   it("are known to two nodes alike after one exchange, whatever their clocks show", () => {
