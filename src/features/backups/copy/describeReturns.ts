@@ -78,9 +78,12 @@ const compare = Effect.fnUntraced(function* (backupFile: string, presentFile: st
 export const describeReturns = (backupFile: string, presentFile: string): Effect.Effect<ReadonlyArray<string>> =>
   Effect.match(compare(backupFile, presentFile), {
     onSuccess: (lines) =>
-      lines.length === 0
-        ? ["The backup brings back no tenant or credential that the present store has removed."]
-        : ["The backup brings back:", ...lines, "Repeat these changes after the restore, before clients can connect."],
+      lines.length === 0 ? ["The backup brings back no tenant or credential that the present store has removed."] : [
+        "The backup brings back:",
+        ...lines,
+        "If the present store is that of a new installation, it has never had these. Then remove nothing. " +
+        "Otherwise repeat these changes after the restore, before clients can connect."
+      ],
     onFailure: ({ message }) => [
       `The backup cannot be compared with the present store (${message}).`,
       "It brings back all tenants, passwords, keys and certificates that were removed or revoked after it was made."
