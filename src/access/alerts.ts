@@ -45,8 +45,9 @@ export const strangersRefused: AlertKind = {
 export const accessDenied: AlertKind = {
   name: "access_denied",
   severity: "warning",
-  title: "Clients may not publish or subscribe",
-  advice: "Correct the access rule that the message names, or the topics of the clients.",
+  title: "Messages or subscriptions of clients are denied",
+  advice: "If the clients need these topics, allow them in the access rules. Otherwise correct the topics on the " +
+    "clients. See each denial with: emqttd ctl events CLIENT_ID",
   manual: "docs/operate/troubleshoot.md#clients-that-are-locked-out",
   ends: "check",
   delayMillis: 30_000,
@@ -178,8 +179,8 @@ export const grantMissing: AlertKind = {
   name: "grant_missing",
   severity: "warning",
   title: "A source of logins lacks a grant",
-  advice:
-    "Decide whether it needs the access, and set the line in the message. See all with: emqttd ctl tenants access",
+  advice: "Decide whether these logins may use the topics of tenants. Then set the named setting, either to grant " +
+    "the access or to confirm that they have none. See who has access with: emqttd ctl tenants access",
   manual: "docs/reference/tenants.md#access-across-tenants",
   ends: "check",
   concern: "settings"
@@ -189,7 +190,8 @@ export const tenantNotCreated: AlertKind = {
   name: "tenant_not_created",
   severity: "warning",
   title: "A login could not create its tenant",
-  advice: "Change the setting that the message names, or add the tenant with: emqttd ctl tenants add",
+  advice: "Its clients are refused. Change the setting that the message names, or add the tenant with: emqttd ctl " +
+    "tenants add TENANT",
   manual: "docs/reference/tenants.md#create-tenants-at-their-first-login",
   ends: fiveMinutes,
   concern: "limit"

@@ -94,7 +94,8 @@ export const memberDataLost: AlertKind = {
   name: "member_data_lost",
   severity: "error",
   title: "Sessions or messages on another node may be lost",
-  advice: "Their number is not known. Start that node again if you still have its data. Then acknowledge this alert.",
+  advice: "The broker cannot tell how many sessions and messages are lost. Start that node again if you still have " +
+    "its data. Then acknowledge this alert.",
   manual: "docs/operate/cluster.md#is-a-dead-node-removed-automatically",
   ends: "acknowledgement",
   concern: "member",

@@ -68,8 +68,8 @@ export const tenantQuota: AlertKind = {
   name: "tenant_quota",
   severity: "warning",
   title: "A tenant has reached a quota",
-  advice:
-    "Find out why the tenant needs so much, or raise the named setting, or its quota with: emqttd ctl tenants set",
+  advice: "See what the tenant uses with `emqttd ctl tenants show TENANT`. If it needs more, raise the named quota, " +
+    "as in: emqttd ctl tenants set TENANT --quota connections=5000",
   manual: "docs/reference/tenants.md#quotas",
   ends: fiveMinutes,
   delayMillis: 60_000,

@@ -17,7 +17,7 @@ export const storeFull: AlertKind = {
   name: "store_full",
   severity: "critical",
   title: "The store is full",
-  advice: "Free space on the disk, raise store.max_size, or delete abandoned sessions. See: emqttd ctl store status",
+  advice: "Free up space on the disk, raise store.max_size, or delete abandoned sessions. See: emqttd ctl store status",
   manual: "docs/operate/store.md#when-the-disk-is-full",
   ends: "check",
   concern: "store",
@@ -28,7 +28,7 @@ export const storeNearlyFull: AlertKind = {
   name: "store_nearly_full",
   severity: "warning",
   title: "The store is short of space",
-  advice: "Free space on the disk, raise store.max_size, or delete abandoned sessions. See: emqttd ctl store status",
+  advice: "Free up space on the disk, raise store.max_size, or delete abandoned sessions. See: emqttd ctl store status",
   manual: "docs/operate/store.md#see-what-uses-the-space",
   ends: "check",
   concern: "store"
@@ -38,7 +38,8 @@ export const diskNearlyFull: AlertKind = {
   name: "disk_nearly_full",
   severity: "warning",
   title: "The disk is nearly full",
-  advice: "Free space on the disk of the data directory. On a full disk, the broker refuses durable messages.",
+  advice: "Delete or move other files on the disk of the data directory, such as old logs and backups. On a full " +
+    "disk, the broker refuses durable messages. See: emqttd ctl store status",
   manual: "docs/operate/store.md#when-the-disk-is-full",
   ends: "check",
   delayMillis: 5 * 60_000,
@@ -80,7 +81,8 @@ export const storeLocked: AlertKind = {
   name: "store_locked",
   severity: "critical",
   title: "The store has lost security records",
-  advice: "Repair the records that `emqttd ctl store status` lists. Then run: emqttd ctl store accept-losses",
+  advice: "See what is lost with `emqttd ctl store status`. Enter these users, access rules or settings again, and " +
+    "run `emqttd ctl store accept-losses`. Or stop the broker and restore a backup.",
   manual: "docs/operate/store.md#repair-a-corrupt-database",
   ends: "check",
   concern: "store"

@@ -110,7 +110,8 @@ export const clientCertificateExpiring: AlertKind = {
   name: "client_certificate_expiring",
   severity: "warning",
   title: "An issued client certificate expires while it is in use",
-  advice: "Issue a new certificate with the same name, and install it on the device.",
+  advice:
+    "Issue a new certificate with the same name, and install it on the device: emqttd ctl certificates client CLIENT_ID",
   manual: "docs/guides/mutual-tls.md",
   ends: "check",
   concern: "certificate"

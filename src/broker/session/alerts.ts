@@ -8,7 +8,8 @@ export const queueFull: AlertKind = {
   severity: "error",
   title: "A full queue has lost messages",
   advice: "Start the receiver if it is away. If it acknowledges late or in batches, raise session.max_inflight. To " +
-    "keep more messages, raise queue.capacity and queue.max_bytes. Then acknowledge this alert.",
+    "keep more messages, raise queue.capacity and queue.max_bytes. If a session could not keep up, let its " +
+    "publishers send smaller bursts. Then acknowledge this alert.",
   manual: "docs/reference/limits.md#queues",
   ends: "acknowledgement",
   concern: "dropped",
@@ -20,7 +21,7 @@ export const queueEvicted: AlertKind = {
   name: "queue_evicted",
   severity: "error",
   title: "A queue has lost messages for lack of disk space",
-  advice: "Free space on the disk or raise store.max_size, or delete the abandoned sessions that `emqttd ctl " +
+  advice: "Free up space on the disk or raise store.max_size, or delete the abandoned sessions that `emqttd ctl " +
     "sessions list` shows. Then acknowledge this alert.",
   manual: "docs/reference/limits.md#when-the-disk-is-short",
   ends: "acknowledgement",
@@ -45,8 +46,8 @@ export const sessionReplaced: AlertKind = {
   name: "session_replaced",
   severity: "warning",
   title: "Clients have got new sessions, because a node was out of reach",
-  advice:
-    "If the node is still away, start it again, so that they get its queues. Messages can come late or twice. Then acknowledge this alert.",
+  advice: "If that node is still away, start it again. The clients then get the messages that wait there, and some " +
+    "may come twice. Then acknowledge this alert.",
   manual: "docs/reference/cluster.md#after-the-wait",
   ends: "acknowledgement",
   concern: "member",
@@ -58,8 +59,9 @@ export const sessionLost: AlertKind = {
   name: "session_lost",
   severity: "error",
   title: "Undelivered messages were lost with their session or group",
-  advice: "Find out why the receiver stayed away. If it needs more time, raise its Session Expiry Interval (MQTT 5)" +
-    " or session.persistent_expiry (MQTT 3). Then acknowledge this alert.",
+  advice: "If the receiver was removed or has unsubscribed on purpose, nothing needs repair. Otherwise find out why " +
+    "it stayed away. If it needs more time, raise its Session Expiry Interval (MQTT 5) or " +
+    "session.persistent_expiry (MQTT 3). Then acknowledge this alert.",
   manual: "docs/concepts/sessions.md#session-and-message-expiry",
   ends: "acknowledgement",
   concern: "dropped",
@@ -71,7 +73,8 @@ export const abandonedSessions: AlertKind = {
   name: "abandoned_sessions",
   severity: "info",
   title: "Abandoned sessions lose messages",
-  advice: "No action is needed. If their clients are gone for good, you can delete these sessions.",
+  advice: "No action is needed. If their clients are gone for good, you can delete these sessions. See: emqttd ctl " +
+    "sessions list",
   manual: "docs/concepts/sessions.md#delete-abandoned-sessions",
   ends: 7 * 86_400_000,
   concern: "dropped",
@@ -85,7 +88,7 @@ export const longQueue: AlertKind = {
   severity: "warning",
   title: "Many messages wait for a subscriber",
   advice: "Start the subscriber if it is away, or remove the cause in the message. A full queue loses messages. If " +
-    "the subscriber is gone for good, delete its session: emqttd ctl sessions delete ID",
+    "the subscriber is gone for good, delete its session: emqttd ctl sessions delete CLIENT_ID",
   manual: "docs/reference/limits.md#queues",
   ends: "check",
   delayMillis: 15 * 60_000,
@@ -96,7 +99,7 @@ export const abandonedQueue: AlertKind = {
   name: "abandoned_queue",
   severity: "info",
   title: "The broker keeps messages that nobody seems to fetch",
-  advice: "If the subscriber is gone for good, delete its session: emqttd ctl sessions delete ID",
+  advice: "If the subscriber is gone for good, delete its session: emqttd ctl sessions delete CLIENT_ID",
   manual: "docs/reference/limits.md#queues",
   ends: "check",
   concern: "queue"
@@ -118,8 +121,9 @@ export const jobStuck: AlertKind = {
   name: "job_stuck",
   severity: "warning",
   title: "A member of a shared group does not complete a job with QoS 2",
-  advice:
-    "Repair the worker, or stop it and delete the job: emqttd ctl queues delete CLIENT_ID --id ID. Subscribe with QoS 1, so that other members can take such jobs.",
+  advice: "Repair the worker. Or stop it, find the id of the job with `emqttd ctl queues show CLIENT_ID`, and " +
+    "delete it with `emqttd ctl queues delete CLIENT_ID --id ID`. Subscribe with QoS 1, so that other members " +
+    "can take such jobs.",
   manual: "docs/reference/shared-subscriptions.md#jobs-with-qos-2",
   ends: "check",
   concern: "queue"

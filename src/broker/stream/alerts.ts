@@ -6,7 +6,7 @@ export const historyTrimmed: AlertKind = {
   name: "history_trimmed",
   severity: "error",
   title: "A stream has lost recent messages for lack of disk space",
-  advice: "Free space on the disk or raise store.max_size, or lower the stream's limits until they fit. Then " +
+  advice: "Free up space on the disk or raise store.max_size, or lower the stream's limits until they fit. Then " +
     "acknowledge this alert.",
   manual: "docs/guides/history.md#set-the-retention-period",
   ends: "acknowledgement",
@@ -23,7 +23,7 @@ export const historyShortened: AlertKind = {
   name: "history_shortened",
   severity: "info",
   title: "A stream keeps its messages for less than max_age",
-  advice: "If you need the older messages, free space on the disk or raise store.max_size.",
+  advice: "If you need the older messages, free up space on the disk or raise store.max_size.",
   ends: 7 * 86_400_000,
   isNamedByOperator: true
 }

@@ -19,7 +19,8 @@ export const bridgeQueueNearlyFull: AlertKind = {
   name: "bridge_queue_nearly_full",
   severity: "warning",
   title: "The queue of a bridge is nearly full",
-  advice: "Restore the connection, or raise queue_messages and queue_bytes of the bridge. A full queue drops messages.",
+  advice: "Restore the connection, or raise queue_messages and queue_bytes of the bridge. A full queue drops " +
+    "messages. See: emqttd ctl bridges show NAME",
   manual: "docs/reference/bridges.md#queues-and-failover",
   ends: "check",
   concern: "bridge",

@@ -16,7 +16,8 @@ export const clockNotSet: AlertKind = {
   name: "clock_not_set",
   severity: "warning",
   title: "The system clock is not set",
-  advice: "Let NTP set the clock, or give the machine a real-time clock.",
+  advice: "Let NTP set the clock, as with `sudo timedatectl set-ntp true` on Linux. Without a network, give the " +
+    "machine a real-time clock.",
   manual: "docs/reference/clock.md",
   ends: "check",
   delayMillis: 15 * 60_000,

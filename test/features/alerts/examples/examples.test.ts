@@ -99,6 +99,13 @@ it("a title has no text of a client, and the operator's names are escaped and bo
   }
 })
 
+it("a long client id is cut, and its tenant is not", () => {
+  const subject = `${"x".repeat(200)} (tenant globex)`
+  for (const one of [device(subject, null), rowOf("long_queue", { subject, client_id: undefined })]) {
+    assert.match(plainText(digest({ began: [one] })), /^ {2}x{70,120}\S* \(tenant globex\)/)
+  }
+})
+
 it("a list is as long as the channel has room, counts the rest, and displaces no other kind", () => {
   const devices = Array.from({ length: 150 }, (_, index) => device(`th-${index}`, null))
   const whole = digest({ began: [...devices, rowOf("bridge_down")] })

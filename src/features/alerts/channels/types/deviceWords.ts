@@ -2,6 +2,7 @@
 // Invariant: a headline has only names that the operator has set.
 import { sumOf } from "../../../../base/std/collections.ts"
 import { counted, truncated } from "../../../../base/std/text.ts"
+import { splitShownClient } from "../../../../config/sessionIds.ts"
 import { grouped } from "../../../../config/settingCodecs.ts"
 import { type Affected, type AlertRow, othersInRow } from "../../../../metrics/AlertRow.ts"
 
@@ -64,10 +65,11 @@ export const backHeadline = (rows: Rows): string => {
     : `The outage in the watch ${truncated(outage.watch, longest.name)} has ended`
 }
 
-export const labelOf = ({ name, subject }: Affected): string =>
-  name && name !== subject
-    ? `${truncated(name, longest.subject)} (${truncated(subject, longest.subject)})`
-    : truncated(subject, longest.subject)
+export const labelOf = ({ name, subject }: Affected): string => {
+  const [id, tenant] = splitShownClient(subject)
+  const short = truncated(id, longest.subject) + tenant
+  return name && name !== subject ? `${truncated(name, longest.subject)} (${short})` : short
+}
 
 const outageLines = (row: AlertRow): ReadonlyArray<string> => {
   const { count, outage } = row
@@ -90,6 +92,8 @@ export const backLines = (row: AlertRow): ReadonlyArray<string> =>
     ? affectedOf(row).map((one) => `${labelOf(one)} is ${backAfter(row, one)}.`)
     : [`All devices and topics of this outage are back, or have left the watch ${row.outage.watch}.`]
 
+const outageCure = "Check first what they share, such as power, a network or a gateway. Then, for each that stays away:"
+
 /** Each cure once. Several cures each name their cause. */
 export const curesOf = (rows: Rows): ReadonlyArray<string> => {
   const all = rows.flatMap(affectedOf)
@@ -97,5 +101,6 @@ export const curesOf = (rows: Rows): ReadonlyArray<string> => {
   const ofCause = ({ advice, reason }: Affected) =>
     isAlike ? advice : `If ${reason.charAt(0).toLowerCase()}${reason.slice(1).replace(/\.$/, "")}: ${advice}`
   const others = rows.filter((row) => affectedOf(row).length === 0)
-  return [...new Set([...all.map(ofCause), ...others.map(({ advice }) => advice)])]
+  const isOutage = rows.some(({ count, outage }) => outage !== undefined && count > 1)
+  return [...new Set([...isOutage ? [outageCure] : [], ...all.map(ofCause), ...others.map(({ advice }) => advice)])]
 }

@@ -6,6 +6,7 @@ import { unicodeEscape } from "../../../../base/std/text.ts"
 import { replaceUtcTimes } from "../../../../base/std/replaceUtcTimes.ts"
 import { zonedTime } from "../../../../base/std/zonedTime.ts"
 import { defaultNodeName } from "../../../../config/defaultNodeName.ts"
+import { splitShownClient } from "../../../../config/sessionIds.ts"
 import { grouped } from "../../../../config/settingCodecs.ts"
 import { nodeOfWorker } from "../../../../config/workerSettings.ts"
 import { isAtLeast, severities, type Severity } from "../../../../metrics/AlertKind.ts"
@@ -71,6 +72,12 @@ export const shortened = (text: string, bytes: number): string =>
 const quoted = (text: string, bytes = longest.quote): string =>
   shortened(printable(text.slice(0, bytes + 1)), bytes).trim() || `""`
 
+/** A long client id keeps its tenant. */
+const quotedSubject = (subject: string): string => {
+  const [id, tenant] = splitShownClient(subject)
+  return quoted(id, longest.subject) + printable(tenant)
+}
+
 const clockOf = ({ currentSettings }: ChannelHost, now?: number) => (time: number): string =>
   zonedTime(time, currentSettings.alerts.timeZone, now)
 
@@ -79,7 +86,7 @@ const withZonedTimes = (message: string, host: ChannelHost): string => replaceUt
 const listed = (names: ReadonlyArray<string>, hasOthers = false): string => {
   const more = names.length - namedSubjects
   const rest = more > 0 ? ` and ${hasOthers ? "over " : ""}${grouped(more)} more` : hasOthers ? " and others" : ""
-  return names.slice(0, namedSubjects).map((name) => quoted(name, longest.subject)).join(", ") + rest
+  return names.slice(0, namedSubjects).map(quotedSubject).join(", ") + rest
 }
 
 const dashboardOf = ({ currentSettings }: ChannelHost): string => currentSettings.alerts.dashboardUrl.replace(/\/$/, "")
@@ -139,7 +146,7 @@ const linesOf = (rows: OfKind, host: ChannelHost): ReadonlyArray<string> =>
       (message.startsWith(subject) && /[:;]/.test(message.charAt(subject.length)))
     if (rows.length === 1 && isPlain) return message + client
     const since = rows.length === 1 ? "" : ` (${flapping ? "flapping " : ""}since ${clockOf(host)(started_at)})`
-    return `${quoted(subject, longest.subject)}${since}: ${message}${client}`
+    return `${quotedSubject(subject)}${since}: ${message}${client}`
   })
 
 /** Keeps the first lines of a list, and counts the others. */
@@ -207,10 +214,20 @@ export const begunSection = (rows: OfKind, host: ChannelHost, now?: number): Sec
 const labelsOf = (rows: OfKind): ReadonlyArray<string> =>
   rows.flatMap((row) => row.outage === undefined && areDevices([row]) ? affectedOf(row).map(labelOf) : row.subject)
 
+const endOf = (rows: ReadonlyArray<AlertRow>): number =>
+  rows.reduce((at, row) => Math.max(at, row.ended_at ?? row.last_at), 0)
+
+/** For alerts whose begin and end are in the same notification. */
+const briefSection = (rows: OfKind, host: ChannelHost, now: number | undefined): Section => {
+  const { heading, notes, ...rest } = begunSection(rows, host, now)
+  const note = `This has ended at ${clockOf(host)(endOf(rows))}, before the broker could tell you.`
+  return { ...rest, heading: `Already ended: ${heading}`, notes: [note, ...notes] }
+}
+
 const endedSection = (rows: OfKind, active: ReadonlyArray<AlertRow>, host: ChannelHost): Section => {
   const [{ kind, needs_acknowledgement: isLoss }] = rows
   const start = rows.flatMap(affectedOf).reduce((at, { since }) => Math.min(at, since), startOf(rows))
-  const end = rows.reduce((at, row) => Math.max(at, row.ended_at ?? row.last_at), 0)
+  const end = endOf(rows)
   const by = [...new Set(rows.flatMap((row) => row.acknowledged_by ?? []))]
   const remaining = sumOf(active.filter((row) => row.kind === kind), ({ count, outage }) => outage ? count : 1)
   const after = isLoss ? "" : ` after ${spanInWords(end - start)}`
@@ -267,7 +284,7 @@ export const digestOf = (notification: Notification, host: ChannelHost): Digest 
     ...isTest ? [testSection(host)] : [],
     ...sectionsOf([...began.filter(({ id }) => !brief.has(id)), ...flapping]),
     ...notices.map(noticeSection),
-    ...sectionsOf(began.filter(({ id }) => brief.has(id)), "Already ended: "),
+    ...byKind(ended.filter(({ id }) => brief.has(id))).map((rows) => briefSection(rows, host, at)),
     ...byKind(ended.filter(({ id }) => !brief.has(id))).map((rows) => endedSection(rows, active, host)),
     ...sectionsOf(reminders, "Reminder: "),
     ...byKind(silenced).map(silencedSection)
