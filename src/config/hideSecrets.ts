@@ -6,14 +6,17 @@ const shortestPart = 6
 
 const formEncoded = (text: string): string => String(new URLSearchParams({ "": text })).slice(1)
 
+/** A long secret is searched as plain text, because a regular expression has a size limit. */
+const finderOf = (secret: string): RegExp | string =>
+  secret.length >= shortestPart
+    ? secret
+    : new RegExp(`(?<!\\w)${secret.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&")}(?!\\w)`)
+
 /** It also finds the encodings of URLs, forms and JSON. Call it before the text is cut. */
-export const hideSecrets = (text: string, secrets: ReadonlyArray<string>): string => {
-  const patterns = secrets.filter((one) => one !== "")
+export const hideSecrets = (text: string, secrets: ReadonlyArray<string>): string =>
+  secrets.filter((one) => one !== "")
     .flatMap((one) => [one, encodeURIComponent(one.toWellFormed()), formEncoded(one), JSON.stringify(one).slice(1, -1)])
     .toSorted((a, b) => b.length - a.length)
-    .map((one) => {
-      const literal = one.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&")
-      return one.length < shortestPart ? `(?<!\\w)${literal}(?!\\w)` : literal
-    })
-  return patterns.length === 0 ? text : text.replace(new RegExp(patterns.join("|"), "g"), hidden)
-}
+    .map(finderOf)
+    .reduce((shown, finder) => shown.flatMap((part) => part.split(finder)), [text])
+    .join(hidden)
