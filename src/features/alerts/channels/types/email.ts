@@ -1,7 +1,7 @@
 // The channel "email": one mail in plain text for all recipients, over a new SMTP connection. nodemailer composes the
 // mail and speaks SMTP on a socket of the dialer, so `[outbound]` applies.
 // Invariant: the login and the mail wait for TLS with a verified certificate, unless `start_tls` is false.
-import { Effect, Result } from "effect"
+import { Data, Effect, Result } from "effect"
 import { isIPv6, type Socket } from "node:net"
 import { hostname } from "node:os"
 import { domainToASCII } from "node:url"
@@ -66,7 +66,7 @@ interface Refusal {
 }
 
 /** The server has taken the connection, and has sent nothing. */
-class NoGreeting extends Error {}
+class NoGreeting extends Data.TaggedError("NoGreeting") {}
 
 /** Returns the recipients that the server has refused. It fails if the server takes the mail for none. */
 const converse = (channel: ReadChannel, socket: Socket, mail: Buffer) =>
@@ -86,7 +86,7 @@ const converse = (channel: ReadChannel, socket: Socket, mail: Buffer) =>
     const fail = (error: Error) => {
       const isSilent = !server.secure && socket.bytesRead === 0
       smtp.close()
-      resume(Effect.fail(isSilent ? new NoGreeting() : error))
+      resume(isSilent ? Effect.fail(new NoGreeting()) : Effect.fail(error))
     }
     const send = () =>
       smtp.send({ from, to: [...to] }, mail, (error, sent) => {
