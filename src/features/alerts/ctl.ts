@@ -15,17 +15,20 @@ import type { Acknowledged, ActiveAlerts, AlertHistory, Silence } from "./api.ts
 const ticketOf = ({ count, id }: AlertRow): string => `${id}:${count}`
 
 const linesOfKind = (alerts: ActiveAlerts["alerts"]): ReadonlyArray<string> =>
-  alerts.slice(0, 1).flatMap(({ advice, kind, manual, needs_acknowledgement, severity, silenced, title }) => [
+  alerts.slice(0, 1).flatMap(({ kind, manual, needs_acknowledgement, severity, silenced, title }) => [
     "",
     `${severity}: ${plain(title)} (${plain(kind)}${silenced ? ", silenced" : ""})`,
-    ...aligned(alerts.map((alert) => [
-      `  ${plain(alert.subject)}`,
-      `since ${timeText(alert.started_at)}`,
-      `on ${plain([alert.node, ...alert.also_on ?? []].join(", "))}`,
-      ...needs_acknowledgement ? [ticketOf(alert)] : [],
-      plain(alert.message)
-    ])),
-    `  ${plain(advice)}`,
+    // Devices fail for different causes.
+    ...[...Map.groupBy(alerts, ({ advice }) => advice)].flatMap(([advice, alike]) => [
+      ...aligned(alike.map((alert) => [
+        `  ${plain(alert.subject)}`,
+        `since ${timeText(alert.started_at)}`,
+        `on ${plain([alert.node, ...alert.also_on ?? []].join(", "))}`,
+        ...needs_acknowledgement ? [ticketOf(alert)] : [],
+        plain(alert.message)
+      ])),
+      `  ${plain(advice)}`
+    ]),
     `  See ${plain(manual)}`
   ])
 

@@ -34,6 +34,15 @@ it("the API leaves out a missing client id, and the credentials that an error qu
   expect(row).not.toHaveProperty("client_id")
 })
 
+it("ctl gives each alert of a kind its own advice", async () => {
+  const { alerts, ctl } = await start()
+  const finding = (subject: string, advice: string) => ({ kind: defect, subject, message: "failed", own: { advice } })
+  alerts.update([defect], [finding("a", "Check the power."), finding("b", "Correct the password.")])
+  const { stdout } = await ctl("alerts list")
+  expect(stdout).toMatch(/^  a .*\n  Check the power\.$/m)
+  expect(stdout).toMatch(/^  b .*\n  Correct the password\.$/m)
+})
+
 it("ctl acknowledges only the losses that the list has shown", async () => {
   const { alerts, ctl } = await start()
   const { id } = alerts.report(queueFull, "meter\u001b", "it was full", 10)

@@ -111,7 +111,7 @@ const Row = ({ namesNodes, of: group, part }: RowProps) => {
     ...new Set(group.map(({ affected, outage, subject }) => (!outage && affected?.[0]?.name) || subject))
   ]
   // Devices fail for different causes.
-  const advisesEach = isExpanded && group.some(({ advice }) => advice !== first.advice)
+  const advisesEach = group.some(({ advice }) => advice !== first.advice)
   return (
     <li>
       <h3 class="row">
