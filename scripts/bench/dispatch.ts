@@ -95,6 +95,13 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     variables: "HOPS=600",
     command: ["scripts/bench/clusterTimes.ts"]
   },
+  move: {
+    does: "measure the move of a session with a long queue",
+    variables: "MIB=1000 BYTES=16000",
+    needs: "executable",
+    command: ["scripts/bench/longMove.ts"],
+    defaults: onExecutable
+  },
   failures: {
     does: "measure how long clients wait when a node fails, into docs/reference/benchmarks.md",
     variables: "SESSIONS=10000; ONLY=storm BASE=/path/to/emqttd",

@@ -124,6 +124,11 @@ export const sentAgain: NoAlert = {
   counters: ["cluster_queue_full_total"]
 }
 
+export const onlyReordered: NoAlert = {
+  because: "No message is lost. Messages of the slow node can arrive after newer ones.",
+  counters: ["cluster_barriers_missed_total"]
+}
+
 export const neverCounted: NoAlert = {
   because: "The counter stays at 0. It exists for queries that name it.",
   counters: ["cluster_words_dropped_total"]

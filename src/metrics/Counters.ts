@@ -180,6 +180,8 @@ export class Counters {
   deliveries_filtered_total = 0
   /** Dropped because the session ended. */
   deliveries_dropped_session_ended_total = 0
+  /** Lost with the store of a session's former node, while its long queue moved. */
+  deliveries_dropped_move_incomplete_total = 0
   /** Withdrawn because the store failed and the publisher got 0x97. */
   deliveries_withdrawn_total = 0
   /** Deleted from a queue by an administrator. */
@@ -297,6 +299,8 @@ export class Counters {
   /** Dropped because of cluster.max_facts and cluster.max_receipt_blocks. */
   cluster_facts_dropped_total = 0
   cluster_receipts_dropped_total = 0
+  /** Moves of sessions that went on after 1 s without the confirmation of a linked node. */
+  cluster_barriers_missed_total = 0
   /** Timestamps of the cluster that were more than a day ahead of this node's clock. */
   cluster_timestamps_rejected_total = 0
   /** Wills that were dropped because their client had connected again, or another node had published them. */

@@ -118,6 +118,7 @@ const takeoverOptions = ({ clusteredNode, context, core, reconciler }: Ownership
     gaps: routes.parts.gaps,
     backlogs: routes.parts.backlogs,
     reconciler,
+    takesPages: (peer) => clusteredNode.guard?.restrictions.has(peer, limitedSources) !== false,
     afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
     post: (task) => cluster.post(task),
     isFull: () =>

@@ -261,7 +261,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (this.isFinished) return void this.services.counters.deliveries_dropped_session_ended_total++
     // A message of a shared group is always accepted, because no other member gets it. Other messages may have reached
     // the session on its new node.
-    if (this.movedMessages !== null && route.group === undefined && this.movedMessages.isElsewhere(message)) return
+    if (route.group === undefined && this.movedMessages?.isElsewhere(message, route) === true) return
     const { durable, inbox } = this
     const waiting = inbox.messageCount
     if (waiting >= this.services.settings.session.mailboxCapacity && !this.makesRoom(message, route, waiting)) return
@@ -285,7 +285,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
    */
   private makesRoom(message: Message, route: Route, waiting: number): boolean {
     const { counters, log, memory, settings: { queue, session: { mailboxCapacity } } } = this.services
-    const isHolding = this.movedMessages?.isHolding === true || this.awaitsConnack
+    const isHolding = this.movedMessages?.holdsInbox === true || this.awaitsConnack
     // The ledger does not see the inbox. So it gets as many messages of this size as would fit into the ledger.
     const held = queue.capacity || Math.min(burstCapacity, memory.limit / costOf(sizeOf(message), 1))
     if (waiting < Math.max(mailboxCapacity * 2, isHolding ? held : burstCapacity)) {
@@ -379,7 +379,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   private takeMessages(most = Infinity): void {
-    if (this.inbox.messageCount === 0 || this.movedMessages?.isHolding === true) return
+    if (this.inbox.messageCount === 0 || this.movedMessages?.holdsInbox === true) return
     this.inbox.deliverTo(this.outgoing, most)
     if (this.inbox.messageCount > 0) this.wake()
   }

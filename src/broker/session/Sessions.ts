@@ -288,12 +288,18 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   create(clientId: string, zone: string, owner: Owner = noOwner): Session {
     invariant(this.byClientId.get(clientId)?.isFinished !== false, "a client id names one session that is not over")
+    const session = this.start(clientId, zone)
+    session.owner = owner
+    this.enter(session)
+    return session
+  }
+
+  /** Makes a session that is not in the table. */
+  start(clientId: string, zone: string): Session {
     const make = this.makers.get(kindOf(clientId)) ?? makeSession
     const session = make(clientId, this.servicesOf(zone), this)
-    session.owner = owner
     // The child's id is a number, because a former session of the same client may still be ending.
     this.supervisor.startChild({ id: ++this.serial, kind: "worker", restart: "transient", start: session })
-    this.enter(session)
     return session
   }
 

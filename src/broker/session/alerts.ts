@@ -69,6 +69,19 @@ export const sessionLost: AlertKind = {
   describe: describeDrops
 }
 
+export const moveIncomplete: AlertKind = {
+  name: "move_incomplete",
+  severity: "error",
+  title: "A part of a queue was lost while it moved between nodes",
+  advice: "These messages were older than those that the client gets now. Publish them again if it needs them. Then " +
+    "acknowledge this alert.",
+  manual: "docs/reference/cluster.md#long-queues",
+  ends: "acknowledgement",
+  concern: "dropped",
+  counters: ["deliveries_dropped_move_incomplete_total"],
+  describe: describeDrops
+}
+
 export const abandonedSessions: AlertKind = {
   name: "abandoned_sessions",
   severity: "info",

@@ -88,7 +88,7 @@ export const droppedOf = (counters: Counters): number =>
   counters.deliveries_dropped_offline_qos0_total + counters.deliveries_dropped_mailbox_full_total +
   counters.deliveries_dropped_too_large_total + counters.deliveries_dropped_expired_total +
   counters.deliveries_dropped_denied_total + counters.deliveries_dropped_session_ended_total +
-  counters.deliveries_dropped_store_full_total
+  counters.deliveries_dropped_store_full_total + counters.deliveries_dropped_move_incomplete_total
 
 export const receivedOf = (counters: Counters): number =>
   counters.messages_received_qos0_total + counters.messages_received_qos1_total + counters.messages_received_qos2_total

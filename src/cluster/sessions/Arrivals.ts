@@ -3,20 +3,26 @@
 // adopted without a client. Owned by Takeover. Invariants: each claim gets one response. The former holder gets a
 // confirmation only for data that is on disk here.
 import { invariant } from "../../base/std/invariant.ts"
+import { PageBudget, type Release } from "../../broker/session/move/PageBudget.ts"
 import type { SessionHead, SessionState } from "../../broker/session/move/RemoteSessions.ts"
+import { pageCost } from "../../broker/session/move/SessionReadout.ts"
 import { kindOf } from "../../config/sessionIds.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
-import { noRoutes } from "./orderFrames.ts"
+import { noRoutes, writeRoom } from "./orderFrames.ts"
+import { pinAfterSlowMove } from "./pinAfterSlowMove.ts"
 import type { SessionPart } from "./sessionFrames.ts"
+import { asksForRoom, roomMillis } from "./SessionSender.ts"
 import type { ArrivalAction, Move, MoveName } from "./step.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
 const barrierMillis = 1_000
 /** The number of deliveries in an early part of a long queue. At least this many are left for the last part. */
 const earlyPart = 2_048
+/** All long queues together have this number of pages on their way to the disk of this node. */
+const pagesAtOnce = 4
 
 /** Gets the end of a claimed move: the session, that there is none, or that it has not arrived. */
 export type OnArrival = (outcome: SessionState | "none" | "failed", token: number) => void
@@ -27,6 +33,16 @@ interface Arrival extends Move {
   subscriptions: Array<SessionHead["subscriptions"][number]>
   deliveries: Array<StoredDelivery>
   isComplete: boolean
+  /** When a CONNECT has ordered the session. Undefined: no client has asked for it. */
+  orderedAt: number | undefined
+  remainder: SessionPart["remainder"]
+  /**
+   * The state of the sender's request for the next page. "storing": the last page is not on disk yet. "queued": other
+   * moves use the budget.
+   */
+  room: "unasked" | "storing" | "queued" | "granted"
+  askedAt: number
+  releaseRoom: Release | null
   /** True if this node had a session of the client already. Undefined until the registry gets the first part. */
   merges: boolean | undefined
   /** Null: no claim waits for the session. */
@@ -41,6 +57,7 @@ export interface ArrivalsOptions extends MovesOptions {
 export class Arrivals {
   private readonly options: ArrivalsOptions
   private readonly moves: Moves<Arrival>
+  private readonly budget = new PageBudget(pagesAtOnce * pageCost)
 
   constructor(options: ArrivalsOptions) {
     this.options = options
@@ -70,9 +87,10 @@ export class Arrivals {
   // --- events ------------------------------------------------------------------------------------------------------
 
   /** A claim waits for the session of the node `from`. That session may have begun to arrive. */
-  granted(name: MoveName, onArrival: OnArrival): void {
+  granted(name: MoveName, onArrival: OnArrival, isForClient: boolean): void {
     const move = this.of(name).find((one) => one.phase === "receiving" && one.onArrival === null) ?? this.expect(name)
     move.onArrival = onArrival
+    if (isForClient) move.orderedAt = this.options.now()
     this.checkComplete(move)
     if (!this.options.bus.peers.has(move.peer)) this.moves.fire(move, "failed")
   }
@@ -80,7 +98,8 @@ export class Arrivals {
   onPart(peer: string, part: SessionPart): void {
     const { clientId, deliveries, head, last, late, none, session, subscriptions, token } = part
     const name = { clientId, token, peer }
-    if (late) return this.onLate(name, part)
+    if (late) return asksForRoom(part) ? this.onRoomRequest(name, session) : this.onLate(name, part)
+    if (asksForRoom(part) && !this.options.journal.isFull) this.sendRoom(name, 0)
     let move = this.of(name).find(({ phase }) => phase === "receiving")
     // This is the rest of a session that took too long.
     if (move === undefined && head === null && !none) return this.refuse(name)
@@ -97,6 +116,7 @@ export class Arrivals {
     for (const delivery of deliveries) move.deliveries.push(delivery)
     if (none) move.head = null
     move.isComplete = last
+    move.remainder = part.remainder
     this.passEarlyParts(move)
     this.checkComplete(move)
   }
@@ -192,6 +212,11 @@ export class Arrivals {
       subscriptions: [],
       deliveries: [],
       isComplete: false,
+      orderedAt: undefined,
+      remainder: undefined,
+      room: "unasked",
+      askedAt: 0,
+      releaseRoom: null,
       merges: undefined,
       onArrival: null
     })
@@ -229,8 +254,41 @@ export class Arrivals {
     if (move.awaited.size === 0) this.moves.fire(move, "barriers passed")
   }
 
+  private catchingUp(name: MoveName): Arrival | undefined {
+    return this.of(name).find(({ phase }) => phase === "catching up")
+  }
+
+  /** The sender gets room for a page when the last one is on disk, and the budget has room. It repeats its request. */
+  private onRoomRequest(name: MoveName, session: number): void {
+    const { journal, now, post, sessions } = this.options
+    const move = this.catchingUp(name)
+    if (move === undefined) return journal.isFull ? this.refuse(name) : this.sendRoom(name, 0)
+    if (move.room !== "storing" || now() < move.askedAt + roomMillis) this.moves.progressed(move)
+    if (move.room !== "unasked") return
+    move.room = "storing"
+    move.askedAt = now()
+    const grant = (through: number) => {
+      if (move.phase === "done") return this.refuse(name)
+      move.releaseRoom?.()
+      move.room = "queued"
+      move.releaseRoom = this.budget.request(pageCost, () => {
+        move.room = "granted"
+        this.sendRoom(name, through)
+      })
+    }
+    const reply = (batch: number, through: number) => whenCommitted(journal, batch, () => post(() => grant(through)))
+    // A session that has ended needs no further page.
+    if (this.hasEnded(name.clientId, name.token)) return grant(Number.MAX_SAFE_INTEGER)
+    const from = { node: name.peer, session }
+    sessions.transfers.with(name.clientId, (found) => found === undefined ? reply(0, 0) : found.afterPages(from, reply))
+  }
+
+  private sendRoom(name: MoveName, through: number): void {
+    this.options.bus.send(name.peer, FrameKind.SessionRoom, writeRoom(name, through))
+  }
+
   /** Late messages may also come after the move, while the former holder relays them. */
-  private onLate(name: MoveName, { deliveries, last, session }: SessionPart): void {
+  private onLate(name: MoveName, { deliveries, last, page, session }: SessionPart): void {
     const { hasMovedOn, journal, post, sessions, signal } = this.options
     const { clientId, peer, token } = name
     const taken = (batch: number) => {
@@ -242,20 +300,32 @@ export class Arrivals {
           for (const move of this.of(name)) this.moves.fire(move, "late stored")
         }))
     }
-    for (const move of this.of(name)) if (move.phase === "catching up") this.moves.progressed(move)
+    const move = this.catchingUp(name)
+    if (move !== undefined) {
+      this.moves.progressed(move)
+      move.room = "unasked"
+    }
     if (this.hasEnded(clientId, token)) return taken(0)
+    const from = { node: peer, session }
+    const pageOf = page !== undefined && move?.head ? { ...move.head, subscriptions: move.subscriptions } : undefined
+    if (page !== undefined && pageOf === undefined) return this.refuse(name)
     const isSettled = !this.has(clientId)
     sessions.transfers.with(clientId, (found) => {
       // If the session has ended in the meantime, its late messages are not needed.
       if (found === undefined) {
-        return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? this.refuse(name) : taken(0))
+        const hasContent = deliveries.length > 0 || page !== undefined
+        return post(() => hasContent && hasMovedOn(clientId) ? this.refuse(name) : taken(0))
+      }
+      if (pageOf !== undefined) {
+        const state = { ...pageOf, deliveries, from, isPartial: page === "partial" }
+        return found.takePage(state, (batch) => batch === undefined ? post(() => this.abandon(name)) : taken(batch))
       }
       // The session here may belong to another user. So the other node has to send its copy again, with the head that
       // names the user.
-      if (isSettled && deliveries.length > 0 && !found.hasTaken({ node: peer, session })) {
+      if (isSettled && deliveries.length > 0 && !found.hasTaken(from)) {
         return post(() => this.refuse(name))
       }
-      found.arrive({ node: peer, session }, deliveries, taken)
+      found.arrive(from, deliveries, taken)
       if (isSettled) found.release()
     })
   }
@@ -285,16 +355,24 @@ export class Arrivals {
     this.options.signal(FrameKind.LateRefused, move)
   }
 
+  /** The session here lacks earlier pages. The former holder begins again as a donor. */
+  private abandon(name: MoveName): void {
+    this.refuse(name)
+    const move = this.catchingUp(name)
+    if (move !== undefined) this.moves.fire(move, "failed")
+  }
+
   private actions(): Record<ArrivalAction, (move: Arrival) => void> {
     const { now, sessions } = this.options
     return {
       install: (move) => {
-        const { onArrival, clientId, deliveries, head, peer, session, subscriptions, token } = move
+        const { onArrival, clientId, deliveries, head, peer, remainder, session, subscriptions, token } = move
         invariant(head !== null && move.isComplete, "only a complete session is installed")
         move.onArrival = null
         move.deliveries = []
         move.merges ??= sessions.get(clientId) !== undefined
-        const state: SessionState = { ...head, subscriptions, deliveries, from: { node: peer, session } }
+        const from = { node: peer, session }
+        const state: SessionState = { ...head, subscriptions, deliveries, from, isPartial: !!remainder, remainder }
         if (onArrival !== null) return onArrival(state, token)
         this.adopt(state, token)
       },
@@ -304,7 +382,10 @@ export class Arrivals {
         move.onArrival = null
         onArrival?.("failed", token)
       },
-      askBarriers: (move) => this.askBarriers(move),
+      askBarriers: (move) => {
+        if (move.orderedAt !== undefined) pinAfterSlowMove(this.options, move.clientId, move.orderedAt)
+        this.askBarriers(move)
+      },
       awaitBarriers: (move) => {
         move.deadline = now() + barrierMillis
         if (move.awaited.size === 0) this.moves.fire(move, "barriers passed")
@@ -316,6 +397,7 @@ export class Arrivals {
         sessions.transfers.with(move.clientId, (session) => session?.release())
       },
       settle: (move) => {
+        move.releaseRoom?.()
         // The registry has to open the session before the next claim can take it away.
         move.onArrival?.("none", move.token)
       }

@@ -5,20 +5,24 @@ import { backoffMillis } from "../../base/std/backoff.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import type { SessionReadout } from "../../broker/session/move/SessionReadout.ts"
 import { kindOf } from "../../config/sessionIds.ts"
-import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"
 import type { SetVersion } from "../routes/routeRows.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
 import { isClaimed, noRoutes, OwnerOrder, Wanted, type Yield } from "./orderFrames.ts"
 import type { Order } from "./Ownership.ts"
-import { sessionFrame, type SessionPart } from "./sessionFrames.ts"
-import type { DepartureAction, Move } from "./step.ts"
+import { pinAfterSlowMove } from "./pinAfterSlowMove.ts"
+import { sessionFrame } from "./sessionFrames.ts"
+import { noSession, SessionSender } from "./SessionSender.ts"
+import type { DepartureAction } from "./step.ts"
 
 interface Departure extends Order {
   /** Both are null until the session is detached from the registry. */
   readout: SessionReadout | null
   sender: SessionSender | null
+  detachedAt: number
+  /** True if the other node has refused the session, because its client has given up there. */
+  wasAbandoned: boolean
   /** A confirmation can arrive before the other node reports that it has the session. */
   readonly passed: Set<string>
   /** True if a barrier has waited for a backlog. That can take too long to queue the messages of all nodes here. */
@@ -36,7 +40,7 @@ export interface DeparturesOptions extends MovesOptions {
   /** The members without a link to this node. They may keep messages for its sessions. */
   readonly absent: () => ReadonlySet<string>
   /** True while the session cannot leave, for example because parts of it are still arriving. */
-  readonly isBlocked: (clientId: string) => boolean
+  readonly isBlocked: (clientId: string, wanted: Wanted) => boolean
 }
 
 /** Stands for this node as the origin of messages. */
@@ -103,6 +107,8 @@ export class Departures {
       deadline: 0,
       readout: null,
       sender: null,
+      detachedAt: 0,
+      wasAbandoned: false,
       passed: new Set(),
       followsBacklog: false,
       awaited: new Set(),
@@ -116,7 +122,7 @@ export class Departures {
   /** Another move of this client id has advanced, so a waiting order may continue. */
   unblock(clientId: string): void {
     for (const move of this.moves.of(clientId)) {
-      if (move.phase === "waiting" && !this.isBlocked(clientId)) this.moves.fire(move, "ready")
+      if (move.phase === "waiting" && !this.isBlocked(move)) this.moves.fire(move, "ready")
     }
   }
 
@@ -130,7 +136,10 @@ export class Departures {
 
   /** The other node does not take the session or its late messages. */
   refused(clientId: string, token: number): void {
-    for (const move of this.of(clientId, token)) this.moves.fire(move, "failed")
+    for (const move of this.of(clientId, token)) {
+      move.wasAbandoned ||= move.phase === "sending" && move.wanted === Wanted.State
+      this.moves.fire(move, "failed")
+    }
   }
 
   /** The other node has written all sent data to disk. Its response to late messages has no routes. */
@@ -167,8 +176,8 @@ export class Departures {
   }
 
   /** The store of the other node has room for more parts. */
-  onRoom(clientId: string, token: number): void {
-    for (const move of this.of(clientId, token)) move.sender?.onRoom()
+  onRoom(clientId: string, token: number, through: number): void {
+    for (const move of this.of(clientId, token)) move.sender?.onRoom(through)
   }
 
   writable(peer: string): void {
@@ -179,7 +188,7 @@ export class Departures {
     const { moves } = this
     for (const move of moves.all) {
       this.checkBarriers(move)
-      move.sender?.askForRoom()
+      move.sender?.tick(now)
       if (now >= move.askAt) this.askAgain(move, now)
       if (move.phase === "waiting") this.unblock(move.clientId)
       else if (move.phase === "lingering") {
@@ -198,12 +207,12 @@ export class Departures {
     return this.moves.of(clientId).filter((move) => move.token === token && move.sender !== null)
   }
 
-  private isBlocked(clientId: string): boolean {
-    return this.options.isBlocked(clientId) || this.has(clientId)
+  private isBlocked({ clientId, wanted }: Departure): boolean {
+    return this.options.isBlocked(clientId, wanted) || this.has(clientId)
   }
 
   private consider(move: Departure): void {
-    this.moves.fire(move, this.isBlocked(move.clientId) ? "blocked" : this.options.ownership().decideOrder(move))
+    this.moves.fire(move, this.isBlocked(move) ? "blocked" : this.options.ownership().decideOrder(move))
   }
 
   /** Takes the session out of the registry, or ends it. `reply` gets null if there is nothing to move. */
@@ -276,6 +285,7 @@ export class Departures {
       detach: (move) => {
         const others = this.moves.of(move.clientId).filter((other) => other !== move)
         invariant(!others.some(isUnderWay), "a session leaves for one node at a time")
+        move.detachedAt = now()
         this.detach(move, (readout) =>
           post(() => {
             move.readout = readout
@@ -295,6 +305,7 @@ export class Departures {
       },
       awaitBarriers: (move) => {
         const { readout, passed, peer, awaited } = move
+        readout?.passedOn()
         // This node knows the routes of the other one now, so messages that are published here go there.
         passed.add(here).add(peer)
         // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] A publisher may change nodes. So the late messages need one order, without holes.
@@ -332,129 +343,14 @@ export class Departures {
       takeBack: (move) => {
         move.sender?.stop()
         gaps.stayed(move.clientId)
+        move.readout?.passedOn()
         move.readout?.abort(() => post(() => this.moves.fire(move, "returned")))
       },
       report: (move) => ownership().orderDone?.(move),
-      holdAgain: ({ clientId }) => ownership().keeps(clientId)
+      holdAgain: ({ clientId, detachedAt, wasAbandoned }) => {
+        if (wasAbandoned) pinAfterSlowMove(this.options, clientId, detachedAt)
+        ownership().keeps(clientId)
+      }
     }
-  }
-}
-
-/** The response of a node that has no session to move. */
-const noSession = ({ clientId, token }: Move): SessionPart => (
-  { clientId, token, session: 0, none: true, late: false, last: true, head: null, subscriptions: [], deliveries: [] }
-)
-
-/**
- * After this many frames of a bridge's queue, the sender asks whether the other store has room. Otherwise a slow disk
- * there would let the whole queue gather in memory.
- */
-const framesAtOnce = 4
-/** The sender repeats its question for this long, in ms. After that the move times out. */
-const roomMillis = 30_000
-
-/** A part without content asks for the frame `SessionRoom`. It also keeps the move from timing out. */
-export const asksForRoom = ({ deliveries, head, last, subscriptions }: SessionPart): boolean =>
-  head === null && !last && subscriptions.length + deliveries.length === 0
-
-/**
- * Sends one leaving session to its next node, page by page, while the link has room.
- * Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
- */
-export class SessionSender {
-  /** True when the last frame of the round has been sent. */
-  isDone = false
-  private readonly options: MovesOptions
-  private readonly move: Move
-  private readonly readout: SessionReadout
-  private readonly onProgress: () => void
-  /** The part that is being sent. Its entries from `at` on are not sent yet. */
-  private part: SessionPart | null = null
-  private at = 0
-  private isStopped = false
-  /** The number of frames since the other store last had room. */
-  private frames = 0
-  /** Null: the sender does not wait for room. */
-  private pause: { readonly late: boolean; readonly until: number } | null = null
-
-  constructor(options: MovesOptions, move: Move, readout: SessionReadout, onProgress: () => void) {
-    this.options = options
-    this.move = move
-    this.readout = readout
-    this.onProgress = onProgress
-  }
-
-  sendSession(): void {
-    const { head } = this.readout
-    this.begin({ head, subscriptions: head.subscriptions, last: false })
-  }
-
-  /** Sends the messages that have come since the last round. */
-  sendLate(): void {
-    invariant(this.isDone, "a round of pages begins after the last frame of the round before")
-    this.isDone = false
-    this.readout.mark()
-    this.read(true)
-  }
-
-  stop(): void {
-    this.isStopped = true
-  }
-
-  /** Call this when the link has room again. */
-  goOn(): void {
-    const { move: { peer }, options: { bus, now }, part } = this
-    if (part === null || this.isStopped) return
-    do {
-      if (bus.isCongested(peer)) return
-      const { body, next } = sessionFrame(part, this.at, now())
-      if (!bus.send(peer, FrameKind.SessionPart, body)) return
-      this.at = next
-      this.frames++
-      this.onProgress()
-    } while (this.at < part.subscriptions.length + part.deliveries.length)
-    this.part = null
-    if (part.last) this.isDone = true
-    else if (this.frames >= framesAtOnce && this.isPaced) {
-      this.pause = { late: part.late, until: now() + roomMillis }
-      this.askForRoom()
-    } else this.read(part.late)
-  }
-
-  /** Call this at each tick, because a node whose store has no room does not respond. */
-  askForRoom(): void {
-    const { move: { peer }, options: { bus, now }, pause } = this
-    if (pause === null || this.isStopped || now() >= pause.until) return
-    const { body } = sessionFrame(this.partOf({ late: pause.late, last: false }), 0, now())
-    if (bus.send(peer, FrameKind.SessionPart, body)) this.onProgress()
-  }
-
-  onRoom(): void {
-    const { pause } = this
-    if (pause === null) return
-    this.pause = null
-    this.frames = 0
-    this.read(pause.late)
-  }
-
-  private get isPaced(): boolean {
-    return kindOf(this.move.clientId) === "bridge"
-  }
-
-  private partOf(content: Partial<SessionPart>): SessionPart {
-    return { ...noSession(this.move), none: false, session: this.readout.session, ...content }
-  }
-
-  private read(late: boolean): void {
-    this.readout.read((deliveries: ReadonlyArray<StoredDelivery>, more) =>
-      this.options.post(() => this.begin({ deliveries, late, last: !more }))
-    )
-  }
-
-  private begin(content: Partial<SessionPart>): void {
-    invariant(this.part === null, "the parts of a session are sent one after the other")
-    this.part = this.partOf(content)
-    this.at = 0
-    this.goOn()
   }
 }

@@ -6,16 +6,18 @@ import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { rendezvous } from "../../base/std/hash.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
+import { onlyReordered } from "../alerts.ts"
 import { type BusPart, FrameKind, type Parts, type Peer } from "../Bus.ts"
 import { requestKind, shortFrames } from "../requests/RequestKind.ts"
 import type { SetVersion } from "../routes/routeRows.ts"
 import { Arrivals, type OnArrival } from "./Arrivals.ts"
 import type { ClusterContext } from "./ClusterContext.ts"
-import { asksForRoom, Departures } from "./Departures.ts"
+import { Departures } from "./Departures.ts"
 import type { MoveNeeds, MovesOptions } from "./Moves.ts"
-import { Names, OwnerOrder, readSignal, writeSignal } from "./orderFrames.ts"
+import { Names, OwnerOrder, readRoom, readSignal, Wanted, writeSignal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
-import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
+import { isPinned } from "./pinAfterSlowMove.ts"
+import { readSessionPart } from "./sessionFrames.ts"
 import type { Move, MoveEvent, MoveName, Phase } from "./step.ts"
 
 /**
@@ -92,7 +94,10 @@ export class Takeover implements BusPart {
     this.departures = new Departures({
       ...shared,
       absent: () => this.hasHandedOver ? nobody : options.reconciler.absences.absent,
-      isBlocked: (clientId) => this.ownership.blocks(clientId) || this.mustResync(clientId)
+      isBlocked: (clientId, wanted) =>
+        this.ownership.blocks(clientId) || this.mustResync(clientId) ||
+        (wanted !== Wanted.End && options.sessions.transfers.isStaging(clientId)) ||
+        (wanted === Wanted.State && isPinned(options, clientId))
     })
     this.remote = this.ownership = makeOwnership(this)
     options.parts.add(this.ownership)
@@ -109,7 +114,7 @@ export class Takeover implements BusPart {
   order(peer: string, order: OwnerOrder, onArrival: OnArrival): void {
     const { clientId, token } = order
     if (!this.options.bus.send(peer, FrameKind.OwnerOrder, OwnerOrder.write(order))) onArrival("failed", token)
-    else this.arrivals.granted({ clientId, peer, token }, onArrival)
+    else this.arrivals.granted({ clientId, peer, token }, onArrival, order.wanted === Wanted.State)
   }
 
   private onOrder(to: string, order: OwnerOrder): void {
@@ -168,14 +173,28 @@ export class Takeover implements BusPart {
     this.post(() => afterMessages(peer, send))
   }
 
-  private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
+  private onStep(move: Move, from: Phase, event: MoveEvent): void {
+    const { clientId, phase } = move
     this.onTransition?.(clientId, from, event)
+    if (event === "barrier missing" || (event === "failed" && from === "confirming")) this.reportBarrier(move)
     if (event === "failed" || phase === "relaying") this.options.reconciler.absences.unsettle()
     if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
     if (event === "detached") this.movedOn.set(clientId, true)
     if (phase !== "done" && phase !== "lingering") return
     this.departures.unblock(clientId)
     if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)
+  }
+
+  /** A member without a link is no surprise, and has its own alert. */
+  private reportBarrier({ awaited, clientId, peer }: Move): void {
+    const { bus, sessions: { services: { counters, log } } } = this.options
+    const slow = [...awaited].filter((name) => bus.peers.has(name))
+    if (slow.length === 0 || !bus.peers.has(peer)) return
+    counters.cluster_barriers_missed_total++
+    log.warning("cluster: a node has not confirmed the move of a session in time; its messages may be reordered", {
+      node: slow.join(", "),
+      client_id: clientId
+    }, onlyReordered)
   }
 
   /**
@@ -246,7 +265,11 @@ export class Takeover implements BusPart {
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
     switch (kind) {
       case FrameKind.SessionPart:
-        return this.onPart(peer.name, readSessionPart(bytes, this.options.now()))
+        return this.arrivals.onPart(peer.name, readSessionPart(bytes, this.options.now()))
+      case FrameKind.SessionRoom: {
+        const { clientId, through, token } = readRoom(bytes)
+        return this.departures.onRoom(clientId, token, through)
+      }
       case FrameKind.Offer:
         return Names.read(bytes).forEach((clientId) => this.onOffer(peer.name, clientId))
       case FrameKind.OfferRefused:
@@ -260,8 +283,6 @@ export class Takeover implements BusPart {
     switch (kind) {
       case FrameKind.SessionTaken:
         return this.departures.taken(clientId, token, routes)
-      case FrameKind.SessionRoom:
-        return this.departures.onRoom(clientId, token)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)
       case FrameKind.AskBarrier: {
@@ -280,12 +301,6 @@ export class Takeover implements BusPart {
       case FrameKind.Barrier:
         return this.onBarrier(peer.name, clientId, token, from)
     }
-  }
-
-  private onPart(peer: string, part: SessionPart): void {
-    this.arrivals.onPart(peer, part)
-    if (!asksForRoom(part) || this.options.journal.isFull) return
-    this.signal(FrameKind.SessionRoom, { clientId: part.clientId, peer, token: part.token })
   }
 
   private onBarrier(peer: string, clientId: string, token: number, from: string): void {
@@ -327,6 +342,8 @@ export class Takeover implements BusPart {
       clientIds,
       takers,
       isHere: (clientId) => sessions.get(clientId) !== undefined || this.departures.has(clientId),
+      isBusy: (clientId) =>
+        this.departures.has(clientId) || this.arrivals.hasBegun(clientId) || sessions.transfers.isStaging(clientId),
       done: (result) => {
         this.leaving = null
         done(result)
@@ -354,6 +371,8 @@ interface HandOverOptions extends ClusterContext {
   readonly takers: () => ReadonlyArray<string>
   /** Returns true if the session is still here or on its way. */
   readonly isHere: (clientId: string) => boolean
+  /** Returns true while a long queue of the session may come or go. Such a move has its own time limits. */
+  readonly isBusy: (clientId: string) => boolean
   readonly done: (result: { readonly moved: number; readonly stayed: number }) => void
 }
 
@@ -393,7 +412,9 @@ export class HandOver {
   }
 
   tick(now: number): void {
-    for (const [clientId, { deadline }] of this.offered) if (now >= deadline) this.look(clientId)
+    for (const [clientId, { deadline }] of this.offered) {
+      if (now >= deadline && !this.options.isBusy(clientId)) this.look(clientId)
+    }
   }
 
   fill(): void {
@@ -409,7 +430,9 @@ export class HandOver {
 
   private offer(clientId: string, attempt: number): void {
     invariant(!this.offered.has(clientId), "a session is offered to one member at a time")
-    const { bus, moveMillis, now, takers } = this.options
+    const { bus, isBusy, moveMillis, now, takers } = this.options
+    // The next tick after that move makes this attempt.
+    if (isBusy(clientId)) return void this.offered.set(clientId, { attempt: attempt - 1, deadline: now() + 1 })
     const there = takers()
     for (let at = attempt; there.length > 0 && at <= attempts; at++) {
       if (!bus.send(rendezvous(there, `${clientId} ${at}`), FrameKind.Offer, Names.write([clientId]))) continue

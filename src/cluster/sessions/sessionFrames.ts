@@ -3,7 +3,14 @@
 // closes the link.
 import { readDedup, readIds, writeDedup, writeIds } from "../../broker/session/move/DedupWindow.ts"
 import type { SessionHead } from "../../broker/session/move/RemoteSessions.ts"
-import { readTaken, writeTaken } from "../../broker/session/move/TakenDeliveries.ts"
+import {
+  hasRemainders,
+  type QueueRemainder,
+  readRemainders,
+  readTaken,
+  writeRemainders,
+  writeTaken
+} from "../../broker/session/move/TakenDeliveries.ts"
 import type { StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
@@ -33,6 +40,10 @@ export interface SessionPart {
   readonly late: boolean
   /** True for the last part of the session, and for the last part of its late messages. */
   readonly last: boolean
+  /** Only in the last part of a session whose queue goes on in pages. These come ahead of its late messages. */
+  readonly remainder?: QueueRemainder | undefined
+  /** Set for such a page. */
+  readonly page?: "partial" | "last" | undefined
   /** Only in the first part of the session. */
   readonly head: Omit<SessionHead, "subscriptions"> | null
   readonly subscriptions: SessionHead["subscriptions"]
@@ -48,6 +59,13 @@ const last = 4
 const withHead = 8
 const withSubscriptions = 16
 const withDedup = 32
+/** Release 0.4.0 ignores this flag. */
+const missedClient = 1024
+// Release 0.4.0 does not know the following flags, and gets no frame with them.
+const withRemainders = 64
+const withRemainder = 128
+const page = 256
+const lastPage = 512
 
 const to = new RecordWriter(partBytes)
 
@@ -72,6 +90,12 @@ export const sessionFrame = (
   to.text(part.clientId)
   if (head !== null) writeHead(head)
   if (head?.received !== undefined) writeDedup(to, head.received)
+  const hasRanges = head !== null && hasRemainders(head.taken)
+  if (hasRanges) writeRemainders(to, head.taken)
+  if (part.remainder !== undefined) {
+    to.float64(part.remainder.last)
+    to.float64(part.remainder.count)
+  }
   let next = from
   // The head alone can fill a frame. Without a first item, the next frame would be the same one.
   const hasRoom = () => next === from || to.length < partBytes
@@ -94,7 +118,10 @@ export const sessionFrame = (
     flagsAt,
     (part.none ? none : 0) | (part.late ? late : 0) | (part.last && next >= size ? last : 0) |
       (head === null ? 0 : withHead) | (withSome ? withSubscriptions : 0) |
-      (head?.received === undefined ? 0 : withDedup)
+      (head?.received === undefined ? 0 : withDedup) | (hasRanges ? withRemainders : 0) |
+      (head?.hasMissedClient === true ? missedClient : 0) |
+      (part.remainder === undefined ? 0 : withRemainder) | (part.page === undefined ? 0 : page) |
+      (part.page === "last" && next >= size ? lastPage : 0)
   )
   return { body: to.written(), next }
 }
@@ -113,6 +140,9 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
   const head = (flags & withHead) === 0
     ? null
     : { ...readHead(from, ahead), ...((flags & withDedup) === 0 ? {} : { received: readDedup(from) }) }
+  if (head !== null && (flags & missedClient) !== 0) head.hasMissedClient = true
+  if (head !== null && (flags & withRemainders) !== 0) head.taken = readRemainders(from, head.taken)
+  const remainder = (flags & withRemainder) === 0 ? undefined : { last: from.float64(), count: from.float64() }
   const subscriptions = (flags & withSubscriptions) === 0
     ? []
     : Array.from({ length: bounded(from.uint32()) }, () => fromFrame(readSubscription(from, 0)))
@@ -125,6 +155,8 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
     none: (flags & none) !== 0,
     late: (flags & late) !== 0,
     last: (flags & last) !== 0,
+    ...remainder && { remainder },
+    ...(flags & page) !== 0 && { page: (flags & lastPage) === 0 ? "partial" : "last" },
     head,
     subscriptions,
     deliveries

@@ -56,6 +56,12 @@ const cases: Record<string, ReadonlyArray<Case>> = {
     { name: "a join during a split", bounds: "NODES=2 JOINS=1 CUTS=1", isLarge: true },
     { name: "two planned restarts", bounds: "STOPS=2", needs: "OPEN", isLarge: true }
   ],
+  pages: [
+    { name: "an unbroken move", bounds: "CRASHES=0", needs: "OWED STAGE" },
+    { name: "two crashes and a broken link at any page", bounds: "CRASHES=2 CUTS=1", needs: "THROUGH KEEP" },
+    { name: "a lost disk", bounds: "CRASHES=2 WIPES=1", needs: "TALLY" },
+    { name: "a sender that never returns", bounds: "CRASHES=2 FOREVER=1", needs: "DEADLINE" }
+  ],
   takeover: [
     {
       name: "a second connection closes the first",

@@ -34,6 +34,8 @@ export interface Site {
   readonly flags?: Record<string, unknown>
   /** Set if the nodes apply stored settings. It gives the settings of a node that has none. */
   beforeStored?: (settings: Settings) => Settings
+  /** Gets each broker during its start. */
+  onBroker?: (broker: Broker) => void
 }
 
 /** The workers of the machine `a` are `a-1@a`, `a-2@a` and so on. */
@@ -209,6 +211,7 @@ export class Machine {
   host(broker: Broker): Effect.Effect<void, never, Scope.Scope> {
     const { history, network: { world } } = this.site
     this.brokers.set(broker, observe(broker, history, world))
+    this.site.onBroker?.(broker)
     if (broker.currentSettings.node.name !== this.name) {
       history.count("load", "recovery brokers")
       world.after(0, () => this.onRecovery())

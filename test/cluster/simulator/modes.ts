@@ -26,7 +26,8 @@ export const loadNames = [
   "delayed",
   "sparse",
   "habits",
-  "streams"
+  "streams",
+  "queues"
 ] as const
 /** These run only if LOADS names them, because they break a promise. */
 export const extraLoadNames = ["lost-jobs"] as const

@@ -1,7 +1,9 @@
-// The few MQTT 5 packets that simulated clients send. All are shorter than 128 bytes.
+// The few MQTT 5 packets that simulated clients send. All are shorter than 16 KiB.
 const text = (value: string) => `\0${String.fromCharCode(value.length)}${value}`
 const uint16 = (value: number) => String.fromCharCode(value >> 8, value & 0xff)
-const packet = (first: number, body: string) => Buffer.from(String.fromCharCode(first, body.length) + body, "latin1")
+const lengthOf = ({ length }: string) => length < 128 ? [length] : [128 | length % 128, length >> 7]
+const packet = (first: number, body: string) =>
+  Buffer.from(String.fromCharCode(first, ...lengthOf(body)) + body, "latin1")
 
 export interface ConnectTerms {
   readonly cleanStart: boolean

@@ -24,10 +24,17 @@ const batches = {
   "broker/session/groups/GiveBack.ts": { pageSize: 3 },
   "broker/session/groups/GroupQueue.ts": { messagesPerTurn: 3 },
   "broker/session/move/DedupWindow.ts": { endedAtOnce: 2 },
-  "broker/session/move/SessionReadout.ts": { smallPage: 4 },
   "broker/session/outgoing/Backlog.ts": { smallPage: 8, absentPage: 2, freshAtMost: 8 },
   "broker/session/streams/StreamReaders.ts": { messagesPerTurn: 4 },
   "store/eachRecord.ts": { rowsPerPage: 3 }
+}
+
+/** With the scale "pages", a queue of five messages is long, and few pages fit into the budgets of a node. */
+const pages = {
+  "cluster/sessions/Arrivals.ts": { pagesAtOnce: 2 },
+  "broker/session/move/SessionReadout.ts": { pageSize: 4 },
+  "broker/session/move/Staging.ts": { shortDonorBytes: 3_000 },
+  "broker/session/move/Transfers.ts": { readoutBytes: 30_000 }
 }
 
 /** With the scale "times", a fault of 90 s outlasts each time-out. */
@@ -40,5 +47,5 @@ const times = {
 /** The settings of the scale "times". Each is longer than an ordinary fault. */
 export const shortTimeouts = { "cluster.restart_timeout": "40s", "cluster.forget_after": "70s" }
 
-export const scales = { batches, times }
+export const scales = { batches, pages, times }
 export type Scale = keyof typeof scales

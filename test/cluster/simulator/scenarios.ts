@@ -22,14 +22,14 @@ const serveLate = async (stage: Stage, cleanStart: boolean): Promise<void> => {
   await stage.visit(client, b)
   const { takeover } = a.broker.clusteredNode
   const parts = []
-  takeover.onPart = (...part) => parts.push(part)
+  takeover.arrivals.onPart = (...part) => parts.push(part)
   for (const { broker } of stage.machines) broker.clusteredNode.reconciler.absences.unsettle()
   await stage.visit(client, a, 300)
   client.leave("close")
   client.terms = { cleanStart, isDurable: true }
   await stage.visit(client, c, 7_000)
-  delete takeover.onPart
-  world.after(0, () => parts.forEach((part) => takeover.onPart(...part)), a.process)
+  delete takeover.arrivals.onPart
+  world.after(0, () => parts.forEach((part) => takeover.arrivals.onPart(...part)), a.process)
   await world.advance(3_000)
   // Only a clean start is served while the session is on its way.
   if (!cleanStart) await stage.visit(client, c)
@@ -44,7 +44,7 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
   await stage.visit(client, b)
   // The session never arrives on a, so that CONNECT is served only after a time-out.
   const { takeover } = a.broker.clusteredNode
-  takeover.onPart = () => {}
+  takeover.arrivals.onPart = () => {}
   for (const { broker } of stage.machines) broker.clusteredNode.reconciler.absences.unsettle()
   await stage.visit(client, a, 300)
   client.leave(how)
@@ -450,7 +450,8 @@ const { databaseScenarios } = await import("./databaseScenarios.ts")
 const { outageScenarios } = await import("./outageScenarios.ts")
 const { groupScenarios } = await import("./groupScenarios.ts")
 const { replacementScenarios } = await import("./replacementScenarios.ts")
-const withDatabase = { ...databaseScenarios, ...groupScenarios, ...outageScenarios }
+const { pageScenarios, pageScenariosWithDatabase } = await import("./pageScenarios.ts")
+const withDatabase = { ...databaseScenarios, ...groupScenarios, ...outageScenarios, ...pageScenariosWithDatabase }
 const ownershipOf = (name: string) => name in withDatabase ? "database" : "gossip"
 const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
@@ -460,6 +461,7 @@ for (
   const [name, play] of Object.entries({
     ...scenarios,
     ...replacementScenarios,
+    ...pageScenarios,
     ...withDatabase
   })
 ) {

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { FrameKind } from "../../../src/cluster/Bus.ts"
-import { asksForRoom } from "../../../src/cluster/sessions/Departures.ts"
+import { asksForRoom } from "../../../src/cluster/sessions/SessionSender.ts"
 import { readSessionPart } from "../../../src/cluster/sessions/sessionFrames.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
 import { Publisher } from "../../product/crash/clients.ts"

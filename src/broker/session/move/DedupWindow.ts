@@ -176,7 +176,7 @@ const endedAtOnce = 1_000
 const maxBlocksOfOne = 2_048
 
 interface WindowOwner {
-  endDedup(): void
+  expireDedup(): void
 }
 
 /**
@@ -219,7 +219,7 @@ export class DedupWindows {
     let left = endedAtOnce
     for (const [owner, at] of this.owners) {
       if (left-- === 0 || this.now() - at < keptMillis) return
-      owner.endDedup()
+      owner.expireDedup()
     }
   }
 }

@@ -3,21 +3,32 @@
 // methods run in the session's turn, but the registry sets up an arriving session in its own turn, and the cluster
 // renews and ends deduplication windows in its turn.
 // The session gets no message twice, although a message can arrive in two ways. While deliveries of the
-// other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
-import { getOrInsert } from "../../../base/std/collections.ts"
+// other node are arriving, messages of the router wait in the inbox, so they come after those deliveries. For a long
+// queue they wait on disk instead (Staging.ts).
+import { getOrInsert, sumOf } from "../../../base/std/collections.ts"
 import { headerLength } from "../../../mqtt/FrameReader.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import { DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
+import { deliveryPageBytes, DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
 import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../../store/messageId.ts"
 import { messageOf } from "../../../store/storedMessage.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
+import { moveIncomplete, sessionLost } from "../alerts.ts"
+import { costOf } from "../outgoing/MemoryHolder.ts"
+import { reportDrops, unwantedEnd } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
 import { type DedupState, DedupWindow } from "./DedupWindow.ts"
 import type { SessionState } from "./RemoteSessions.ts"
-import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
+import {
+  hasDebts,
+  isSameSession,
+  TakenDeliveries,
+  type TakenFrom,
+  takenKind,
+  type TakenRange
+} from "./TakenDeliveries.ts"
 
 /** The session, as its moved messages see it. */
 export interface ReceivingSession extends SessionView {
@@ -25,6 +36,22 @@ export interface ReceivingSession extends SessionView {
   readonly awaitsConnack: boolean
   readonly move: { readonly isLeaving: boolean; readonly isOutdated: boolean; readonly startedClean: boolean }
   readonly keepsExchanges: boolean
+}
+
+/** The new messages of a session that wait on disk. Staging.ts implements it. */
+export interface StagedMessages {
+  /** Takes a new message with QoS 1 or 2. Returns false if the last ones have to wait in the inbox. */
+  add(message: Message, route: Route, id: MessageId | undefined): boolean
+  /** Returns true if this message of a donor would overtake staged ones. */
+  isOvertakenBy(id: MessageId): boolean
+  /** A page of an old queue arrives. */
+  progressed(isOfDonor: boolean): void
+  /** Merges the next staged messages if their time has come. Returns false if none are left. */
+  advance(): boolean
+  /** The session leaves the registry, so the staged messages follow it as donors. */
+  follow(): void
+  /** The session has ended. */
+  drop(): void
 }
 
 export class MovedMessages {
@@ -40,6 +67,17 @@ export class MovedMessages {
   isHolding = false
   /** True if the session holds messages back for another node, and not only for a merge on this one. */
   awaitsNode = false
+  /** True while a long queue arrives, because the inbox could not hold the messages of that time. */
+  private isInboxFlowing = false
+  staging: StagedMessages | null = null
+  /** True from a slow move until the client gets a CONNACK. */
+  hasMissedClient = false
+  /** Until this time or its client's next CONNACK, no CONNECT on another node takes the session away. */
+  pinnedUntil = 0
+  /** True if rows of a donor are staged. Its window knows them, so they would be skipped if this window included it. */
+  private hasStagedRows = false
+  /** The batch that has the last page of a remainder. */
+  private pageIn = 0
   /**
    * While the session is leaving, it takes only messages of nodes for which this returns true. All other nodes send to
    * its new node. The origin "" is this node. `hasId` is true if that node would recognize a second copy. Null: the
@@ -68,18 +106,43 @@ export class MovedMessages {
 
   // --- messages that other nodes have for the session --------------------------------------------------------------
 
+  get holdsInbox(): boolean {
+    return this.isHolding && !this.isInboxFlowing
+  }
+
+  /** True if the former node still has a part of the queue. */
+  get isOwed(): boolean {
+    return this.taken !== null && this.taken.debts.length > 0
+  }
+
   /**
    * Returns true if the session must skip this message of the router, because it gets or got the message on another
-   * node.
+   * node, or has staged it.
    */
-  isElsewhere(message: Message): boolean {
+  isElsewhere(message: Message, route: Route): boolean {
     const { dedup } = this
     const id = dedup === null ? undefined : this.services.cluster.reconciler?.idOf(message)
     if (this.comesAnotherWay(id !== undefined)) return true
-    if (dedup === null || id === undefined) return false
-    if (dedup.isEarlier(id) || !dedup.add(id)) return true
-    if (this.isHolding) (this.held ??= new Set()).add(keyOf(id))
+    if (id !== undefined && (dedup?.isEarlier(id) === true || dedup?.has(id) === true)) return true
+    if (message.qos > 0 && route.qos > 0 && this.staging?.add(message, route, id) === true) return true
+    if (id === undefined) return false
+    this.record(id)
+    if (this.holdsInbox) (this.held ??= new Set()).add(keyOf(id))
     return false
+  }
+
+  /** Adds the id to the window. Returns false if it was there. */
+  private record(id: MessageId): boolean {
+    if (this.dedup?.add(id) === false) return false
+    this.recordArrival(id)
+    return true
+  }
+
+  /** The ids of a long queue must not displace all others from the window. */
+  private recordArrival(id: MessageId): void {
+    const { dedup, taken } = this
+    if (dedup === null || taken === null || dedup.isHalfFull) return
+    for (const debt of taken.debts) dedup.add(arrivalOf(id, debt))
   }
 
   private comesAnotherWay(hasId: boolean): boolean {
@@ -143,7 +206,30 @@ export class MovedMessages {
     return this.dedup !== null
   }
 
-  endDedup(): void {
+  /** All members have been present for the whole period of the window. So no other node has a part of the queue. */
+  expireDedup(): void {
+    if (this.awaitsNode && this.staging !== null) return this.keepDedup()
+    const { session, taken } = this
+    if (taken !== null) {
+      for (const debt of taken.closeRemainders()) if (!session.move.isOutdated) this.reportLoss(debt)
+      this.saveTaken()
+      if (taken.all.length === 0) this.taken = null
+    }
+    if (this.staging === null) return this.endDedup()
+    // The staged messages need the window.
+    this.keepDedup()
+    session.command({ _tag: "Step", run: () => this.releaseUnlessArriving() })
+  }
+
+  private reportLoss({ node, remainder }: TakenRange): void {
+    const { services, session } = this
+    const [count, reason] = [remainder?.count ?? 0, `${node} has lost its store while the queue moved from there`]
+    services.counters.deliveries_dropped_move_incomplete_total += count
+    reportDrops(services, session, { kind: moveIncomplete, count, reason })
+    services.log.history.record(session.clientId, { event: "messages_dropped", reason }, count)
+  }
+
+  private endDedup(): void {
     if (this.dedup === null) return
     this.services.cluster.reconciler?.windows.remove(this)
     this.dedup.end()
@@ -184,14 +270,16 @@ export class MovedMessages {
   // --- what comes from another node --------------------------------------------------------------------------------
 
   /** Begins this session as it was on another node. It holds the router's messages back until `release`. */
-  install({ deliveries, from, received, seen, taken }: SessionState): void {
+  install(state: SessionState): void {
+    const { deliveries, received, seen } = state
     this.keepDedup(received ?? { before: seen, blocks: [] })
+    this.note(state, true)
+    this.hasMissedClient = state.hasMissedClient === true
     for (const delivery of deliveries) {
       const id = idOfRow(delivery) ?? nameOfExchange(delivery)
-      if (id !== undefined) this.dedup?.add(id)
+      if (id !== undefined && !this.record(id)) this.recordArrival(id)
       this.take(delivery)
     }
-    this.note(taken, from, deliveries, true)
     if (this.dedup === null) this.see(seen)
     this.isHolding = this.awaitsNode = true
   }
@@ -205,15 +293,37 @@ export class MovedMessages {
     const { isFinished, move: { startedClean } } = this.session
     if (!isFinished && !startedClean && !this.refusesAll && rows.length > 0) {
       const came = this.came ??= new SameMessages()
-      this.takeUnknown({ from, deliveries: rows }, (row, isSure) => {
+      this.takeUnknown({ from, deliveries: rows, taken: [] }, (row, isSure) => {
         if (!isSure) came.add(messageOf(row.stored, this.services.topics))
         this.take(row)
       })
-      this.note([], from, rows, false)
+      this.note({ from, deliveries: rows, taken: [] }, false)
       // Without a window, the positions of the rows tell which of them the router has still to bring.
       if (this.dedup === null) this.see([...this.seen ?? [], ...rows.flatMap((row) => idOfRow(row) ?? [])])
     }
-    done(this.came === null ? 0 : this.services.journal.barrier())
+    done(this.came === null ? this.pageIn : this.services.journal.barrier())
+  }
+
+  /**
+   * Takes a page of a long queue whose first part this session has. `done` gets the batch that has the page, or
+   * undefined if the session lacks the pages before it.
+   */
+  takePage(page: SessionState, done: (batch: number | undefined) => void): void {
+    if (this.defers(() => this.takePage(page, done))) return
+    if (this.refusesAll) {
+      this.services.counters.deliveries_dropped_denied_total += page.deliveries.length
+      const reason = "another user took the client id while the nodes did not see each other"
+      reportDrops(this.services, this.session, { kind: sessionLost, count: page.deliveries.length, reason })
+      return done(0)
+    }
+    if (!this.session.move.startedClean && !this.hasTaken(page.from)) return done(undefined)
+    this.merge(page, (batch) => done(this.pageIn = batch))
+  }
+
+  /** `reply` gets the batch that has all pages so far, and the sequence up to which the session needs no further one. */
+  afterPages(from: TakenFrom, reply: (batch: number, through: number) => void): void {
+    if (this.defers(() => this.afterPages(from, reply))) return
+    reply(this.services.journal.barrier(), this.taken?.arrivedThrough(from) ?? 0)
   }
 
   /**
@@ -222,7 +332,7 @@ export class MovedMessages {
    * store that has all messages.
    */
   merge(state: SessionState, done: (batch: number) => void): void {
-    const { deliveries, from, isPartial, received, restored, subscriptions, taken } = state
+    const { from, isPartial, received, restored, subscriptions, taken } = state
     const { session } = this
     if (!session.isFinished && !session.move.isLeaving) {
       if (!this.isHolding) this.beginHolding()
@@ -231,6 +341,7 @@ export class MovedMessages {
     if (this.defers(() => this.merge(state, done))) return
     if (!session.isFinished && !session.move.startedClean) {
       this.taken?.offered(from, restored)
+      this.staging?.progressed(state.row.outdated === true)
       let pending: SameMessages | undefined
       this.takeUnknown(state, (row, isSure) => {
         if (!isSure) pending ??= this.pendingMessages()
@@ -240,14 +351,37 @@ export class MovedMessages {
         if (!isSure && pending?.take(messageOf(row.stored, this.services.topics)) === true) return
         this.take({ ...row, state: DeliveryState.Queued, packetIdentifier: 0 })
       })
-      this.note(taken, from, deliveries, false)
-      if (received !== undefined && isPartial !== true) {
+      // The knowledge of the other session holds here only once all its deliveries are here.
+      this.note(isPartial === true ? { ...state, taken: [] } : state, false)
+      if (received !== undefined && isPartial !== true && !hasDebts(taken) && !this.hasStagedRows) {
         const theirs = new Set(subscriptions.map(({ topicFilter }) => topicFilter))
-        this.dedup?.include(received, session.subscriptions?.topicFilters().every((one) => theirs.has(one)) ?? false)
+        const hadAll = theirs.size > 0 && session.subscriptions?.topicFilters().every((one) => theirs.has(one)) === true
+        this.dedup?.include(received, hadAll)
       }
+      if (isPartial === true) this.leavePagesOnDisk()
     }
     done(this.services.journal.barrier())
     session.wake()
+  }
+
+  private leavePagesOnDisk(): void {
+    const { durable, outgoing } = this.session
+    const { bytes, qos0Bytes, qos0Size, size } = outgoing.queue
+    const isLong = costOf(bytes - qos0Bytes, size - qos0Size) > deliveryPageBytes
+    if (durable !== null && outgoing.backlog === null && isLong) outgoing.leaveOnDisk(durable, 0)
+  }
+
+  /** A long queue arrives. New messages are staged, or pass it if the session cannot stage them. */
+  letInboxFlow(): void {
+    this.isHolding = this.isInboxFlowing = true
+    this.held = null
+    this.session.wake()
+  }
+
+  /** The last staged messages merge. New ones wait in the inbox. */
+  holdInbox(): void {
+    this.isInboxFlowing = false
+    this.beginHolding()
   }
 
   /** Messages may wait in the inbox already, for example for CONNACK. Later ones must not overtake them. */
@@ -275,7 +409,7 @@ export class MovedMessages {
         (dedup.has(id) || dedup.isEarlier(id, received))
       if (!isCopy && row.sequence > (known?.sequence ?? 0)) this.take(row)
     }
-    this.note([], from, deliveries, false)
+    this.note({ from, deliveries, taken: [] }, false)
   }
 
   /**
@@ -284,20 +418,36 @@ export class MovedMessages {
    * have the right order.
    */
   private takeUnknown(
-    { deliveries: rows, from, received }: Pick<SessionState, "deliveries" | "from" | "received">,
+    { deliveries, from, received, taken }: Pick<SessionState, "deliveries" | "from" | "received" | "taken">,
     take: (row: StoredDelivery, isSure: boolean) => void
   ): void {
     const hadDedup = this.dedup !== null
     this.keepDedup({ before: [], blocks: [] })
     const { held, dedup, session } = this
+    const arrived = this.taken?.arrivedThrough(from) ?? 0
+    const rows = arrived === 0 ? deliveries : deliveries.filter(({ sequence }) => sequence > arrived)
     const untaken = new Set(this.taken?.unknown(from, rows) ?? rows)
     const overtaken = new Set<string>()
+    const debt = this.taken?.debts.find((one) => isSameSession(one, from))
+    const paid = this.taken?.debtsPaidBy(taken) ?? []
     for (const row of rows) {
       const id = idOfRow(row)
-      const isNew = id !== undefined && dedup?.isEarlier(id, received) === false && dedup.add(id)
+      const name = nameOfExchange(row)
+      if (debt?.remainder !== undefined && row.sequence <= debt.remainder.last) {
+        if (this.isStillOwed(id ?? name, [debt])) this.take(row)
+        continue
+      }
+      if (id !== undefined && paid.length === 0 && this.staging?.isOvertakenBy(id) === true) {
+        this.stage(row, id)
+        continue
+      }
+      if (paid.length > 0 && (id ?? name) !== undefined) {
+        if (this.isStillOwed(id ?? name, paid)) take(row, true)
+        continue
+      }
+      const isNew = id !== undefined && dedup?.isEarlier(id, received) === false && this.record(id)
       if (id === undefined || !hadDedup) {
-        const name = nameOfExchange(row)
-        if (name !== undefined && dedup?.add(name) === false) continue
+        if (name !== undefined && !this.record(name)) continue
         // An outdated session passes the exchange on with its name, because the client may have completed it elsewhere.
         if (untaken.has(row)) take(name === undefined || session.move.isOutdated ? row : renamed(row, undefined), false)
       } else if (isNew) take(row, true)
@@ -313,10 +463,35 @@ export class MovedMessages {
     })
   }
 
+  private stage(row: StoredDelivery, id: MessageId): void {
+    const message = messageOf(row.stored, this.services.topics)
+    this.hasStagedRows = true
+    this.staging?.add(message, Route.stored(this.session, row), id)
+    setMessageId(message, id)
+  }
+
+  /**
+   * The inherited window knows an owed message before it arrives. So its arrival has a record of its own, because the
+   * message can also come by way of a third node. Returns false if it has arrived before.
+   */
+  private isStillOwed(id: MessageId | undefined, debts: ReadonlyArray<TakenRange>): boolean {
+    if (id === undefined) return true
+    if (debts.some((debt) => this.dedup?.has(arrivalOf(id, debt)) === true)) return false
+    if (this.dedup?.isHalfFull === false || this.dedup?.isEarlier(id) === false) this.dedup.add(id)
+    this.recordArrival(id)
+    return true
+  }
+
   /** The messages that were held back move with the session, even if other messages are still missing. */
   stopHolding(): void {
-    this.isHolding = this.awaitsNode = false
+    this.isHolding =
+      this.awaitsNode =
+      this.isInboxFlowing =
+      this.hasStagedRows =
+        false
     this.held = null
+    this.staging?.follow()
+    this.staging = null
   }
 
   /** Until `release`, nothing that comes from the other node is taken. */
@@ -331,14 +506,21 @@ export class MovedMessages {
   release(): void {
     const { came, session } = this
     if (session.isFinished || this.defers(() => this.release())) return
+    this.awaitsNode = this.refusesAll = false
+    if (this.staging?.advance() === true) return
+    this.staging = null
     if (came !== null && !session.move.isLeaving) {
       session.inbox.placeBehind(session.durable, (message) => came.take(message))
     }
     this.came = null
     this.stopHolding()
-    this.refusesAll = false
     this.giveBack()
     session.wake()
+  }
+
+  /** A move from another node releases the session when it ends. */
+  releaseUnlessArriving(): void {
+    if (!this.awaitsNode) this.release()
   }
 
   /** Shared groups take back the messages of an absent client, once its session is complete. */
@@ -381,6 +563,10 @@ export class MovedMessages {
 
   /** CONNACK was sent, or the client has gone. */
   runDeferred(): void {
+    if (this.hasMissedClient && this.session.connected) {
+      this.hasMissedClient = false
+      this.pinnedUntil = 0
+    }
     const steps = this.deferred
     this.deferred = null
     for (const step of steps ?? []) step()
@@ -393,15 +579,26 @@ export class MovedMessages {
     this.taken = new TakenDeliveries(ranges)
   }
 
-  /** The session on the other node has ended, so nothing of it is offered again. */
+  /**
+   * The session on the other node has ended, so nothing of it is offered again. But another session of the client may
+   * be owed its long queue. The range then tells that this session has it, and goes with the deduplication window.
+   */
   forgetTaken(from: TakenFrom): void {
+    const mayMeetOwed = this.session.move.isOutdated || this.services.cluster.reconciler?.isUnsettled === true
+    const wasLong = (this.taken?.arrivedThrough(from) ?? 0) > 0
+    if (this.dedup !== null && wasLong && mayMeetOwed) return
     if (this.taken?.forget(from) === true) this.saveTaken()
     if (this.taken?.all.length === 0) this.taken = null
   }
 
   end(): void {
     this.endDedup()
-    const { durable } = this.session
+    this.staging?.drop()
+    this.staging = null
+    const { durable, move: { isLeaving, isOutdated } } = this.session
+    const end = this.isOwed && !isLeaving && !isOutdated ? unwantedEnd(this.session) : undefined
+    const count = sumOf(this.taken?.debts ?? [], ({ remainder }) => remainder?.count ?? 0)
+    if (end !== undefined) reportDrops(this.services, this.session, { ...end, kind: sessionLost, count })
     if (durable !== null && this.taken !== null) {
       this.services.journal.deleteRecordLazily(takenKind, String(durable.number))
     }
@@ -410,17 +607,16 @@ export class MovedMessages {
 
   /** `descends` means that this session continues the one on the other node. */
   private note(
-    known: ReadonlyArray<TakenRange>,
-    from: TakenFrom,
-    rows: ReadonlyArray<StoredDelivery>,
+    state: Pick<SessionState, "deliveries" | "from" | "isPartial" | "remainder" | "taken">,
     descends: boolean
   ): void {
-    const sequence = rows[rows.length - 1]?.sequence ?? 0
-    const isFrom = from.session > 0
-    if (known.length === 0 && !isFrom) return
+    const { deliveries, from, isPartial = false, remainder, taken } = state
+    if (taken.length === 0 && from.session === 0) return
     this.taken ??= new TakenDeliveries([])
-    for (const one of known) this.taken.add(one, one.sequence, descends && one.descends)
-    if (isFrom) this.taken.add(from, sequence, descends)
+    for (const one of taken) this.taken.inherit(one, descends)
+    this.taken.add(from, deliveries, descends, isPartial)
+    const through = deliveries.at(-1)?.sequence ?? 0
+    if (remainder !== undefined) this.taken.expect(from, { ...remainder, through, isInherited: descends })
     this.saveTaken()
   }
 
@@ -431,6 +627,12 @@ export class MovedMessages {
 }
 
 const keyOf = (id: MessageId): string => withId("", id)
+
+/** The id under which a window records that an owed message has arrived. No node's name begins with a plus. */
+const arrivalOf = (id: MessageId, { node, session }: TakenRange): MessageId => ({
+  ...id,
+  node: `+${node}/${session}/${id.node}`
+})
 
 /**
  * Deliveries of shared subscriptions have no id, because the session may also get the message for another

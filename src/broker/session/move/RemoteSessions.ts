@@ -6,7 +6,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../../store/Engine.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { DedupState, DedupWindows } from "./DedupWindow.ts"
-import type { TakenFrom, TakenRange } from "./TakenDeliveries.ts"
+import type { QueueRemainder, TakenFrom, TakenRange } from "./TakenDeliveries.ts"
 
 /** The connection gets this reason when its client has connected to another node. */
 export const takenOverElsewhere = "taken over by a new connection on another node"
@@ -30,6 +30,8 @@ export interface SessionHead {
    * memory do not have it.
    */
   readonly received?: DedupState | undefined
+  /** True if the client has had no CONNACK since a slow move. */
+  readonly hasMissedClient?: boolean
 }
 
 /** A session that comes from another node. Its deliveries are in order, and open exchanges come first. */
@@ -38,6 +40,8 @@ export interface SessionState extends SessionHead {
   readonly from: TakenFrom
   /** True if more deliveries follow in another state. */
   readonly isPartial?: boolean
+  /** Set in the first part of a long queue from another node. */
+  readonly remainder?: QueueRemainder | undefined
 }
 
 export interface ClaimRequest {

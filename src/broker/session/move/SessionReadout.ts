@@ -5,21 +5,26 @@
 import { invariant } from "../../../base/std/invariant.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { DeliveryState, hasMore, type StoredDelivery } from "../../../store/Engine.ts"
+import { deliveryPageBytes, DeliveryState, hasMore, type StoredDelivery } from "../../../store/Engine.ts"
 import { contentOf } from "../../../store/storedMessage.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import type { Route } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
+import type { DurableState } from "../DurableState.ts"
+import { costOf } from "../outgoing/MemoryHolder.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
 import type { Session } from "../Session.ts"
 import { subscriptionRow } from "../subscriptions/Subscriptions.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
+import type { PageBudget, Release } from "./PageBudget.ts"
 import { type SessionHead, takenOverElsewhere } from "./RemoteSessions.ts"
+import type { QueueRemainder } from "./TakenDeliveries.ts"
 
-const smallPage = 128
 /** Each read waits for a commit. So a long queue needs large pages to shrink while new messages come. */
-const largePage = 1_024
-const longQueue = 10_000
+const pageSize = 1_024
+
+/** The memory of a full page. Only a single message can be larger. */
+export const pageCost = costOf(deliveryPageBytes, pageSize)
 
 /** Gives a session that could not leave back to the registry. `done` is called in a turn of the registry. */
 type OnStay = (done: () => void) => void
@@ -28,7 +33,7 @@ type OnStay = (done: () => void) => void
  * The client has connected to another node [MQTT-3.1.4-2] [MQTT5-3.1.4-3]. Runs in the session's turn. Returns null if
  * nothing of the session outlives its connection.
  */
-export const beginReadout = (session: Session, onStay: OnStay): SessionReadout | null => {
+export const beginReadout = (session: Session, budget: PageBudget, onStay: OnStay): SessionReadout | null => {
   const { client, clientId, move, services, services: { counters, scheduler } } = session
   if (client !== null && session.isOfClient) counters.sessions_taken_over_total++
   if (session.expiryMillis === 0 || move.isLeaving) {
@@ -50,7 +55,7 @@ export const beginReadout = (session: Session, onStay: OnStay): SessionReadout |
   session.save()
   session.setTimer()
   will?.arm(services, clientId, scheduler.now, Infinity)
-  return new SessionReadout(session, onStay)
+  return new SessionReadout(session, budget, onStay)
 }
 
 /** The cluster or the registry calls the methods. They post steps to the session, which is silent after its end. */
@@ -58,7 +63,14 @@ export class SessionReadout {
   readonly head: SessionHead
   /** The number of the session in the store. 0: no store has it. */
   readonly session: number
+  /** True while the next page waits for memory. */
+  awaitsBudget = false
   private readonly departing: Session
+  private readonly budget: PageBudget
+  private releasePage: Release | null = null
+  /** The number of deliveries that were read out, and whether one of them was no open exchange. */
+  private count = 0
+  private hasReadQueued = false
   private readonly onStay: OnStay
   /** For a durable session, the sequence of the last delivery that was read out. */
   private after = 0
@@ -73,7 +85,8 @@ export class SessionReadout {
   /** Steps that wait until the session has left its shared groups. */
   private afterSeal: Array<() => void> | null = null
 
-  constructor(session: Session, onStay: OnStay) {
+  constructor(session: Session, budget: PageBudget, onStay: OnStay) {
+    this.budget = budget
     this.head = headOf(session)
     this.session = session.durable?.number ?? 0
     this.departing = session
@@ -82,34 +95,72 @@ export class SessionReadout {
     this.marked = session.durable?.lastSequence ?? 0
   }
 
-  /** Reads the next page of the deliveries up to the last mark. `more` says that another page follows. */
+  /**
+   * Reads the next page of the deliveries up to the last mark. `more` says that another page follows. The page counts
+   * in the budget until `passedOn` or the next read.
+   */
   read(reply: (page: ReadonlyArray<StoredDelivery>, more: boolean) => void): void {
     this.step(() => {
-      const { durable } = this.departing
+      const { durable, outgoing: { inflight, pending, storedBytes } } = this.departing
       if (durable === null) return reply(this.readMemory(), false)
-      const { cluster, journal, reads } = this.departing.services
-      const { lastSequence } = durable
-      const pageSize = this.departing.outgoing.pending > longQueue ? largePage : smallPage
-      whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () => {
-        // The store reads one page at a time. So many moves must not queue up there for pages that are empty.
-        if (lastSequence <= this.after) return reply([], this.after < this.marked)
-        reads.request({
-          session: durable.number,
-          after: this.after,
-          limit: pageSize,
-          reply: (rows) => {
-            const read = rows[rows.length - 1]?.sequence ?? 0
-            // The other deliveries were finished before they were written.
-            this.after = Math.max(this.after, read, hasMore(rows, pageSize) ? 0 : lastSequence)
-            const [named, more] = [this.departing.move.messages.named(rows), this.after < this.marked]
-            const hasNames = cluster.reconciler?.hasDatabase === true && named.some((row, at) => row !== rows[at])
-            // After a crash this session stays the owner. It has to know the names when the other node's copy returns.
-            if (hasNames) whenCommitted(journal, journal.barrier(), () => reply(named, more))
-            else reply(named, more)
-          }
-        })
+      this.passedOn()
+      const cost = durable.lastSequence <= this.after ? 0 : costOf(storedBytes + inflight.bytes, pending)
+      this.awaitsBudget = true
+      this.releasePage = this.budget.request(Math.min(cost, pageCost), () => {
+        this.awaitsBudget = false
+        this.readStored(durable, reply)
       })
     })
+  }
+
+  private readStored(durable: DurableState, reply: Parameters<SessionReadout["read"]>[0]): void {
+    const { cluster, journal, reads } = this.departing.services
+    const { lastSequence } = durable
+    whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () => {
+      // The store reads one page at a time. So many moves must not queue up there for pages that are empty.
+      if (lastSequence <= this.after) return reply([], this.after < this.marked)
+      reads.request({
+        session: durable.number,
+        after: this.after,
+        limit: pageSize,
+        reply: (rows) => {
+          const read = rows[rows.length - 1]?.sequence ?? 0
+          // The other deliveries were finished before they were written.
+          this.after = Math.max(this.after, read, hasMore(rows, pageSize) ? 0 : lastSequence)
+          this.count += rows.length
+          this.hasReadQueued ||= rows.some(({ state }) => state === DeliveryState.Queued)
+          const [named, more] = [this.departing.move.messages.named(rows), this.after < this.marked]
+          const hasNames = cluster.reconciler?.hasDatabase === true && named.some((row, at) => row !== rows[at])
+          // After a crash this session stays the owner. It has to know the names when the other node's copy returns.
+          if (hasNames) whenCommitted(journal, journal.barrier(), () => reply(named, more))
+          else reply(named, more)
+        }
+      })
+    })
+  }
+
+  /** The last page needs no memory any more. */
+  passedOn(): void {
+    this.awaitsBudget = false
+    this.releasePage?.()
+    this.releasePage = null
+  }
+
+  /** The unread deliveries. Undefined while they may have an open exchange, which the client needs with its CONNACK. */
+  get remainder(): QueueRemainder | undefined {
+    const { durable, outgoing: { inflight, storedMessages } } = this.departing
+    const hasUnreadExchange = inflight.inOrder().some(({ record }) => (record?.sequence ?? 0) > this.after)
+    if (durable === null || !this.hasReadQueued || hasUnreadExchange) return undefined
+    return { last: durable.lastSequence, count: Math.max(0, storedMessages + inflight.size - this.count) }
+  }
+
+  hasRead(sequence: number): boolean {
+    return this.after >= sequence
+  }
+
+  /** The other node has the deliveries up to this sequence from an earlier attempt. Call it between two pages. */
+  skipThrough(sequence: number): void {
+    this.after = Math.max(this.after, sequence)
   }
 
   /** Deliveries from now on are not read out: they reach the other node by another way. */
@@ -164,6 +215,7 @@ export class SessionReadout {
   finish(done?: (batch: number) => void): void {
     this.step(() => {
       this.over = true
+      this.passedOn()
       const { clientId, isLeaving, services: { counters, log } } = this.departing
       invariant(isLeaving, "a session ends without its will only if it has moved")
       counters.sessions_moved_out_total++
@@ -181,6 +233,7 @@ export class SessionReadout {
   abort(done: () => void): void {
     this.step(() => {
       this.over = true
+      this.passedOn()
       const { departing, departing: { move, subscriptions } } = this
       invariant(move.isLeaving, "only a session that was leaving can stay")
       move.isLeaving = move.messages.isLingering = false
@@ -199,7 +252,8 @@ export class SessionReadout {
       _tag: "Step",
       run: () => {
         if (!this.over) run()
-      }
+      },
+      onEnded: () => this.passedOn()
     })
   }
 
@@ -232,7 +286,8 @@ const headOf = ({ durable, move: { messages }, openPubrels, row, subscriptions }
   restored: durable?.storedSequence ?? 0,
   seen: messages.lastIds,
   taken: messages.takenRanges,
-  received: messages.dedup?.state
+  received: messages.dedup?.state,
+  hasMissedClient: messages.hasMissedClient
 })
 
 /** A placeholder for a message whose PUBREC has come. After PUBREC only the packet identifier is needed. */

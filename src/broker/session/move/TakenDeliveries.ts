@@ -21,7 +21,36 @@ export interface TakenRange {
    * the other one were merged into this one.
    */
   readonly descends: boolean
+  /** Set if the queue of that session comes in pages, after its first part. */
+  readonly remainder?: Remainder | undefined
 }
+
+/** The part of a long queue that follows the first part of its session. */
+export interface QueueRemainder {
+  /** The sequence of its last delivery. */
+  readonly last: number
+  /** The number of its deliveries that have not arrived. */
+  readonly count: number
+}
+
+export interface Remainder extends QueueRemainder {
+  /** The sequence up to which it has arrived. */
+  readonly through: number
+  /**
+   * True if this session has inherited the deduplication window of the other one. That window knows these messages
+   * already, so no other copy of them is taken, and the window cannot tell which of them have arrived.
+   */
+  readonly isInherited: boolean
+}
+
+const isOpen = ({ remainder }: TakenRange): boolean => remainder !== undefined && remainder.through < remainder.last
+
+const isDebt = (range: TakenRange): boolean => isOpen(range) && range.remainder?.isInherited === true
+
+const throughOf = ({ remainder, sequence }: TakenRange): number => remainder?.through ?? sequence
+
+export const isSameSession = (one: TakenFrom, other: TakenFrom): boolean =>
+  one.node === other.node && one.session === other.session
 
 /** Where deliveries come from. Session 0 is in no store, so nothing can be remembered of it. */
 export type TakenFrom = Pick<TakenRange, "node" | "session">
@@ -30,11 +59,25 @@ export type TakenFrom = Pick<TakenRange, "node" | "session">
 const maxNotes = 16
 
 export class TakenDeliveries {
-  all: ReadonlyArray<TakenRange>
+  all: ReadonlyArray<TakenRange> = []
+  /** The ranges whose inherited remainder has not arrived completely. */
+  debts: ReadonlyArray<TakenRange> = []
   private readonly ghosts = new WeakMap<TakenRange, number>()
 
   constructor(notes: ReadonlyArray<TakenRange>) {
-    this.all = notes.slice(-maxNotes)
+    this.set(notes)
+  }
+
+  /** The sequence up to which the remainder of this session has arrived. 0: none is known. */
+  arrivedThrough(from: TakenFrom): number {
+    return this.of(from)?.remainder?.through ?? 0
+  }
+
+  /** The debts that another session can pay, because it has taken more of their deliveries. */
+  debtsPaidBy(theirs: ReadonlyArray<TakenRange>): ReadonlyArray<TakenRange> {
+    return this.debts.filter((debt) =>
+      theirs.some((one) => isSameSession(one, debt) && throughOf(one) > throughOf(debt))
+    )
   }
 
   /** Returns the deliveries that have not been taken before. */
@@ -58,24 +101,67 @@ export class TakenDeliveries {
     if (note?.descends === true && restored > 0) this.ghosts.set(note, restored)
   }
 
-  add({ node, session }: TakenFrom, sequence: number, descends: boolean): void {
-    if (session === 0) return
-    const before = this.of({ node, session })
+  /** Adds a range of another session. `descends` means that this session continues that one. */
+  inherit(range: TakenRange, descends: boolean): void {
+    const [own, theirs] = [this.of(range)?.remainder, range.remainder]
+    const remainder = own === undefined
+      ? theirs && { ...theirs, isInherited: descends && theirs.isInherited }
+      : { ...own, through: Math.max(own.through, throughOf(range)) }
+    this.put({ ...range, descends: descends && range.descends, remainder })
+  }
+
+  /** The session has taken these rows. Unless `isPartial`, the remainder has no further ones. */
+  add(from: TakenFrom, rows: ReadonlyArray<StoredDelivery>, descends: boolean, isPartial: boolean): void {
+    const [before, sequence] = [this.of(from)?.remainder, rows.at(-1)?.sequence ?? 0]
+    const remainder = before && {
+      ...before,
+      through: Math.max(before.through, sequence, isPartial ? 0 : before.last),
+      count: Math.max(0, before.count - rows.filter((row) => row.sequence > before.through).length)
+    }
+    this.put({ node: from.node, session: from.session, sequence, descends, remainder })
+  }
+
+  /**
+   * The first part of a long queue has arrived, and ends with the sequence `through`. A donor that begins again keeps
+   * the remainder of its earlier attempt.
+   */
+  expect(from: TakenFrom, remainder: Remainder): void {
+    const range = this.of(from)
+    if (range !== undefined && (remainder.isInherited || range.remainder === undefined)) {
+      this.put({ ...range, remainder })
+    }
+  }
+
+  /** No page follows any more, so the ranges of long queues go. Returns the debts that were open. */
+  closeRemainders(): ReadonlyArray<TakenRange> {
+    const { debts } = this
+    this.set(this.all.filter(({ remainder }) => remainder === undefined))
+    return debts
+  }
+
+  private put(range: TakenRange): void {
+    if (range.session === 0) return
+    const before = this.of(range)
     const note = {
-      node,
-      session,
-      sequence: Math.max(sequence, before?.sequence ?? 0),
-      descends: before?.descends ?? descends
+      ...range,
+      sequence: Math.max(range.sequence, before?.sequence ?? 0),
+      descends: before?.descends ?? range.descends
     }
     const ghost = before === undefined ? undefined : this.ghosts.get(before)
     if (ghost !== undefined) this.ghosts.set(note, ghost)
-    this.all = [...this.all.filter((one) => one !== before), note].slice(-maxNotes)
+    this.set([...this.all.filter((one) => one !== before), note])
+  }
+
+  /** The oldest ranges give way, but no debt does. */
+  private set(ranges: ReadonlyArray<TakenRange>): void {
+    this.all = ranges.filter((range, at) => at >= ranges.length - maxNotes || isDebt(range))
+    this.debts = this.all.filter(isDebt)
   }
 
   /** Returns true if there was a range. */
   forget(from: TakenFrom): boolean {
     const note = this.of(from)
-    this.all = this.all.filter((one) => one !== note)
+    this.set(this.all.filter((one) => one !== note))
     return note !== undefined
   }
 
@@ -85,11 +171,12 @@ export class TakenDeliveries {
     const to = new RecordWriter(64)
     to.text(clientId)
     writeTaken(to, this.all)
+    if (hasRemainders(this.all)) writeRemainders(to, this.all)
     journal.putRecord(takenKind, String(session), to.written().slice())
   }
 
-  private of({ node, session }: TakenFrom): TakenRange | undefined {
-    return this.all.find((one) => one.node === node && one.session === session)
+  private of(from: TakenFrom): TakenRange | undefined {
+    return this.all.find((one) => isSameSession(one, from))
   }
 }
 
@@ -114,9 +201,32 @@ export const readTaken = (from: RecordReader): ReadonlyArray<TakenRange> =>
     })
   )
 
+export const hasRemainders = (ranges: ReadonlyArray<TakenRange>): boolean =>
+  ranges.some(({ remainder }) => remainder !== undefined)
+
+export const hasDebts = (ranges: ReadonlyArray<TakenRange>): boolean => ranges.some(isDebt)
+
+/** The remainders follow all ranges, where release 0.4.0 does not read. */
+export const writeRemainders = (to: RecordWriter, ranges: ReadonlyArray<TakenRange>): void => {
+  for (const { remainder } of ranges) {
+    to.uint8(remainder === undefined ? 0 : remainder.isInherited ? 2 : 1)
+    if (remainder === undefined) continue
+    for (const value of [remainder.last, remainder.count, remainder.through]) to.float64(value)
+  }
+}
+
+export const readRemainders = (from: RecordReader, ranges: ReadonlyArray<TakenRange>): ReadonlyArray<TakenRange> =>
+  ranges.map((range) => {
+    const kind = from.uint8()
+    if (kind === 0) return range
+    const [last, count, through] = [from.float64(), from.float64(), from.float64()]
+    return { ...range, remainder: { last, count, through, isInherited: kind === 2 } }
+  })
+
 export const decodeTaken = (
   bytes: Uint8Array
 ): { readonly clientId: string; readonly notes: ReadonlyArray<TakenRange> } => {
   const from = new RecordReader(bytes)
-  return { clientId: from.text(), notes: readTaken(from) }
+  const [clientId, notes] = [from.text(), readTaken(from)]
+  return { clientId, notes: from.atEnd ? notes : readRemainders(from, notes) }
 }

@@ -23,10 +23,12 @@ import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { storedSubscription } from "../subscriptions/Subscriptions.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
+import { PageBudget } from "./PageBudget.ts"
 import { type ConnectionRecord, type RemoteSessions, type SessionState, takenOverElsewhere } from "./RemoteSessions.ts"
 import { sentKind } from "./SessionMove.ts"
-import { beginReadout, type SessionReadout } from "./SessionReadout.ts"
-import { decodeTaken, takenKind } from "./TakenDeliveries.ts"
+import { beginReadout, pageCost, type SessionReadout } from "./SessionReadout.ts"
+import { hasLongQueue, Staging, type StagingHost } from "./Staging.ts"
+import { decodeTaken, isSameSession, takenKind } from "./TakenDeliveries.ts"
 
 /** The registry, as the transfers see it. */
 export interface TransferringRegistry {
@@ -36,6 +38,7 @@ export interface TransferringRegistry {
   inTurn(run: () => void): boolean
   get(clientId: string): Session | undefined
   create(clientId: string, zone: string): Session
+  start(clientId: string, zone: string): Session
   enter(session: Session): void
   remove(clientId: string): void
   forget(clientId: string, session: Session | undefined): number
@@ -43,10 +46,33 @@ export interface TransferringRegistry {
 
 const none: ReadonlyArray<Session> = []
 
+/** All sessions that leave this node or merge on it have pages of this cost in memory. */
+const readoutBytes = 8 * pageCost
+
+const stagingOf = (session: Session | undefined): Staging | undefined => {
+  const staging = session?.movedMessages?.staging
+  return staging instanceof Staging ? staging : undefined
+}
+
 export class Transfers {
   private readonly registry: TransferringRegistry
   /** The sessions that have left the registry, for another node or for a merge on this one. */
   private readonly departing = new Map<string, ReadonlyArray<Session>>()
+  private readonly budget = new PageBudget(readoutBytes)
+  private readonly stagingHost: StagingHost = {
+    inTurn: (run) => this.registry.inTurn(run),
+    isRegistered: (session) => this.living(session.clientId) === session,
+    makeDonor: ({ clientId, services }) => {
+      const donor = this.registry.start(clientId, services.zone)
+      this.add(donor)
+      return donor
+    },
+    merge: (donor, onMerged) => this.mergeDonor(donor, onMerged),
+    giveUp: (donor) => {
+      this.stayed(donor)
+      this.registry.remote?.stayed(donor.clientId)
+    }
+  }
 
   constructor(registry: TransferringRegistry) {
     this.registry = registry
@@ -70,6 +96,12 @@ export class Transfers {
     const present = this.living(clientId)
     if (present !== undefined && present.inCluster?.isOutdated !== true) return present
     return this.of(clientId).find(({ isFinished, move }) => !isFinished && !move.isOutdated) ?? present
+  }
+
+  /** True while messages of the client's session wait beside it. They would be overtaken if it moved now. */
+  isStaging(clientId: string): boolean {
+    const session = this.living(clientId)
+    return stagingOf(session) !== undefined && session?.move.isOutdated === false
   }
 
   // --- requests of the cluster -------------------------------------------------------------------------------------
@@ -118,6 +150,7 @@ export class Transfers {
       present.move.applyRecord()
       const isNewer = present.move.isOutdated ||
         (present.isOfClient && outdated !== true && (token ?? 0) > present.move.token)
+      if (!isNewer && state.remainder !== undefined) this.stage(present)
       if (!isNewer) return this.merge(present, state, done)
       present.move.outdate()
       registry.remove(clientId)
@@ -127,8 +160,18 @@ export class Transfers {
     session.move.token = (session.isOfClient ? token : undefined) ?? registry.remote?.tokenOf(clientId) ?? 0
     recreate(session, state, done)
     session.move.applyRecord()
+    if (session.move.messages.isOwed) this.stage(session)
     registry.remote?.changed?.(clientId)
     if (present !== undefined) this.mergeAtHome(present)
+  }
+
+  /** A long queue arrives for the session. Only the session that a client uses needs its new messages in order. */
+  private stage(session: Session, restored?: ReadonlyArray<Session>): void {
+    const { durable, expiryMillis, isOfClient, move, move: { messages } } = session
+    const isInUse = isOfClient && expiryMillis > 0 && !move.isOutdated && !move.startedClean
+    if (durable === null || !isInUse) return messages.letInboxFlow()
+    const staging = messages.staging = stagingOf(session) ?? new Staging(session, this.stagingHost, restored)
+    staging.open()
   }
 
   /** The session begins without subscriptions, so new messages still join the end of the queue on the other node. */
@@ -173,7 +216,11 @@ export class Transfers {
         done()
       })
     this.add(session)
-    session.command({ _tag: "Step", run: () => reply(beginReadout(session, onStay)), onEnded: () => reply(null) })
+    session.command({
+      _tag: "Step",
+      run: () => reply(beginReadout(session, this.budget, onStay)),
+      onEnded: () => reply(null)
+    })
   }
 
   /** The session could not leave. If its client has come back meanwhile, the new session gets its messages. */
@@ -247,9 +294,20 @@ export class Transfers {
     this.registry.services.journal.deleteRecordLazily(sentKind, clientId)
   }
 
+  /** Before the first link is up, lets the new messages of a session wait again if its long queue was arriving. */
+  restoreStaging(session: Session): void {
+    const donors = this.of(session.clientId)
+    const hasStaged = donors.some(({ subscriptions }) => subscriptions === null)
+    if (session.move.isOutdated || !(hasStaged || session.movedMessages?.isOwed === true)) return
+    this.stage(session, donors.filter(({ subscriptions }) => subscriptions === null))
+    this.with(session.clientId, (messages) => messages?.releaseUnlessArriving())
+  }
+
   /** Begins the merges that the end of the former process has interrupted. Called once the records are restored. */
   mergeRestored(): void {
-    for (const session of [...this.all()]) if (!session.isLeaving) this.stayed(session)
+    for (const session of [...this.all()]) {
+      if (!session.isLeaving && stagingOf(this.living(session.clientId))?.has(session) !== true) this.stayed(session)
+    }
   }
 
   /**
@@ -259,46 +317,60 @@ export class Transfers {
    */
   mergeAtHome(older: Session): void {
     const newer = this.registry.get(older.clientId)
-    if (newer === undefined) return
-    this.depart(older, (readout) => {
-      if (readout !== null) this.mergePage(readout, newer, true)
-    })
+    if (newer !== undefined && hasLongQueue(older)) this.stage(newer)
+    this.mergeDonor(older, () => {})
   }
 
-  private mergePage(readout: SessionReadout, newer: Session, isFirst: boolean): void {
+  private mergeDonor(older: Session, onMerged: () => void): void {
+    const newer = this.registry.get(older.clientId)
+    if (newer === undefined) return
+    const release = () =>
+      newer.command({
+        _tag: "Step",
+        run: () => {
+          onMerged()
+          newer.movedMessages?.releaseUnlessArriving()
+        }
+      })
+    this.depart(older, (readout) => readout === null ? release() : this.mergePage({ readout, newer, release }, true))
+  }
+
+  private mergePage(merging: Merging, isFirst: boolean): void {
+    const { newer, readout } = merging
     const { journal, settings } = newer.services
     const from = { node: settings.node.name, session: readout.session }
     const onStored = (more: boolean) => {
-      if (isFirst && readout.head.received !== undefined) this.mergeRest(readout, newer)
-      else if (more) this.mergePage(readout, newer, false)
-      else finishMerge(readout, newer, from)
+      if (isFirst && readout.head.received !== undefined) this.mergeRest(merging)
+      else if (more) this.mergePage(merging, false)
+      else finishMerge(merging, from)
     }
     readout.read((deliveries, more) => {
-      if (this.abortsMerge(readout, newer)) return
+      if (this.abortsMerge(merging)) return
       const page = { ...readout.head, deliveries, from, isPartial: more }
-      this.merge(newer, page, (batch) => whenCommitted(journal, batch, () => onStored(more)))
+      const done = (batch: number) => whenCommitted(journal, batch, () => onStored(more))
+      this.merge(newer, page, done, () => this.abortsMerge(merging))
     })
   }
 
   /** The newer session may have got its subscriptions only with the first page. So the older one is read again. */
-  private mergeRest(readout: SessionReadout, newer: Session): void {
-    if (this.abortsMerge(readout, newer)) return
-    readout.seal()
-    readout.mark()
-    this.mergePage(readout, newer, false)
+  private mergeRest(merging: Merging): void {
+    if (this.abortsMerge(merging)) return
+    merging.readout.seal()
+    merging.readout.mark()
+    this.mergePage(merging, false)
   }
 
   /** Returns true if the newer session has left the registry. */
-  private abortsMerge(readout: SessionReadout, newer: Session): boolean {
+  private abortsMerge({ newer, readout }: Merging): boolean {
     if (this.living(newer.clientId) === newer) return false
     readout.abort(() => this.registry.remote?.stayed(newer.clientId))
     return true
   }
 
   /** `done` gets the batch that has everything. */
-  private merge(present: Session, state: SessionState, done: (batch: number) => void): void {
+  private merge(present: Session, state: SessionState, done: (batch: number) => void, onEnded = () => {}): void {
     if (this.isAnothers(present, state.row)) giveUp(present, state, done)
-    else present.command({ _tag: "Step", run: () => mergeInto(present, state, done) })
+    else present.command({ _tag: "Step", run: () => mergeInto(present, state, done), onEnded })
   }
 
   private isAnothers(present: Session, { reachesTenants, userName }: SessionState["row"]): boolean {
@@ -313,12 +385,17 @@ export class Transfers {
   }
 }
 
-const finishMerge = (readout: SessionReadout, newer: Session, from: SessionState["from"]): void => {
+/** A merge on this node. `release` lets the newer session go on with its own messages. */
+interface Merging {
+  readonly readout: SessionReadout
+  readonly newer: Session
+  readonly release: () => void
+}
+
+const finishMerge = ({ newer, readout, release }: Merging, from: SessionState["from"]): void => {
   const { move: { messages }, services: { journal } } = newer
   const inNewer = (run: () => void) => newer.command({ _tag: "Step", run })
-  inNewer(() => {
-    if (!messages.awaitsNode) messages.release()
-  })
+  release()
   readout.finish((ended) => whenCommitted(journal, ended, () => inNewer(() => messages.forgetTaken(from))))
 }
 
@@ -343,13 +420,21 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   move.isConfirmed = false
   if (row.will !== null) session.lastWill = LastWill.restore(row.will, row, services, from.node)
   move.willChanges()
-  if (journal.enabled) session.durable = new DurableState(journal, journal.nextSession(), 0)
+  if (journal.enabled) session.durable = new DurableState(journal, unusedNumber(services, state), 0)
   session.save()
   if (awaitingPubrel.length > 0) session.awaitingPubrel.takeOver(awaitingPubrel)
   move.messages.install(state)
   session.setTimer()
   const { batch } = journal
   session.takeSubscriptions(subscriptions, () => done(batch))
+}
+
+/** A node with a new store counts from 1 again, but the session may still know a number of its former store. */
+const unusedNumber = ({ journal, settings: { node } }: SessionServices, { taken }: SessionState): number => {
+  for (;;) {
+    const session = journal.nextSession()
+    if (!taken.some((range) => isSameSession(range, { node: node.name, session }))) return session
+  }
 }
 
 // --- the merge of two sessions ---------------------------------------------------------------------------------------

@@ -81,6 +81,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       states.delete(number)
     }
     for (const [number, state] of states) new DedupWindow(state, number, journal, this.windows).end()
+    for (const session of sessions.ofClients()) sessions.transfers.restoreStaging(session)
     if (sessions.size > 0) this.absences.unsettle()
   }
 

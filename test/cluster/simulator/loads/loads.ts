@@ -7,6 +7,7 @@ import { groups } from "./groups.ts"
 import { habits } from "./habits.ts"
 import { joins } from "./joins.ts"
 import type { Load } from "./Load.ts"
+import { queues } from "./queues.ts"
 import { settings } from "./settings.ts"
 import { skew } from "./skew.ts"
 import { sparse } from "./sparse.ts"
@@ -37,5 +38,6 @@ export const loads = {
   sparse,
   habits,
   streams,
+  queues,
   "lost-jobs": lostJobs
 }

@@ -14,7 +14,7 @@ import { FrameKind } from "../../../../src/cluster/Bus.ts"
 import { Refusal } from "../../../../src/cluster/links/handshake.ts"
 import type { Settings } from "../../../../src/config/Settings.ts"
 import { Message } from "../../../../src/mqtt/Message.ts"
-import { sessionReplaced } from "../../../../src/broker/session/alerts.ts"
+import { moveIncomplete, sessionReplaced } from "../../../../src/broker/session/alerts.ts"
 import { eventually } from "../../../support/eventually.ts"
 import type { InnerBroker } from "../../../support/innerBroker.ts"
 import type { Cause, Scene } from "../Cause.ts"
@@ -112,6 +112,26 @@ export const causes: ReadonlyArray<Cause> = [{
   cause: async (scene) => {
     forget(await withDeadPeer(scene, false))
     return { subject: "b" }
+  }
+}, {
+  kind: moveIncomplete,
+  cause: async ({ start, startOther }) => {
+    const member = members({})
+    const [a, b] = await Promise.all([start(member("a")), startOther(member("b"))])
+    await eventually("they have met", () => membershipOf(a).status("b") === "alive")
+    const reader = await b.connect(4, { clientId: "reader", clean: false })
+    await reader.subscribe("t", 1)
+    await reader.disconnect()
+    await publish(b, 1_030)
+    const { reconciler, takeover } = a.broker.clusteredNode
+    takeover.arrivals.budget.request(Infinity, () => {})
+    await a.connect(4, { clientId: "reader", clean: false })
+    await b.end()
+    await eventually("the move has failed", () => !a.session("reader").movedMessages.awaitsNode)
+    // All members have been present for the time of a deduplication window.
+    for (const owner of reconciler.windows.owners.keys()) reconciler.windows.owners.set(owner, 0)
+    reconciler.windows.endOld()
+    return { subject: "reader", count: 6, message: /b has lost its store/ }
   }
 }, {
   kind: sessionReplaced,

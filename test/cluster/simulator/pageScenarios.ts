@@ -1,0 +1,210 @@
+// Scripted moves of a long queue, with pages of four messages. scenarios.ts plays them with both ownerships.
+import assert from "node:assert/strict"
+import type { Client } from "./Client.ts"
+import type { Machine } from "./Machine.ts"
+import { scaleDown } from "./platform.ts"
+import type { Stage } from "./Stage.ts"
+
+const queueLength = 24
+
+/** The publisher stays on c. Its messages are numbered, and every other one has QoS 2. */
+const begin = async (stage: Stage) => {
+  scaleDown("pages")
+  const [client, publisher] = [Object.assign(stage.client(), { topicFilter: "data" }), stage.client("pub0")]
+  await stage.visit(client, stage.a)
+  await stage.visit(publisher, stage.c)
+  let published = 0
+  const publish = (count: number) => {
+    for (; count > 0; count--) publisher.publish("data", String(++published), published % 2 === 0 ? 2 : 1)
+  }
+  const fill = async (count = queueLength) => {
+    client.leave("disconnect")
+    await stage.world.advance(100)
+    publish(count)
+    await until(stage, () => publisher.isIdle)
+  }
+  const numbers = () => client.received.map(({ payload }) => Number(payload))
+  const assertComplete = async () => {
+    await until(stage, () => new Set(numbers()).size === published)
+    await stage.world.advance(2_000)
+    assert.deepEqual([...new Set(numbers())], Array.from({ length: published }, (_, at) => at + 1))
+    assert.equal(numbers().filter((one) => one % 2 === 0).length, published >> 1, "QoS 2 messages have come twice")
+    assert.deepEqual(stage.machines.flatMap(lossesOn), [])
+  }
+  return { client, publish, fill, numbers, assertComplete }
+}
+
+const until = async ({ world }: Stage, isDone: () => boolean, step = 20, millis = 100_000): Promise<void> => {
+  for (const end = world.now + millis; !isDone(); await world.advance(step)) assert.ok(world.now < end, `not ${isDone}`)
+}
+
+const lossesOn = ({ broker }: Machine) =>
+  broker?.services.log.alerts.active.filter(({ kind }) => kind.name === "move_incomplete").map(({ count }) => count) ??
+    []
+
+/** Lets time pass until the machine has taken this number of pages after the first part. */
+const untilPage = async (stage: Stage, { broker }: Machine, pages: number): Promise<void> => {
+  const { arrivals } = broker.clusteredNode.takeover
+  let seen = -1
+  arrivals.onPart = (peer, part) => {
+    if (part.deliveries.length > 0) seen++
+    Object.getPrototypeOf(arrivals).onPart.call(arrivals, peer, part)
+  }
+  await until(stage, () => seen >= pages, 0.2, 10_000)
+  delete arrivals.onPart
+}
+
+const slowDown = ({ database, machines }: Stage, millis: number): void => {
+  for (const { disk, name } of machines) {
+    disk.slowness = millis
+    database?.server.slowness.set(name, millis)
+  }
+}
+
+const stayOn = ({ world }: Stage, client: Client, { name }: Machine) => {
+  const keep = () => {
+    if (client.socket === undefined) client.connect(name)
+    event = world.after(1_500, keep)
+  }
+  let event = world.after(0, keep)
+  return () => event.run = null
+}
+
+const crashAtEachPage = (victim: "sender" | "receiver") => async (stage: Stage) => {
+  const { assertComplete, client, fill, publish } = await begin(stage)
+  for (let page = 0, [from, to] = [stage.a, stage.b]; page < queueLength / 4; page++, [from, to] = [to, from]) {
+    await fill()
+    const leave = stayOn(stage, client, to)
+    await untilPage(stage, to, page)
+    // Before its barrier, the order of an interrupted move is not promised.
+    if (page > 0) publish(4)
+    await stage.world.advance(stage.world.spread(0.1, 20))
+    await stage.restart(victim === "sender" ? from : to)
+    publish(4)
+    await assertComplete()
+    leave()
+    await stage.world.advance(5_000)
+  }
+}
+
+const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "[MQTT5-4.6.0-6] CONNACK does not wait for a long queue, and new messages follow it": async (stage) => {
+    const { assertComplete, client, fill, numbers, publish } = await begin(stage)
+    await fill(200)
+    slowDown(stage, 20)
+    client.connect("b")
+    await until(stage, () => client.isConnected)
+    assert.ok(client.visit.sessionPresent && stage.b.broker.sessions.get("sub0").pending + numbers().length <= 12)
+    while (numbers().length < 200) {
+      publish(1)
+      await stage.world.advance(50)
+      assert.equal(stage.b.broker.sessions.get("sub0").inbox.messageCount === 0 || numbers().length >= 196, true)
+    }
+    await assertComplete()
+  },
+  "the sender of a long queue crashes at each page": crashAtEachPage("sender"),
+  "the receiver of a long queue crashes at each page": crashAtEachPage("receiver"),
+  "a client that retries during a long move joins it, or waits for its end": async (stage) => {
+    const { a, b, c } = stage
+    const { assertComplete, client, fill } = await begin(stage)
+    await fill(400)
+    slowDown(stage, 150)
+    await stage.visit(client, b, 2_000)
+    for (const machine of [c, a, c]) {
+      await stage.visit(client, machine, 1_000)
+      assert.equal(client.isConnected, false)
+    }
+    await stage.visit(client, b, 2_000)
+    assert.ok(client.isConnected && b.broker.clusteredNode.takeover.arrivals.has("sub0"))
+    await assertComplete()
+    assert.ok(client.isConnected)
+    assert.deepEqual(stage.machines.map(({ broker }) => broker.counters.sessions_moved_in_total), [0, 1, 0])
+  },
+  "a client that gives up before each slow move is served when it returns to the node of its session": async (
+    stage
+  ) => {
+    const { client } = await begin(stage)
+    slowDown(stage, 700)
+    client.leave("close")
+    for (let tries = 1; !client.isConnected; tries++) {
+      assert.ok(tries <= 12, "the client is locked out")
+      client.connect(stage.machines[tries % 3].name)
+      await stage.world.advance(1_500)
+    }
+    assert.ok(client.visit.sessionPresent)
+  },
+  "a leave waits for a queue that needs longer than three offers": async (stage) => {
+    const { a, b, world } = stage
+    const { assertComplete, client, fill } = await begin(stage)
+    await fill(400)
+    slowDown(stage, 300)
+    let hasLeft = false
+    const began = world.now
+    a.leave([], () => hasLeft = true)
+    await until(stage, () => hasLeft, 100, 200_000)
+    assert.ok(world.now - began > 3 * b.broker.currentSettings.cluster.takeoverTimeoutMillis)
+    assert.equal(stage.history.counts.get("load: refused leaves"), undefined)
+    slowDown(stage, 0)
+    await stage.visit(client, b)
+    await assertComplete()
+  }
+}
+
+export const pageScenarios = {
+  ...scenarios,
+  "new messages flow when the sender of a long queue has lost its disk, and an alert counts the loss": async (
+    stage: Stage
+  ) => {
+    const { a, b, world } = stage
+    const { client, fill, numbers, publish } = await begin(stage)
+    await fill()
+    client.connect("b")
+    await untilPage(stage, b, 2)
+    a.kill()
+    publish(2)
+    await world.advance(55_000)
+    const arrived = numbers().length
+    assert.ok(arrived >= 12 && arrived < queueLength)
+    await world.advance(10_000)
+    assert.deepEqual([numbers().slice(arrived), lossesOn(b)], [[25, 26], []])
+    a.replaceDisk()
+    a.start()
+    await until(stage, () => lossesOn(b).length > 0, 500)
+    assert.deepEqual(lossesOn(b), [queueLength - arrived])
+  },
+  "the remainder of a long queue comes by way of a third node, each message once": async (stage: Stage) => {
+    const { a, b, c, world } = stage
+    const { client, fill, numbers } = await begin(stage)
+    await fill()
+    client.connect("b")
+    await untilPage(stage, b, 2)
+    await world.advance(0.1)
+    const { links, takeover } = a.broker.clusteredNode
+    const send = links.send.bind(links)
+    // The queue leaves a only for c.
+    links.send = (peer, kind, body) => (peer === "b" && takeover.kinds[0] === kind) || send(peer, kind, body)
+    await world.advance(1_000)
+    assert.ok(numbers().length < queueLength)
+    let hasLeft = false
+    a.leave(["b"], () => hasLeft = true)
+    takeover.departures.linkDown("b")
+    takeover.ownership.donate = () => {}
+    await until(stage, () => hasLeft)
+    await world.advance(70_000)
+    assert.equal(c.broker.counters.sessions_moved_in_total, 1)
+    assert.deepEqual([numbers(), lossesOn(b)], [Array.from({ length: queueLength }, (_, at) => at + 1), []])
+  },
+  "a move that misses its barrier is counted": async (stage: Stage) => {
+    const { a, b, c } = stage
+    const { client } = await begin(stage)
+    await stage.visit(client, b)
+    assert.equal(a.broker.counters.cluster_barriers_missed_total, 0)
+    c.broker.clusteredNode.takeover.passBarrier = () => {}
+    await stage.visit(client, a, 4_000)
+    assert.deepEqual([a, b].map(({ broker }) => broker.counters.cluster_barriers_missed_total), [1, 1])
+  }
+}
+
+export const pageScenariosWithDatabase = Object.fromEntries(
+  Object.entries(scenarios).map(([name, play]) => [`${name}, with the database`, play])
+)
