@@ -19,6 +19,5 @@ LABEL io.hass.type="addon" \
       org.opencontainers.image.licenses="MIT" \
       org.opencontainers.image.version="${VERSION}"
 
-# The Supervisor's backup command also needs the settings.
 ENV PATH=/usr/sbin:/usr/bin:/sbin:/bin EMQTTD_CONFIG=/tmp/emqttd.yaml
 ENTRYPOINT ["env", "BUN_OPTIONS=--preload=/usr/lib/emqttd/home-assistant/main.ts", "emqttd"]

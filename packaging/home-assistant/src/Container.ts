@@ -20,14 +20,19 @@ export interface Container {
   readonly ports: Readonly<Record<"tcp" | "ws" | "tls" | "wss" | "http", number>>
 }
 
-/** config.yaml also names `snapshot` and `liveMarker`, and the Dockerfile `settings`. */
+/** config.yaml also names `brokerInBackup` and `liveMarker`, and the Dockerfile `settings`. */
 export const filesOf = ({ data, memory }: Container) => ({
   options: `${data}/options.json`,
   systemPasswords: `${data}/system-passwords.json`,
   broker: `${data}/broker`,
   snapshot: `${data}/snapshot.sqlite`,
+  snapshotFiles: `${data}/snapshot-files`,
+  brokerInBackup: `${data}/broker-in-backup`,
   liveMarker: `${data}/store-is-live`,
   copiedMarker: `${data}/retained-copied`,
+  copySource: `${data}/copy-source.json`,
+  rulesMarker: `${data}/customize-has-access-rules`,
+  request: `${memory}/request.json`,
   settings: `${memory}/emqttd.yaml`,
   passwords: `${memory}/passwords`,
   administrators: `${memory}/administrators`,
@@ -44,7 +49,16 @@ export const replaceFile = (file: string, text: string): void => {
 }
 
 /** Runs a subcommand with the app's settings. Its output goes to the log. Returns false if it fails. */
-export const runEmqttd = async (container: Container, ...args: ReadonlyArray<string>): Promise<boolean> => {
+export const runEmqttd = async (
+  container: Container,
+  args: ReadonlyArray<string>,
+  timeoutMillis?: number
+): Promise<boolean> => {
   const command = [...container.emqttd, ...args, "--config", filesOf(container).settings]
-  return await Bun.spawn(command, { env: process.env, stdout: "inherit", stderr: "inherit" }).exited === 0
+  return await Bun.spawn(command, {
+    env: process.env,
+    stdout: "inherit",
+    stderr: "inherit",
+    ...timeoutMillis !== undefined && { timeout: timeoutMillis }
+  }).exited === 0
 }

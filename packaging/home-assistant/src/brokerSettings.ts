@@ -1,26 +1,31 @@
 // Translates the options into the broker's settings. The dashboard cannot change a key that is set here.
 import * as fs from "node:fs"
 import { type Container, filesOf } from "./Container.ts"
-import { customSettings } from "./customSettings.ts"
-import { log, StartRefused } from "./log.ts"
+import { log } from "./log.ts"
 import type { Options } from "./Options.ts"
 
-const isFile = (file: string): boolean => fs.statSync(file, { throwIfNoEntry: false })?.isFile() === true
+const isFile = (file: string): boolean => fs.existsSync(file) && fs.statSync(file).isFile()
 
-/** Returns undefined if the TLS ports stay closed. */
-const tlsOf = ({ cafile = "", certfile, keyfile, require_certificate }: Options, ssl: string): object | undefined => {
+/** Returns undefined if the TLS ports stay closed. A closed port keeps the promise of `require_certificate` too. */
+export const secureListeners = (options: Options, { address, ports, ssl }: Container): object | undefined => {
+  const { cafile = "", certfile, keyfile, require_certificate: isRequired } = options
   const pair = { certificate: `${ssl}/${certfile}`, key: `${ssl}/${keyfile}` }
   const missing = Object.values(pair).find((file) => !isFile(file))
   if (missing !== undefined) {
-    if (require_certificate) throw new StartRefused(`option require_certificate needs TLS, but ${missing} is missing`)
-    log("info", `the TLS ports stay closed, because ${missing} is missing`)
-    return undefined
+    return void log(isRequired ? "warning" : "info", `the TLS ports stay closed, because ${missing} is missing`)
   }
-  if (!require_certificate) return pair
   const ca = `${ssl}/${cafile}`
-  if (!isFile(ca)) throw new StartRefused(`option require_certificate needs the option cafile, with a file in ${ssl}`)
-  log("info", "only the TLS ports require a certificate. Clear the ports 1883 and 1884 under Network to close them")
-  return { ...pair, ca, client_certificate: "required" }
+  if (isRequired && !isFile(ca)) {
+    return void log(
+      "warning",
+      `the TLS ports stay closed: require_certificate needs the option cafile, a file in ${ssl}`
+    )
+  }
+  if (isRequired) {
+    log("info", "only the TLS ports require a certificate. Clear the ports 1883 and 1884 under Network to close them")
+  }
+  const tls = { address, ...pair, ...isRequired && { ca, client_certificate: "required" } }
+  return { tls: { type: "tls", port: ports.tls, ...tls }, wss: { type: "wss", port: ports.wss, ...tls } }
 }
 
 /** Returns undefined if the options leave the level to the dashboard. */
@@ -34,19 +39,15 @@ const logLevelOf = ({ debug, log_dest: destinations, log_type: types }: Options)
   return types.includes("warning") ? "warning" : "error"
 }
 
+/** Returns the settings that need no file of the user. completeSettings.ts adds the others. */
 export const brokerSettings = (options: Options, container: Container, loginUrl: string) => {
-  const { address, ingressAddress, ports, share, ssl } = container
+  const { address, ingressAddress, ports } = container
   const files = filesOf(container)
-  const tls = tlsOf(options, ssl)
-  const listener = (type: keyof typeof ports, more?: object) => ({ type, address, port: ports[type], ...more })
+  const listener = (type: keyof typeof ports) => ({ type, address, port: ports[type] })
   return {
     node: { data_dir: files.broker, shutdown_timeout: "20s" },
     log: { format: "logfmt", level: logLevelOf(options) },
-    listeners: {
-      tcp: listener("tcp"),
-      ws: listener("ws"),
-      ...tls && { tls: listener("tls", tls), wss: listener("wss", tls) }
-    },
+    listeners: { tcp: listener("tcp"), ws: listener("ws") },
     authentication: { links: ["password_file", "users", "http"], on_failure: "deny" },
     auth_password_file: { path: files.passwords },
     auth_http: {
@@ -67,7 +68,6 @@ export const brokerSettings = (options: Options, container: Container, loginUrl:
       login_proxies: [ingressAddress],
       login_administrators_file: files.administrators
     },
-    home_assistant: { discovery: options.broker_entities },
-    ...options.customize.active && customSettings(`${share}/${options.customize.folder}`)
+    home_assistant: { discovery: options.broker_entities }
   }
 }

@@ -1,22 +1,20 @@
 // Checks the passwords of Home Assistant's users, as a service for the broker's authenticator "http".
 // The Supervisor responds with 401 to a wrong password, but also while Home Assistant is down. Clients give up after a
 // refusal. Invariant: a 401 counts only if Home Assistant ran before and after it. Otherwise the client gets 0x88.
+import { foldUserName } from "./foldUserName.ts"
 import { logChanges, messageOf } from "./log.ts"
 import type { Login } from "./Options.ts"
 import type { Supervisor } from "./Supervisor.ts"
 
-/** Home Assistant ignores case and outer white space. Another spelling must not evade a ban or an access rule. */
-const normalized = (name: string): string => name.trim().toLowerCase()
-
 /** Returns the URL of the service. It is reachable only in this container. */
-export const serveLogins = (supervisor: Supervisor, localNames: ReadonlyArray<string>): string => {
+export const serveLogins = (supervisor: Supervisor, localNames: ReadonlySet<string>): string => {
   const report = logChanges()
   const check = async ({ password, username }: Login): Promise<object> => {
     // That name would get the rights of the local user.
-    if (localNames.includes(normalized(username))) return { result: "deny" }
+    if (localNames.has(foldUserName(username))) return { result: "deny" }
     const wasRunning = await supervisor.isCoreRunning()
     const { status } = await supervisor.request("POST", "/auth", { username, password })
-    if (status === 200) return { result: "allow", user_name: normalized(username) }
+    if (status === 200) return { result: "allow", user_name: foldUserName(username) }
     if (status !== 401) throw new Error(`POST /auth: status ${status}`)
     if (wasRunning && await supervisor.isCoreRunning()) return { result: "deny" }
     throw new Error("Home Assistant is not running")

@@ -61,7 +61,8 @@ export class MockSupervisor {
     user("admin", "system-admin"),
     user("former", "system-admin", { is_active: false }),
     user("plug", "system-users"),
-    user("lamp", "system-users")
+    user("lamp", "system-users"),
+    user("sam", "system-users")
   ]
   discovery: Access | undefined = undefined
   service: Access | undefined = undefined
@@ -158,7 +159,7 @@ export class MockSupervisor {
 
   private checkLogin(name: string, password: string): boolean {
     if (!this.isCoreRunning || this.cachedLogins.has(name)) return this.cachedLogins.get(name) === password
-    const found = this.users.find(({ username }) => username === name.trim().toLowerCase())
+    const found = this.users.find(({ username }) => username === name.trim().toLowerCase().replaceAll("ſ", "s"))
     const isRight = found?.is_active === true && password === `${found.username}-password`
     if (isRight) this.cachedLogins.set(name, password)
     return isRight

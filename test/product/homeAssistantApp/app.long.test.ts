@@ -6,12 +6,13 @@ import { once } from "node:events"
 import * as fs from "node:fs"
 import { connect } from "node:net"
 import { tmpdir } from "node:os"
-import { dirname } from "node:path"
+import { basename, dirname } from "node:path"
 import * as tls from "node:tls"
 import { onTestFinished } from "vitest"
 import packageJson from "../../../package.json" with { type: "json" }
-import { brokerSettings } from "../../../packaging/home-assistant/src/brokerSettings.ts"
+import { brokerSettings, secureListeners } from "../../../packaging/home-assistant/src/brokerSettings.ts"
 import type { Container } from "../../../packaging/home-assistant/src/Container.ts"
+import { foldUserName } from "../../../packaging/home-assistant/src/foldUserName.ts"
 import { passwordFile } from "../../../packaging/home-assistant/src/passwordFile.ts"
 import { onlyIf } from "../../support/applicable.ts"
 import { brokerProgram } from "../../support/brokerCommand.ts"
@@ -47,12 +48,13 @@ const prepare = async () => {
     void supervisor.server.stop(true)
     fs.rmSync(root, { recursive: true })
   })
-  const launch = (options: object) => {
+  const launch = (options: object, variables: object = {}) => {
     put("data/options.json", JSON.stringify({ ...appConfig().options, ...options }))
     const env = {
       BUN_OPTIONS: `--preload=${root}/main.ts`,
       EMQTTD_CONFIG: `${root}/emqttd.yaml`,
-      SUPERVISOR_TOKEN: supervisor.token
+      SUPERVISOR_TOKEN: supervisor.token,
+      ...variables
     }
     const app = { child: spawn(brokerProgram.command, [...brokerProgram.args], { env }), log: "" }
     for (const stream of [app.child.stdout, app.child.stderr]) stream.on("data", (chunk) => app.log += chunk)
@@ -119,7 +121,7 @@ describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "B
     put("ssl/privkey.pem", pem("server.key"))
     put("ssl/ca.pem", pem("ca.crt"))
     put("share/mosquitto/acl.conf", `\uFEFF# ACL\r\nacl_file ${container.share}/acl\r\nlog_type all\r\n`)
-    put("share/acl", "user plug\ntopic readwrite plug/#\n")
+    put("share/acl", "user plug\ntopic readwrite plug/#\nuser sam\ntopic readwrite sam/#\n")
     const hash = pbkdf2Sync("meter-password", "salt-salt-salt-1", 1000, 64, "sha512")
     const password = `PBKDF2$sha512$1000$${btoa("salt-salt-salt-1")}$${hash.toString("base64")}`
     await start({
@@ -140,41 +142,127 @@ describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "B
     await plug.publishAsync("plug/state", "on", { qos: 1 })
     assert.strictEqual(await plug.publishAsync("door/set", "", { qos: 1 }).catch(({ code }) => code), 0x87)
     await home.publishAsync("door/set", "", { qos: 1 })
-    await Promise.all([plug.endAsync(), home.endAsync()])
+    const sam = await connectAs(mqtt, { username: "ſam", password: "sam-password" })
+    await sam.publishAsync("sam/state", "on", { qos: 1 })
+    await Promise.all([plug.endAsync(), home.endAsync(), sam.endAsync()])
   })
 
-  it("copies the retained messages of the app that provides the service, once", async () => {
+  it("copies the retained messages of the app that provided the service, once, also after a failure", async () => {
     const [former, next] = [await prepare(), await prepare()]
-    const refused = next.launch({ copy_retained: true })
-    assert.strictEqual((await once(refused.child, "close"))[0], 78)
-    assert.include(refused.log, "no other app provides the service")
+    const stopped = await former.start()
+    await ended(stopped.child, "SIGTERM")
+    next.supervisor.service = { ...former.supervisor.service, host: "127.0.0.1" }
+    const early = await next.start({ copy_retained: true })
+    assert.include(early.log, "the copy from 127.0.0.1 has failed")
+    assert.strictEqual(next.supervisor.service.host, "localhost")
+    await ended(early.child, "SIGTERM")
 
     await former.start()
     const source = await connectAs(former.mqtt, former.supervisor.service!)
     await source.publishAsync("door/state", "open", { qos: 1, retain: true })
     await source.endAsync()
-    next.supervisor.service = { ...former.supervisor.service, host: "127.0.0.1" }
     await ended((await next.start({ copy_retained: true })).child, "SIGTERM")
     const login = next.supervisor.discovery!
     await next.start({ copy_retained: true })
     assert.deepStrictEqual(await retainedOf(await connectAs(next.mqtt, login), "door/#"), { "door/state": "open" })
   })
 
-  it("refuses options that it cannot honour, and maps the log options", async () => {
+  it("opens the MQTT port although each optional part fails, and stops only to keep access rules", async () => {
+    const { container, launch, mqtt, put, start } = await prepare()
+    for (const name of ["ssl/fullchain.pem", "ssl/privkey.pem", "data/system-passwords.json"]) put(name, "")
+    const options = {
+      logins: [
+        { username: "addons", password: "addons-password" },
+        { username: "pump", password: "$6$a$b", password_pre_hashed: true },
+        { username: "meter", password: "meter-password" }
+      ],
+      customize: { active: true, folder: "own" },
+      copy_retained: true
+    }
+    const app = await start(options)
+    for (const part of [/TLS ports stay closed/, /pump.* is skipped/, /own: .* is skipped/, /no other app provides/]) {
+      assert.match(app.log, part)
+    }
+    assert.deepStrictEqual([await connack(mqtt, "meter"), await connack(mqtt, "addons")], [0, 0x86])
+    await ended(app.child, "SIGKILL")
+
+    const refusal = async () => {
+      const refused = launch(options)
+      assert.strictEqual((await once(refused.child, "close"))[0], 78)
+      return refused.log
+    }
+    put("share/own/a.conf", `max_queued_messages 0\nacl_file ${container.share}/acl\n`)
+    assert.match(await refusal(), /cannot start: .*a\.conf:2: acl_file/)
+    put("share/acl", "")
+    await ended((await start(options)).child, "SIGKILL")
+    fs.rmSync(`${container.share}/own`, { recursive: true })
+    assert.match(await refusal(), /access rules of .*a\.conf:2 would be lost/)
+  })
+
+  it("keeps the live store out of a hot backup, and in the backup of a stopped app", async () => {
+    const { container: { data }, launch, mqtt, put, start, supervisor } = await prepare()
+    const hook = async (name: "backup_pre" | "backup_post") => {
+      const app = launch({}, { APP_HOOK: /APP_HOOK=(\w+)/.exec(appConfig()[name])?.[1] })
+      assert.strictEqual((await once(app.child, "close"))[0], 0, app.log)
+    }
+    const archive = () => {
+      const filter = (path: string) =>
+        !appConfig().backup_exclude.includes(basename(path)) && !fs.lstatSync(path).isSocket()
+      fs.cpSync(data, `${data}-archive`, { recursive: true, verbatimSymlinks: true, filter })
+      return fs.readdirSync(`${data}-archive`, { recursive: true }).join("\n")
+    }
+    const restore = async () => {
+      fs.rmSync(data, { recursive: true })
+      fs.renameSync(`${data}-archive`, data)
+      return await start()
+    }
+    const setDoor = async (state: string) => {
+      const client = await connectAs(mqtt, supervisor.discovery!)
+      await client.publishAsync("door", state, { qos: 1, retain: true })
+      await client.endAsync()
+    }
+    const door = async () => (await retainedOf(await connectAs(mqtt, supervisor.discovery!), "door"))["door"]
+
+    let app = await start()
+    put("data/broker/own/ca.pem", "kept")
+    await setDoor("in the snapshot")
+    await hook("backup_pre")
+    await setDoor("during the backup")
+    assert.notInclude(archive(), "store.sqlite")
+    await ended(app.child, "SIGKILL")
+    app = await start()
+    assert.strictEqual(await door(), "during the backup")
+    await ended(app.child, "SIGKILL")
+    app = await restore()
+    assert.deepStrictEqual([await door(), fs.readFileSync(`${data}/broker/own/ca.pem`, "utf8")], [
+      "in the snapshot",
+      "kept"
+    ])
+
+    await hook("backup_pre")
+    await hook("backup_post")
+    await setDoor("before the crash")
+    await ended(app.child, "SIGKILL")
+    archive()
+    await restore()
+    assert.strictEqual(await door(), "before the crash")
+  })
+
+  it("folds user names like Python's strip and casefold", () => {
+    const names = ["\x1f ſAM\u0085", "Straẞe", "ΟΔΟΣ", "ıİ", "\uFEFFa", "ꭰ", " "]
+    assert.deepStrictEqual(names.map(foldUserName), ["sam", "strasse", "οδοσ", "ıi\u0307", "\uFEFFa", "Ꭰ", ""])
+  })
+
+  it("leaves out the options that it cannot honour, and maps the log options", async () => {
     const { container, put } = await prepare()
-    const settings = (options: object) => brokerSettings({ ...appConfig().options, ...options }, container, "")
-    assert.throws(() => settings({ require_certificate: true }), /fullchain.pem is missing/)
-    assert.hasAllKeys(settings({}).listeners, ["tcp", "ws"])
+    const secure = (options: object) => secureListeners({ ...appConfig().options, ...options }, container)
+    assert.isUndefined(secure({ require_certificate: true }))
     for (const name of ["fullchain", "privkey"]) put(`ssl/${name}.pem`, "")
-    assert.throws(() => settings({ require_certificate: true }), /needs the option cafile/)
+    assert.hasAllKeys(secure({}), ["tls", "wss"])
+    assert.isUndefined(secure({ require_certificate: true }))
+    assert.isUndefined(secure({ certfile: "fullchain.pem/a" }))
 
-    const customize = { active: true, folder: "own" }
-    assert.throws(() => settings({ customize }), /does not exist/)
-    put("share/own/a.conf", "acl_file a\ncrlfile /ssl/crl.pem\n")
-    assert.throws(() => settings({ customize }), /a\.conf:2: crlfile is not supported/)
-    put("share/own/a.conf", "acl_file a\nacl_file b\n")
-    assert.throws(() => settings({ customize }), /a\.conf:2: acl_file occurs twice/)
-
+    const settings = (options: object) => brokerSettings({ ...appConfig().options, ...options }, container, "")
     const levels = [{}, { debug: true }, { log_type: ["error", "warning"] }, { log_dest: ["none"] }]
     assert.deepStrictEqual(levels.map((one) => settings(one).log.level), [undefined, "debug", "warning", "error"])
     assert.deepStrictEqual(settings({}).home_assistant, { discovery: true })
@@ -183,7 +271,7 @@ describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "B
     const hashed = { password: "$6$a$b:superuser", password_pre_hashed: true }
     for (const wrong of [{ username: "addons" }, { username: "#a" }, { username: "a\nb" }, { password: "" }, hashed]) {
       const logins = [{ username: "a", password: "b", ...wrong }]
-      assert.throws(() => passwordFile({ homeassistant: "1", addons: "2" }, logins), /^option logins/)
+      assert.lengthOf(passwordFile({ homeassistant: "1", addons: "2" }, logins, []).trim().split("\n"), 2)
     }
   })
 })

@@ -63,8 +63,8 @@ describe("the app for Home Assistant", canEnclose, () => {
   }
   const kill = () => run("podman kill app; podman rm --force app")
   const hook = (name: "backup_pre" | "backup_post") => run(`podman exec app ${config[name]}`)
-  const archive = () =>
-    run(`tar -cf backup.tar --exclude=${config.backup_exclude.join(" --exclude=")} data || [ $? = 1 ]`)
+  /** Fails if a file changes meanwhile. */
+  const archive = () => run(`tar -cf backup.tar --exclude=${config.backup_exclude.join(" --exclude=")} data`)
   const restore = () => run("rm -r data; tar -xf backup.tar")
   const setDoor = async (state: string) => {
     const client = await connectAs(mqtt, login)
@@ -186,14 +186,14 @@ describe("the app for Home Assistant", canEnclose, () => {
 
   it("stops cleanly under load", () => losesNothing(enclosure, () => stop().then(start)))
 
-  it("makes a backup under load, and restores it although the copy of the live store is torn", async () => {
+  it("makes a backup under load, without the live store, and restores it", async () => {
     const { password } = supervisor.discovery!
     await setDoor("in the backup")
     await losesNothing(enclosure, () => hook("backup_pre").then(archive).then(() => hook("backup_post")))
     await setDoor("later")
     await stop()
     await restore()
-    await run("head -c 8192 /dev/urandom | dd of=data/broker/store.sqlite conv=notrunc")
+    assert.notInclude(await run("find data"), "store.sqlite")
     await start()
     assert.strictEqual(await door(), "in the backup")
     assert.strictEqual(supervisor.discovery!.password, password)

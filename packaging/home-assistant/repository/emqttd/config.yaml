@@ -28,11 +28,11 @@ panel_icon: mdi:transit-connection-variant
 panel_title: MQTT broker
 panel_admin: true
 
-# src/restoreBackup.ts explains these.
+# src/backup.ts explains these.
 backup: hot
-backup_pre: sh -c "rm -f /data/snapshot.sqlite && emqttd store backup /data/snapshot.sqlite"
-backup_post: rm -f /data/snapshot.sqlite
-backup_exclude: [store-is-live]
+backup_pre: env APP_HOOK=backup_pre BUN_OPTIONS=--preload=/usr/lib/emqttd/home-assistant/main.ts emqttd
+backup_post: env APP_HOOK=backup_post BUN_OPTIONS=--preload=/usr/lib/emqttd/home-assistant/main.ts emqttd
+backup_exclude: [store-is-live, broker-in-backup]
 
 ports:
   1883/tcp: 1883

@@ -177,10 +177,23 @@ export class Conversion {
     return [...this.#closed.keys()].map(effectOf)
   }
 
+  /** Each line that has closed a gate. */
+  get closures(): ReadonlyArray<{ readonly gate: Gate; readonly line: ForeignLine; readonly why: string }> {
+    return [...this.#closed].flatMap(([gate, reasons]) =>
+      [...reasons].flatMap(([why, lines]) => lines.map((line) => ({ gate, line, why })))
+    )
+  }
+
+  /** The notes in the order of their lines. Each text begins with its location. */
+  get notes(): ReadonlyArray<ForeignLine> {
+    return [...this.#notes].map(([text, location]) => ({ location, text }))
+      .toSorted((a, b) => a.location.localeCompare(b.location, "en", { numeric: true }))
+  }
+
   /** Returns the text of a TOML file. */
   toToml(): string {
     this.validSettings()
-    const notes = [...this.#notes].toSorted(([, a], [, b]) => a.localeCompare(b, "en", { numeric: true }))
+    const { notes } = this
     const closed = [...this.#closed].flatMap(([gate, reasons]) =>
       [...reasons].map(([why, causes]) => {
         const [first, ...more] = new Set(causes.map(({ location, text }) => `${location}: ${text}`))
@@ -194,7 +207,7 @@ export class Conversion {
         ? []
         : ["#", "# CLOSED. Resolve these lines and import again, or complete the settings below:", ...closed]),
       ...(notes.length === 0 ? [] : ["#", "# These lines were not converted, or have another effect now:"]),
-      ...notes.map(([note]) => `#   ${note}`)
+      ...notes.map(({ text }) => `#   ${text}`)
     ]
     // TOML allows no control characters in comments.
     return `${lines.map((line) => line.replace(/\p{Cc}/gu, " ")).join("\n")}\n\n${treeToToml(this.#tree)}`

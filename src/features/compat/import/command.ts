@@ -2,7 +2,7 @@
 // command runs.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { textFlag } from "../../../base/terminal/flags.ts"
+import { switchFlag, textFlag } from "../../../base/terminal/flags.ts"
 import type { Catalog } from "../../../config/Catalog.ts"
 
 export const importCommand = (catalog: Catalog) =>
@@ -14,9 +14,14 @@ export const importCommand = (catalog: Catalog) =>
     ),
     output: textFlag("output", "FILE", "Write the result to this new file (default: standard output)").pipe(
       Flag.withAlias("o")
-    )
-  }, ({ file, output }) =>
+    ),
+    isForApp: Flag.withHidden(switchFlag("for-app", "Complete the settings of the app for Home Assistant"))
+  }, ({ file, isForApp, output }) =>
     Effect.gen(function* () {
+      if (isForApp) {
+        const { printCompleteSettings } = yield* Effect.promise(() => import("./app/completeSettings.ts"))
+        return yield* printCompleteSettings(catalog, file)
+      }
       const { importSettings } = yield* Effect.promise(() => import("./importSettings.ts"))
       yield* importSettings(catalog, file, output)
     })).pipe(

@@ -1,26 +1,19 @@
 // `emqttd import`: converts the settings file of another broker to TOML, and writes the result to standard output or a
 // new file.
 import { Console, Effect, FileSystem, Result } from "effect"
-import { lookup } from "node:dns/promises"
-import { existsSync } from "node:fs"
-import { networkInterfaces } from "node:os"
-import { basename, dirname, resolve } from "node:path"
-import { unixPath } from "../../../base/platform/hostPort.ts"
-import { isWithin, networksOf } from "../../../base/platform/network.ts"
+import { basename, resolve } from "node:path"
 import { ExitCode, exitWith } from "../../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../../base/terminal/fileErrorReason.ts"
 import { standardStream } from "../../../base/terminal/standardStreams.ts"
-import { tlsFindings } from "../../../broker/listener/certificates/tlsFindings.ts"
-import { type Catalog, catalogOf } from "../../../config/Catalog.ts"
+import type { Catalog } from "../../../config/Catalog.ts"
 import { emqxReleaseOf, otherBroker } from "../../../config/otherBrokers.ts"
 import { readTextFile } from "../../../config/readTextFile.ts"
-import type { Settings } from "../../../config/Settings.ts"
-import { accessErrors, certificateErrors } from "../../../manage/config/stored/fileErrors.ts"
 import { Conversion } from "./Conversion.ts"
 import { convertRewriteFile } from "./convertTopics.ts"
 import { installationAround } from "./emqx/Installation.ts"
 import { readCompose, readEnvFile } from "./emqx/readContainer.ts"
 import { readEmqx, readOriginal } from "./emqx/readEmqx.ts"
+import { ensureStart } from "./ensureStart.ts"
 import { mosquittoLines } from "./mosquitto/Options.ts"
 import { linesForDynamicSecurity, readMosquitto } from "./mosquitto/readMosquitto.ts"
 
@@ -96,76 +89,4 @@ export const importSettings = Effect.fnUntraced(function* (catalog: Catalog, fil
   if (!isTaken) yield* Effect.ignore(fs.remove(output, { force: true }))
   const why = isTaken ? "it exists already. Name another file." : fileErrorReason(written.failure.reason.cause)
   return yield* exitWith(ExitCode.InputOutput, [`emqttd: cannot write ${output}: ${why}`])
-})
-
-/**
- * Runs the checks of a start on the result, and closes or leaves out what fails. So the broker can start with it on
- * this machine, if it can get its ports and its data directory.
- */
-export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
-  const settings = to.validSettings()
-  yield* checkAddresses(to, settings)
-  for (const { key, message } of yield* certificateErrors(settings)) {
-    to.close(`listeners.${key.split(".")[1]}`, to.lineOf(key), `${message}; correct the file or its path`)
-  }
-  for (const { message, setting } of yield* tlsFindings(to.validSettings())) to.noteAbout(setting, message)
-  // An authenticator may name a listener that is closed by now.
-  for (const { key, message } of yield* accessErrors(to.validSettings())) {
-    to.close(
-      key === "authorization.sources" ? "authorization" : "authentication",
-      to.lineOf(key),
-      `${message}; correct the file or its path`
-    )
-  }
-  yield* checkEach(to, settings, "message_rules", "rule")
-  yield* checkEach(to, settings, "kafka_sources", "source")
-  return to
-})
-
-/** Lets a feature check each of its named tables alone, and leaves out those with an error. */
-const checkEach = Effect.fnUntraced(function* (to: Conversion, settings: Settings, kind: string, noun: string) {
-  const catalog = catalogOf(settings)
-  if (!catalog.has(kind)) return
-  const [tables, checks] = [settings[kind], catalog.sections[kind].declaredBy?.fileChecks]
-  if (checks === undefined || !Array.isArray(tables)) return
-  for (const table of tables) {
-    const { errors, warnings } = yield* Effect.promise(checks.load)
-    const path = `${kind}.${table.name}`
-    const alone = { ...settings, [kind]: [table] }
-    const found = errors === undefined ? [] : yield* errors(alone, "report")
-    const why = found.map(({ key, line, message }) => line ?? `${key}: ${message}`).join("; ")
-    if (found.length > 0) to.leaveOut(path, `the ${noun} is left out: ${why}`)
-    else for (const warning of warnings === undefined ? [] : yield* warnings(alone)) to.noteAbout(path, warning)
-  }
-})
-
-/** "0.0.0.0" takes its port on all addresses of IPv4 and on ::1. "::" takes it on all addresses. */
-const covers = (wide: string, other: string): boolean =>
-  wide === other || wide === "::" || (wide === "0.0.0.0" && (other === "::1" || !other.includes(":")))
-
-/** Binds nothing, because the other broker may still have the ports. */
-const checkAddresses = Effect.fnUntraced(function* (to: Conversion, { listeners }: Settings) {
-  const interfaces = new Map(Object.entries(networkInterfaces()))
-  const own = [...interfaces.values()].flatMap((all = []) => all.map(({ address }) => address))
-  const local = networksOf([...own, "127.0.0.0/8", "0.0.0.0", ...own.some((one) => one.includes(":")) ? ["::"] : []])
-  const taken: Array<{ readonly name: string; readonly ip: string; readonly port: number }> = []
-  for (const { address, name, port } of listeners.filter(({ enabled }) => enabled)) {
-    const path = `listeners.${name}.address`
-    const close = (why: string) => to.close(`listeners.${name}`, to.lineOf(path), why)
-    const socket = unixPath(address)
-    if (socket !== undefined) {
-      if (!existsSync(dirname(socket))) close(`create the directory ${dirname(socket)}`)
-      continue
-    }
-    const ofInterface = interfaces.get(address)?.find(({ family }) => family === "IPv4")?.address
-    if (ofInterface !== undefined) {
-      to.set(path, ofInterface)
-      to.noteAbout(path, `emqttd binds to addresses, so the import takes ${ofInterface} for the interface ${address}`)
-    }
-    const ip = ofInterface ?? (yield* Effect.promise(() => lookup(address).then((found) => found.address, () => "")))
-    const other = taken.find((one) => port !== 0 && one.port === port && (covers(one.ip, ip) || covers(ip, one.ip)))
-    if (!isWithin(local, ip)) close(`${address} is no address or interface of this machine; correct ${path}`)
-    else if (other !== undefined) close(`listeners.${other.name} has the same port; choose another one`)
-    else taken.push({ name, ip, port })
-  }
 })

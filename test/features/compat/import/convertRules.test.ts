@@ -4,7 +4,7 @@ import { catalog } from "../../../../src/app/settings/catalog.ts"
 import { Conversion } from "../../../../src/features/compat/import/Conversion.ts"
 import { convertRules } from "../../../../src/features/compat/import/emqx/convertRules.ts"
 import { Section } from "../../../../src/features/compat/import/emqx/Section.ts"
-import { ensureStart } from "../../../../src/features/compat/import/importSettings.ts"
+import { ensureStart } from "../../../../src/features/compat/import/ensureStart.ts"
 import { hocon, read } from "./converted.ts"
 
 const emqx = async (...lines: ReadonlyArray<string>) => {

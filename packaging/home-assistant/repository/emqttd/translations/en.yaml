@@ -13,7 +13,7 @@ configuration:
     description: Clients of the TLS ports need a certificate from the CA file, and a password.
   certfile:
     name: Certificate file
-    description: The certificate and its chain, in /ssl. The TLS ports open if it and the key exist.
+    description: The certificate and its chain, in /ssl. The TLS ports open if it and the key are valid.
   cafile:
     name: CA file
     description: The CA that signs client certificates, in /ssl.
@@ -22,7 +22,7 @@ configuration:
     description: The key of the certificate, in /ssl.
   customize:
     name: Mosquitto's files
-    description: Reads acl_file from the files *.conf in this folder of /share.
+    description: Converts access rules, limits and bridges from the files *.conf in this folder of /share.
   debug:
     name: Debug log
     description: Logs each connection.

@@ -32,8 +32,11 @@ export const convertGeneral = (to: Conversion, { general: { options }, plugins }
     const limit = options.whole(option)
     if (limit !== undefined) to.setNearest(path, limit.value > 0 ? limit.value : Infinity, limit.line)
   }
-  if (options.flag("queue_qos0_messages", false) === true) to.set("queue.store_qos0", true)
-  if (options.flag("retain_available", true) === false) to.set("connection.retain_available", false)
+  const storesQos0 = options.flag("queue_qos0_messages", false)
+  if (storesQos0 !== undefined) to.set("queue.store_qos0", storesQos0, options.peek("queue_qos0_messages"))
+  if (options.flag("retain_available", true) === false) {
+    to.set("connection.retain_available", false, options.peek("retain_available"))
+  }
   const interval = options.whole("sys_interval")
   if (interval !== undefined) to.setNearest("sys.interval", `${interval.value}s`, interval.line)
   const keepAlive = options.whole("max_keepalive")
@@ -62,7 +65,7 @@ const convertPacketSize = (to: Conversion, options: Options): void => {
       "emqttd limits the whole packet, so the import adds 64 KiB. A larger packet ends the connection"
     )
   }
-  if (sizes.length > 0) to.set("connection.max_packet_size", Math.min(...sizes))
+  if (sizes.length > 0) to.set("connection.max_packet_size", Math.min(...sizes), (packet ?? payload)?.line)
   else to.note(to.absent("max_packet_size"), "emqttd accepts 16 MiB; Mosquitto 2.0 has no limit, and 2.1 has 2 MB")
 }
 
@@ -99,7 +102,7 @@ const convertLogTypes = (to: Conversion, options: Options): void => {
     if (level === undefined) to.note(line, "emqttd has no such kind of log lines; see log.level and emqttd ctl trace")
     return levels.indexOf(level ?? (wordOf(line) === "none" ? "error" : "info"))
   })
-  if (ranks.length > 0) to.set("log.level", levels[Math.max(...ranks)])
+  if (ranks.length > 0) to.set("log.level", levels[Math.max(...ranks)], options.peek("log_type"))
 }
 
 const convertPersistence = (to: Conversion, options: Options, hasStorePlugin: boolean): void => {

@@ -19,14 +19,14 @@ const ofApp: ReadonlyMap<string, string> = new Map([
 ])
 
 /** These options do not decide who may do what. A hash names its own parameters. */
-const harmless =
+export const harmlessGoAuthOptions =
   /^(?:cache(?:_\w+)?|(?:auth|acl)_(?:cache|jitter)_seconds|log_\w+|retry_count|hasher(?!_salt_encoding)(?:_\w+)?)$/
 
 /** Returns the line that names the password file, or undefined if emqttd cannot do the checks of the plugin. */
 export const convertGoAuth = (to: Conversion, { line, options }: Plugin): MosquittoLine | undefined => {
   const isApp = [...ofApp].every(([key, value]) => options.get(key)?.value === value)
   const isKept = ([key, { value }]: readonly [string, MosquittoLine]): boolean =>
-    key === "files_password_path" || harmless.test(key) || (isApp && ofApp.has(key)) ||
+    key === "files_password_path" || harmlessGoAuthOptions.test(key) || (isApp && ofApp.has(key)) ||
     (key === "backends" && value === "files") || (key === "hasher_salt_encoding" && value === "base64")
   const others = [...options].filter((option) => !isKept(option))
   for (const [, other] of others) to.note(masked(other), "no equivalent")

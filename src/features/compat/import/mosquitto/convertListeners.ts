@@ -42,6 +42,7 @@ const convertListener = (to: Conversion, listener: Listener, machine: Machine): 
   }
   const isSecure = options.peek("certfile") !== undefined
   const name = to.listenerName(protocol === "mqtt" ? (isSecure ? "tls" : "tcp") : isSecure ? "wss" : "ws")
+  if (head !== undefined) to.source(`listeners.${name}`, head)
   const set: Set = (key, value, line = head) => to.set(`listeners.${name}.${key}`, value, line)
   const port = convertAddress(to, listener, machine, set)
   const mountPoint = options.last("mount_point")

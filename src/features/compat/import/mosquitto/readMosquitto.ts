@@ -17,7 +17,12 @@ import { convertSecurity } from "./convertSecurity.ts"
 import { type MosquittoLine, mosquittoLines } from "./Options.ts"
 import { type Machine, pluginOptionOf, sectionsOf } from "./sectionsOf.ts"
 
-export const readMosquitto = Effect.fnUntraced(function* (main: ReadonlyArray<MosquittoLine>, to: Conversion) {
+/** `hostName` is that of the machine on which Mosquitto ran. */
+export const readMosquitto = Effect.fnUntraced(function* (
+  main: ReadonlyArray<MosquittoLine>,
+  to: Conversion,
+  hostName: string = hostname()
+) {
   const lines: Array<MosquittoLine> = []
   for (const line of main) lines.push(...(line.option === "include_dir" ? yield* included(line, to) : [line]))
   const dynamicSecurity = new Map<string, DynamicSecurity | InputError>()
@@ -29,7 +34,7 @@ export const readMosquitto = Effect.fnUntraced(function* (main: ReadonlyArray<Mo
     )
   }
   const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ family }) => family === "IPv6"))
-  return convertMosquitto(lines, { hostName: hostname(), hasIpv6, dynamicSecurity }, to)
+  return convertMosquitto(lines, { hostName, hasIpv6, dynamicSecurity }, to)
 })
 
 /** For Mosquitto 2.0 and 2.1, without I/O. Each line keeps its effect or is named in a note. */
@@ -52,6 +57,10 @@ const inOrder = (a: string, b: string): number => {
   return ascending(left.toUpperCase(), right.toUpperCase()) || ascending(left, right)
 }
 
+/** Returns the names of a directory that `include_dir` reads, in its order. */
+export const confFilesOf = (names: ReadonlyArray<string>): ReadonlyArray<string> =>
+  names.filter((name) => name.endsWith(".conf")).toSorted(inOrder)
+
 const included = Effect.fnUntraced(function* (line: MosquittoLine, to: Conversion) {
   const fs = yield* FileSystem.FileSystem
   const found = yield* Effect.result(fs.readDirectory(line.value))
@@ -64,7 +73,7 @@ const included = Effect.fnUntraced(function* (line: MosquittoLine, to: Conversio
     return []
   }
   const lines: Array<MosquittoLine> = []
-  for (const name of found.success.filter((one) => one.endsWith(".conf")).toSorted(inOrder)) {
+  for (const name of confFilesOf(found.success)) {
     const file = join(line.value, name)
     for (const one of mosquittoLines(name, yield* readTextFile(file))) lines.push({ ...one, file })
   }
