@@ -837,6 +837,8 @@ export interface BrokerSettings {
     readonly auth_req_method?: "post" | "get" | "json" | undefined
     /** The names and values of the parameters. */
     readonly auth_req_params?: string | undefined
+    /** How the broker reads the responses of the service. "auto": as auth_req describes. "emqx4": only status 200 allows, and only the body "ignore" counts. "emqx5": only status 204, or 200 with the JSON "result" "allow", allows. "deny" denies, and any other response asks the next authenticator. */
+    readonly response_format?: "auto" | "emqx4" | "emqx5" | undefined
     /** The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the response names no tenant or several. */
     readonly tenant_field?: string | undefined
     /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */

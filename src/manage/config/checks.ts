@@ -85,6 +85,7 @@ export const checks: ReadonlyArray<AlertCheck<Needs>> = [
 export const newKeys: Array<RegExp> = [
   /^(?!auth_jwt\.|jwt_issuers\.).*[._]allowed_tenants$/,
   /^alerts\.(?:broker_name|time_zone)$/,
+  /^auth_http\.response_format$/,
   /^tenants\.allowed_for_/,
   /^watches\.[^.]+\.severity$/,
   /^channels\.[^.]+\.(?:body|helo_name|server_name|topic_id)$/,

@@ -4,6 +4,7 @@
 import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
 import { InputError } from "../../../base/std/InputError.ts"
+import type { AuthHttpSettings } from "../../../config/sections/authenticators/http.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import {
   type Authenticator,
@@ -27,7 +28,7 @@ export { makeRules } from "./makeRules.ts"
 /** Without `superRequest`, only the response to auth_req can make a client a superuser. */
 const httpAuthenticator = (
   backend: HttpBackend,
-  tenantField: string,
+  { responseFormat, tenantField }: AuthHttpSettings,
   authRequest: RequestTemplate,
   superRequest?: RequestTemplate
 ) => {
@@ -43,7 +44,7 @@ const httpAuthenticator = (
     const request = template.fill(values)
     if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
     return Effect.flatMap(backend.send(request), (response) => {
-      const verdict = verdictOf(response, tenantField)
+      const verdict = verdictOf(response, tenantField, responseFormat)
       return verdict instanceof InputError
         ? Effect.fail(authenticatorFailure(`auth_http: ${verdict.reason}`))
         : Effect.succeed(verdict)
@@ -101,5 +102,5 @@ export const makeAuthenticator: AuthenticatorFactory = Effect.fnUntraced(functio
   const superuser = template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
   const backend = yield* Effect.mapError(makeHttpBackend(settings, parts), (error) => [...errors, error])
   if (auth === undefined || errors.length > 0) return yield* Effect.fail(errors)
-  return httpAuthenticator(backend, settings.tenantField, auth, superuser)
+  return httpAuthenticator(backend, settings, auth, superuser)
 })

@@ -1,9 +1,10 @@
 // Reads the response of an HTTP service. The modern form is JSON: {"result": "allow" | "deny" | "ignore", …}. The form
 // of the original emqttd is the status alone, with the body "ignore" for an unknown client. A response that is not
-// understood is a failure, never an allow.
+// understood is a failure, never an allow. The formats "emqx4" and "emqx5" allow only what those brokers allow.
 import { Predicate } from "effect"
 import { deepestJson, JsonError, readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { InputError } from "../../../base/std/InputError.ts"
+import type { AuthHttpSettings } from "../../../config/sections/authenticators/http.ts"
 import type { HttpResponse } from "../../http/HttpBackend.ts"
 
 export interface HttpVerdict {
@@ -29,9 +30,13 @@ const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
 
 /** HttpBackend has handled the statuses that mean a failure. */
 export const verdictOf = (
-  { body: given, isJson, status }: HttpResponse,
-  tenantField = ""
+  response: HttpResponse,
+  tenantField = "",
+  format: AuthHttpSettings["responseFormat"] = "auto"
 ): HttpVerdict | InputError => {
+  if (format === "emqx4") return asEmqx4(response, tenantField)
+  if (format === "emqx5") return asEmqx5(response, tenantField)
+  const { body: given, isJson, status } = response
   if (status >= 400) return plain("deny")
   // This also removes a byte-order mark.
   const body = given.trim()
@@ -48,6 +53,35 @@ export const verdictOf = (
     return plain(wordOf(typeof json === "string" ? json : ""))
   }
   return plain(wordOf(body))
+}
+
+/** Returns the fields of a JSON object, and none for any other text. */
+const fieldsOf = (body: string): ReadonlyMap<string, unknown> => {
+  const json = readRoundedJson(body.trim())
+  return new Map(json instanceof JsonError || !Predicate.isObject(json) ? [] : Object.entries(json))
+}
+
+/** With such a field, EMQX confines the client. The broker cannot, so it must not let the client in. */
+const confining = (fields: ReadonlyMap<string, unknown>, name: string): InputError | undefined =>
+  (fields.get(name) ?? "") === "" ? undefined : new InputError(`the broker cannot apply "${name}" of the response`)
+
+const asEmqx4 = ({ body, status }: HttpResponse, tenantField: string): HttpVerdict | InputError => {
+  if (status !== 200) return plain("deny")
+  if (body.trim() === "ignore") return plain("ignore")
+  const fields = fieldsOf(body)
+  return confining(fields, "mountpoint") ?? { ...plain("allow"), tenant: fields.get(tenantField) }
+}
+
+const asEmqx5 = ({ body, isJson, status }: HttpResponse, tenantField: string): HttpVerdict | InputError => {
+  if (status !== 200) return plain(status === 204 ? "allow" : "ignore")
+  // EMQX also reads a form. Its "allow" may come with further fields, so only its "deny" counts.
+  if (!isJson) return plain(new URLSearchParams(body).get("result") === "deny" ? "deny" : "ignore")
+  const fields = fieldsOf(body)
+  const result = fields.get("result")
+  if (result !== "allow") return plain(result === "deny" ? result : "ignore")
+  const isSuperuser = [true, "true", 1, "1"].some((yes) => yes === fields.get("is_superuser"))
+  const json = { ...Object.fromEntries(fields), is_superuser: isSuperuser, user_name: undefined }
+  return confining(fields, "clientid_override") ?? ofJson(json, tenantField)
 }
 
 /**

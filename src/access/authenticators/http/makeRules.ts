@@ -64,7 +64,7 @@ export const makeRules: RulesFactory = Effect.fnUntraced(function* ({ auth_http:
       return Effect.match(Effect.provideService(backend.send(request), CurrentApplicant, applicantOf(subject)), {
         onFailure: ({ message }) => failed(message),
         onSuccess: (response): FetchedDecision => {
-          const verdict = verdictOf(response)
+          const verdict = verdictOf(response, "", settings.responseFormat)
           if (verdict instanceof InputError) return failed(`auth_http: ${verdict.reason}`)
           return { decision: decisions[verdict.result], keeps: true }
         }

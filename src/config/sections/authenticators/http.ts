@@ -42,6 +42,10 @@ export const declaration = authenticatorType({
       How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
     authReqParams: setting("auth_req_params", "Login parameters", params, "clientid=%c,username=%u,password=%P")`
       The names and values of the parameters.`,
+    responseFormat: setting("response_format", "Response format", choice(["auto", "emqx4", "emqx5"]), "auto")`
+      How the broker reads the responses of the service. "auto": as auth_req describes. "emqx4": only status 200 allows,
+      and only the body "ignore" counts. "emqx5": only status 204, or 200 with the JSON "result" "allow", allows. "deny"
+      denies, and any other response asks the next authenticator.`,
     tenantField: setting("tenant_field", "Field with the tenant", text("the name of a field"), "")`
       The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the
       response names no tenant or several.`,

@@ -5,6 +5,7 @@ import { nearest } from "../../../config/suggest.ts"
 import type { Conversion, Gate } from "./Conversion.ts"
 import { convertTopics } from "./convertTopics.ts"
 import { convertAccess } from "./emqx/convertAccess.ts"
+import { convertHttpAuth } from "./emqx/convertHttpAuth.ts"
 import { type ConvertedListener, convertListeners, listenerKey } from "./emqx/convertListeners.ts"
 import type { Installation } from "./emqx/Installation.ts"
 import { brokerKeys, type Line, type Lines, reportUnsupported, splitKey } from "./emqx/keys.ts"
@@ -21,7 +22,8 @@ const defaults: ReadonlyArray<readonly [path: string, value: unknown]> = [
 ]
 
 export const convertEmq = (given: ReadonlyArray<FlatSetting>, home: Installation, to: Conversion): Conversion => {
-  const lines = convertTopics(withoutDisabled(given), to).filter((line) => isOfRelease(to, line, home))
+  const http = convertHttpAuth(to, withoutDisabled(given), home)
+  const lines = convertTopics(http.rest, to).filter((line) => isOfRelease(to, line, home))
   const general = lines.filter(({ key }) => !listenerKey.test(key)).map((line) => ({ ...line, ...splitKey(line.key) }))
   for (const line of general) reportUnsupported(to, line, brokerKeys.find(line.name) ?? unknownRow(line))
   // A file with only modules is a part of other settings.
@@ -32,7 +34,7 @@ export const convertEmq = (given: ReadonlyArray<FlatSetting>, home: Installation
   if (home.release > 2) { for (const [path, value] of defaults) to.set(path, value) }
   const listeners = convertListeners(to, lines.filter(({ key }) => listenerKey.test(key)), general, home)
   convertValues(to, general, listeners, home)
-  convertAccess(to, general, listeners, home)
+  convertAccess(to, general, { listeners, home, http })
   return to
 }
 

@@ -1,5 +1,11 @@
-// The rules and MQTT connectors of EMQX after the import, in a running broker with a Mosquitto as its remote broker.
+// The message rules, MQTT connectors and HTTP authenticator of EMQX after the import, in a running broker with a Mosquitto as its remote broker.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { once } from "node:events"
+import { createServer } from "node:http"
+import { connect } from "node:net"
+import { json } from "node:stream/consumers"
+import { onTestFinished } from "vitest"
+import { connack } from "../../../product/homeAssistantApp/clients.ts"
 import { freePort } from "../../../support/freePort.ts"
 import { Mosquitto, mosquittoMissing } from "../../../support/Mosquitto.ts"
 import { TestClient } from "../../../support/TestClient.ts"
@@ -39,8 +45,8 @@ const clientOf = async (port: number, filter?: string) => {
 
 const frame = Buffer.from("01030200fab8", "hex")
 
-describe("imported rules of EMQX", () => {
-  it("publish again with the same bytes, QoS and RETAIN, and do not feed themselves", async () => {
+describe("imported settings of EMQX", () => {
+  it("rules publish again with the same bytes, QoS and RETAIN, and do not feed themselves", async () => {
     const { port } = await start(`rule_engine.rules.copy {
       actions = [{ function = republish, args { topic = "copy/\${topic}", retain = "\${flags.retain}" } }]
       sql = """~
@@ -74,7 +80,7 @@ describe("imported rules of EMQX", () => {
     }`
 
   it.skipIf(mosquittoMissing !== undefined).each([newer, older])(
-    "carry messages to a remote broker and back",
+    "rules carry messages to a remote broker and back",
     async (saved) => {
       remote = await Mosquitto.start()
       const { host, port: remotePort } = new URL(remote.addresses[0] ?? "")
@@ -95,6 +101,21 @@ describe("imported rules of EMQX", () => {
     },
     120_000
   )
+
+  it("an HTTP service decides about logins as before", async () => {
+    const service = createServer(async (request, response) => {
+      const { user } = await json(request) as { readonly user: string }
+      response.setHeader("content-type", "application/json")
+      response.end(JSON.stringify(user === "meter" ? { result: "allow" } : { code: 401 }))
+    })
+    const servicePort = await freePort()
+    await once(service.listen(servicePort, "127.0.0.1"), "listening")
+    onTestFinished(() => void service.close())
+    const { port } = await start(`authentication = [{ mechanism = password_based, backend = http, method = post
+      url = "http://127.0.0.1:${servicePort}/login", body { user = "\${username}" } }]`)
+    const dial = () => connect(port, "127.0.0.1")
+    assert.deepStrictEqual([await connack(dial, "meter"), await connack(dial, "stranger")], [0, 0x86])
+  })
 
   it("a damaged file ends the import with its line", async () => {
     folder.write("cluster.hocon", `rule_engine {\n  rules.a.sql = "SELECT\n}`)

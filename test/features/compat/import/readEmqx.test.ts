@@ -1,5 +1,6 @@
 // The files and variables of EMQX, imported as a whole.
 import { assert, describe, expect, it } from "@effect/vitest"
+import { onTestFinished } from "vitest"
 import { runInProcess } from "../../../cli/runInProcess.ts"
 import { importFiles, ImportFolder } from "./converted.ts"
 
@@ -122,7 +123,31 @@ describe("containers of EMQX", () => {
     assert.isUndefined(tree.node)
   })
 
+  it("variables come from the shell, then from .env, and $PWD is the folder of the file", async () => {
+    process.env["IMPORT_TEST_PORT"] = "2883"
+    onTestFinished(() => void delete process.env["IMPORT_TEST_PORT"])
+    const { closed, notes, tree } = await importFiles({
+      "compose.yaml": compose(
+        "5.8.6",
+        "env_file: ${PWD}/a.env",
+        `ports: ["$IMPORT_TEST_PORT:1883"]`,
+        `volumes: ["$CONF:/opt/emqx/etc"]`,
+        `environment: [EMQX_MQTT__MAX_INFLIGHT, "EMQX_MQTT__RETRY_INTERVAL=\${NO_A:-\${NO_B:-\${NO_C:-7}}}s"]`
+      ),
+      ".env": "IMPORT_TEST_PORT=1\nBASE=$PWD\nCONF=${BASE}/conf\nEMQX_MQTT__MAX_INFLIGHT=3",
+      "a.env": "FEW=4\nEMQX_MQTT__MAX_SUBSCRIPTIONS=$FEW\nEMQX_LISTENERS__TCP__DEFAULT__MOUNTPOINT='a$FEW/'",
+      "conf/emqx.conf": "mqtt.max_inflight = 1",
+      "conf/acl.conf": "{deny, all}."
+    })
+    assert.notMatch(closed, /no client|every topic|all listeners/)
+    assert.deepInclude(tree.session, { max_inflight: 3, max_subscriptions: 4, retry_interval: "7s" })
+    assert.deepStrictEqual(tree.listeners.tcp, { port: 2883, mountpoint: "a$FEW/" })
+    assert.deepStrictEqual(tree.authorization.sources, [{ type: "acl_config", path: "/conf/acl.conf" }])
+    assert.match(notes.join(), /\$IMPORT_TEST_PORT .*from this shell/)
+  })
+
   it.each([
+    [`volumes: ["$NO_SUCH_MOUNT"]`, /NO_SUCH_MOUNT.*no client can connect/],
     [`volumes: ["saved:/opt/emqx/data"]`, /compose.yaml:6: saved.*no client can connect/],
     ["env_file: lost.env", /env_file.*all listeners are disabled/],
     ["entrypoint: /own.sh", /entrypoint.*every topic is denied/],

@@ -1,7 +1,8 @@
 // Converts who may connect to the original emqttd, EMQ or EMQX, and which access rules apply. Plain code without I/O.
 // Where the zones of the listeners differ, the strictest one counts for all.
-import type { Conversion } from "../Conversion.ts"
+import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { off, on } from "../KeyTable.ts"
+import type { HttpAuth } from "./convertHttpAuth.ts"
 import type { ConvertedListener } from "./convertListeners.ts"
 import type { Installation } from "./Installation.ts"
 import { duration, inZone, items, type Line, type Lines, named, number } from "./keys.ts"
@@ -9,20 +10,26 @@ import { duration, inZone, items, type Line, type Lines, named, number } from ".
 /** Returns the line that counts for each listener. */
 type InForce = (name: string) => ReadonlyArray<Line | undefined>
 
-export const convertAccess = (
-  to: Conversion,
-  lines: Lines,
-  listeners: ReadonlyArray<ConvertedListener>,
-  home: Installation
-): void => {
+interface Context {
+  readonly listeners: ReadonlyArray<ConvertedListener>
+  readonly home: Installation
+  readonly http: HttpAuth
+}
+
+export const convertAccess = (to: Conversion, lines: Lines, { home, http, listeners }: Context): void => {
   const zones = listeners.length === 0 ? ["external"] : listeners.map(({ zone }) => zone)
   const inForce: InForce = (name) => zones.map((zone) => inZone(lines, zone, name))
   if (home.release === 1) convertAuthenticators(to, lines, home)
-  else convertAnonymous(to, inForce, home)
+  else if (http.logins === undefined) convertAnonymous(to, inForce, home)
+  else askOnlyService(to, http.logins, inForce)
   for (const line of listeners.flatMap((listener) => named(listener.lines, "enable_authn"))) {
     if (!on.test(line.value) && !off.test(line.value)) to.close("authentication", line, "write authentication.links")
   }
   convertAccessRules(to, lines, inForce, home)
+  if (http.topics !== undefined) {
+    // The plugin comes before the file.
+    to.set("authorization.sources", [{ type: "http" }, ...[to.get("authorization.sources")].flat()])
+  }
   convertFlapping(to, lines, inForce)
 }
 
@@ -51,6 +58,16 @@ const convertAnonymous = (to: Conversion, inForce: InForce, { release }: Install
       line ?? to.absent("allow_anonymous"),
       "users are not converted; write authentication.links"
     )
+  }
+}
+
+/** EMQX asks the service about anonymous clients too. The authenticator "anonymous" would let them in unasked. */
+const askOnlyService = (to: Conversion, url: ForeignLine, inForce: InForce): void => {
+  to.set("authentication.links", ["http"], url)
+  to.set("access.anonymous", "nowhere")
+  to.note(url, "if the request has the user name or the password, clients without both are refused unasked")
+  for (const line of inForce("allow_anonymous")) {
+    if (line !== undefined && on.test(line.value)) to.note(line, `clients that the service ignores are refused`)
   }
 }
 

@@ -135,7 +135,7 @@ export const brokerKeys = new KeyTable([
   protecting(
     ["authentication"],
     "authentication authentication.*",
-    "users are not converted; write authentication.links"
+    "only one HTTP authenticator is converted, and no users; write authentication.links"
   ),
   protecting(
     ["authentication"],
@@ -146,7 +146,7 @@ export const brokerKeys = new KeyTable([
   protecting(
     both,
     "auth.* acl.* special_auth_module alias_enrichment_module",
-    "write authentication.links and authorization.sources"
+    "only the plugin emqx_auth_http is converted, if it is loaded; write authentication.links and authorization.sources"
   ),
   protecting(
     both,

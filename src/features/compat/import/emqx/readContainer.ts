@@ -2,12 +2,15 @@
 // published ports, and with the paths of the mounted files. Settings that the import cannot see, as in a named volume,
 // close what they may protect.
 import { Effect, Result } from "effect"
+import { homedir } from "node:os"
 import { basename, dirname, join, posix, resolve } from "node:path"
+import { processEnvironment } from "../../../../config/environment.ts"
 import { emqxReleaseOf } from "../../../../config/otherBrokers.ts"
 import { parseYaml } from "../../../../config/parseYaml.ts"
 import { readTextFile, TextFileUnreadable } from "../../../../config/readTextFile.ts"
 import { isTree, valueAt } from "../../../../config/SettingsSource.ts"
 import type { Conversion } from "../Conversion.ts"
+import { ComposeVariables } from "./ComposeVariables.ts"
 import { type Binding, type Installation, installationAround, mayExist } from "./Installation.ts"
 import { readEmqx } from "./readEmqx.ts"
 import { parseEnvFile, releaseOfVariables, unknownValue, type Variable } from "./variables.ts"
@@ -29,6 +32,7 @@ const readContainer = Effect.fnUntraced(
 
 const emqxImage = /(?:^|\/)emqx(?:-enterprise|-ee|-edge)?(?::[ve]?(\d+)?|@|$)/
 const root = "/opt/emqx"
+const withSettings = /^\/opt\/emqx(?:\/etc(?:\/plugins)?|\/data|\/data\/(?:configs|loaded_\w+)|\/.*\.(?:conf|hocon))?$/
 
 const listOf = (value: unknown): ReadonlyArray<unknown> => [value ?? []].flat()
 
@@ -40,9 +44,9 @@ export const readCompose = Effect.fnUntraced(function* (file: string, text: stri
     return yield* unreadable(`${name}:${parsed.failure.line ?? 1}: ${parsed.failure.message}`)
   }
   const dotEnv = mayExist(join(folder, ".env")) ? parseEnvFile(".env", yield* readTextFile(join(folder, ".env"))) : []
-  const known = new Map(dotEnv.map((one) => [one.name, one.value]))
-  const textAt = (value: unknown, ...path: ReadonlyArray<string>) =>
-    interpolate(String(valueAt(value, path) ?? ""), known)
+  // Compose usually runs in the folder of its file, and the import may run anywhere.
+  const known = new ComposeVariables({ ...processEnvironment(), PWD: folder }, dotEnv)
+  const textAt = (value: unknown, ...path: ReadonlyArray<string>) => known.fillIn(String(valueAt(value, path) ?? ""))
 
   const all = Object.entries(valueAt(parsed.success.value, ["services"]) ?? {})
   const byImage = all.filter(([, one]) => emqxImage.test(textAt(one, "image")))
@@ -76,12 +80,15 @@ export const readCompose = Effect.fnUntraced(function* (file: string, text: stri
     }
   }
 
+  const onHost = (path: string) => resolve(folder, path.replace(/^~(?=$|[/\\])/, () => homedir()))
   const variables: Array<Variable> = []
   for (const entry of listOf(field("env_file"))) {
     const path = isTree(entry) ? textAt(entry, "path") : textAt(entry)
-    const read = yield* Effect.result(readTextFile(resolve(folder, path)))
-    if (Result.isSuccess(read)) variables.push(...parseEnvFile(path, read.success))
-    else if (read.failure.why !== "missing" || textAt(entry, "required") !== "false") {
+    const read = yield* Effect.result(readTextFile(onHost(path)))
+    if (Result.isSuccess(read)) {
+      const assignments = parseEnvFile(path, read.success)
+      variables.push(...textAt(entry, "format") === "raw" ? assignments : known.fillInFile(assignments))
+    } else if (read.failure.why !== "missing" || textAt(entry, "required") !== "false") {
       to.close("listeners", lineOf("env_file"), `${read.failure.message}; put it there`)
     }
   }
@@ -106,14 +113,12 @@ export const readCompose = Effect.fnUntraced(function* (file: string, text: stri
     const [source = "", target = ""] = isTree(entry)
       ? [textAt(entry, "source"), textAt(entry, "target")]
       : textAt(entry).split(/(?<!^\w):/)
-    const path = /^[./]|^\w:/.test(source) || textAt(entry, "type") === "bind"
-      ? [resolve(folder, source)].find(mayExist)
+    const path = /^[./~]|^\w:/.test(source) || textAt(entry, "type") === "bind"
+      ? [onHost(source)].find(mayExist)
       : undefined
     const inside = posix.resolve("/", target)
-    if (
-      path === undefined &&
-      /^\/opt\/emqx(?:\/etc|\/data|\/data\/(?:configs|loaded_\w+)|\/.*\.(?:conf|hocon))?$/.test(inside)
-    ) {
+    // A variable without a value may stand for any place.
+    if ((path === undefined && withSettings.test(inside)) || (target || source).includes("${")) {
       hides(
         `volumes.${index}`,
         `${source}:${target}`,
@@ -135,24 +140,12 @@ export const readCompose = Effect.fnUntraced(function* (file: string, text: stri
       }`
       : textAt(entry)
   )
-  const published = field("network_mode") === "host" ? undefined : new Map(ports.flatMap(publishedPorts))
+  const published = textAt(service, "network_mode") === "host" ? undefined : new Map(ports.flatMap(publishedPorts))
   const major = emqxImage.exec(textAt(service, "image"))?.[1]
   const home = { release: Number(major ?? 5), isReleaseKnown: major !== undefined, etc: `${root}/etc`, find, published }
+  for (const [variable, why] of known.doubts) to.note({ location: name, text: `$${variable}` }, why)
   return yield* readContainer(variables, home, to)
 })
-
-/** Fills in the variables of .env as Compose does. One without a value and a default stays in the text. */
-const interpolate = (text: string, known: ReadonlyMap<string, string>): string =>
-  text.replace(
-    /\$(?:\$|(\w+)|\{(\w+)(?:(:?)([-?+])((?:[^{}]|\{[^{}]*\})*))?\})/g,
-    (_, bare: string | undefined, name: string | undefined = bare, colon = "", operator = "", other = "") => {
-      if (name === undefined) return "$"
-      const value = known.get(name)
-      const isSet = value !== undefined && (colon === "" || value !== "")
-      if (operator === "+") return isSet ? interpolate(other, known) : ""
-      return isSet ? value : operator === "-" ? interpolate(other, known) : unknownValue(name)
-    }
-  )
 
 /** Reads "127.0.0.1:1884:1883" and "8083-8084:8083-8084". A port without a fixed outer one counts as unpublished. */
 const publishedPorts = (text: string): ReadonlyArray<readonly [number, Binding]> => {

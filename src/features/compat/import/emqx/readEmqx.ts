@@ -8,6 +8,7 @@ import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { convertEmq } from "../convertEmq.ts"
 import { convertRewriteFile } from "../convertTopics.ts"
 import { type FlatSetting, flatSetting, flattenHocon, flattenLines, flattenTerms } from "../flatSettings.ts"
+import { httpPlugin } from "./convertHttpAuth.ts"
 import { convertRules, tablesOfRules } from "./convertRules.ts"
 import { type Installation, installationAround } from "./Installation.ts"
 import { hoconAt, HoconError, type HoconTable, mergeTables, parseHocon } from "./parseHocon.ts"
@@ -120,9 +121,16 @@ const readEmqx4 = Effect.fnUntraced(function* ({ file, home, variables }: Source
       to.close("authorization", line, "loaded_modules switches this file off; write authorization.sources")
     }
   }
+  const loadedPlugins = plugins.map((name) => flatSetting("loaded_plugins", "loaded_plugins", name))
+  const usesHttp = [lines.get("loaded_plugins"), ...loadedPlugins].some((line) => httpPlugin.test(line?.value ?? ""))
+  const httpFile = home.find("etc/plugins/emqx_auth_http.conf") ?? home.find("etc/plugins/emq_auth_http.conf")
+  // Variables win over the file of the plugin.
+  const ofHttp = !usesHttp || httpFile === undefined
+    ? []
+    : (yield* readLines(httpFile, [], home)).filter(({ key }) => key === "" || !lines.has(key))
   const isEmq2 = all.some(({ key }) => /^mqtt\.(?:allow_anonymous|acl_|listener\.|session\.)/.test(key))
   return convertEmq(
-    [...lines.values(), ...plugins.map((name) => flatSetting("loaded_plugins", "loaded_plugins", name))],
+    [...ofHttp, ...lines.values(), ...loadedPlugins],
     isEmq2 ? { ...home, release: 2 } : home,
     to
   )

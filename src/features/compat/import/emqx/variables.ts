@@ -10,6 +10,11 @@ export interface Variable {
   readonly value: string
 }
 
+export interface Assignment extends Variable {
+  /** True for a value in single quotes, in which Compose fills in no variables. */
+  readonly isLiteral: boolean
+}
+
 /** Stands for a value that only the container's environment has. No setting accepts it. */
 export const unknownValue = (name: string): string => `\${${name}}`
 
@@ -17,11 +22,12 @@ const assignment =
   /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*(?:$|[=:][ \t]*(?:(?:'([^']*)'|"((?:[^"\\]|\\.)*)")[ \t]*(?:#.*)?$|(.*)))|^[^#\n]*EMQX_.*/gm
 
 /** Reads `NAME=value`. A value in quotes may have several lines. A damaged line gets the name "EMQX_". */
-export const parseEnvFile = (file: string, text: string): ReadonlyArray<Variable> =>
+export const parseEnvFile = (file: string, text: string): ReadonlyArray<Assignment> =>
   [...text.matchAll(assignment)].map(({ 1: name = "EMQX_", 2: single, 3: double, 4: plain, index }) => ({
     file,
     line: text.slice(0, index).split("\n").length,
     name,
+    isLiteral: single !== undefined,
     value: single ?? double?.replace(/\\(["\\])/g, "$1") ?? plain?.replace(/\s#.*/, "").trim() ?? unknownValue(name)
   }))
 
