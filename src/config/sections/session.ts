@@ -29,7 +29,8 @@ export const session = section({
       QoS 1 and 2 messages sent to one client and not yet acknowledged, {range}, or its own Receive Maximum if that is
       smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight /
       round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so
-      do those that send no Receive Maximum, or 65,535.`,
+      do those that send no Receive Maximum, or 65,535. Their window grows up to 1,024 if they pause and then
+      acknowledge all of it at once, as a collector does after its flush.`,
     maxAwaitingPubrel: setting("max_awaiting_pubrel", "Maximum open QoS 2 messages", integer(1, 65_535), 65_535)`
       QoS 2 messages of one connection between PUBREC and PUBREL, {range}. The default allows all. With a lower value, a
       client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot

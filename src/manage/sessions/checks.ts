@@ -62,8 +62,11 @@ const causeOfQueue = ({ client, details: { outgoing } }: Session): string => {
   const { capacity = Infinity, size = 0 } = outgoing?.inflight ?? {}
   if (size < Math.min(capacity, client.receiveMaximum)) return "they arrive faster than the broker can deliver them"
   const limit = client.receiveMaximum <= capacity ? "the client's Receive Maximum" : "session.max_inflight"
-  return `the client acknowledges late: it gets no more until it acknowledges the ${size} in flight. ` +
-    `If it acknowledges in batches, raise ${limit} above the size of a batch. Otherwise check whether it hangs`
+  const advice = outgoing?.exchanges.mayGrow === true
+    ? "It has not acknowledged them in one batch, which would let this window grow. Check whether it hangs or " +
+      "works slowly. If it waits for more messages before it acknowledges, raise session.max_inflight"
+    : `If it acknowledges in batches, raise ${limit} above the size of a batch. Otherwise check whether it hangs`
+  return `the client acknowledges late: it gets no more until it acknowledges the ${size} in flight. ${advice}`
 }
 
 export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> = [{

@@ -84,6 +84,39 @@ describe("Outgoing: the window", () => {
     }
   )
 
+  /** After each pause, the client acknowledges all that it has got, `gapMillis` apart. Returns its windows. */
+  const windowsOf = (client: ReturnType<typeof receivingClient>, gapMillis: number, pauseMillis = 1_000) => {
+    for (let index = 0; index < 3_000; index++) client.deliver("a", 1)
+    let [got, now] = [client.turn(), 0]
+    return Array.from({ length: 5 }, () => {
+      const window = got
+      now += pauseMillis
+      got = window.flatMap(({ messageId = 0 }) => {
+        client.setTime(now += gapMillis)
+        client.acknowledge("puback", messageId)
+        return client.turn()
+      })
+      return window.length
+    })
+  }
+
+  it("the automatic window grows for a client that acknowledges in batches, until it connects again", () => {
+    const client = receivingClient({ version: 4 })
+    assert.deepStrictEqual(windowsOf(client, 0.1), [32, 128, 512, 1_024, 1_024])
+    client.connect()
+    assert.lengthOf(client.turn(), 32)
+  })
+
+  it.each([
+    ["a device that reads slowly", {}, 20, 1_000, 32],
+    ["a device that pauses after each message", {}, 500, 0, 32],
+    ["a client that acknowledges at once", {}, 0.1, 0, 32],
+    ["a Receive Maximum", { receiveMaximum: 40 }, 0.1, 1_000, 40],
+    ["session.max_inflight", { session: { maxInflight: 32 } }, 0.1, 1_000, 32]
+  ])("the window stays for %s", (_, options, gapMillis, pauseMillis, window) => {
+    assert.deepStrictEqual(windowsOf(receivingClient(options), gapMillis, pauseMillis), Array(5).fill(window))
+  })
+
   it("a large window releases its slots when it is empty, and works afterwards", () => {
     const client = receivingClient({ receiveMaximum: 100 })
     for (let index = 0; index < 100; index++) client.deliver("a", 1)

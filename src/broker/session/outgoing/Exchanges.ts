@@ -13,6 +13,7 @@ import { isShared } from "../../router/Subscription.ts"
 import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { AckBatches } from "./AckBatches.ts"
 import { ExchangeState, type InflightEntry, InflightWindow } from "./InflightWindow.ts"
 import type { PacketWriter } from "./PacketWriter.ts"
 
@@ -20,10 +21,12 @@ const { Puback, Pubcomp, Pubrec } = PacketType
 
 const smallWindow = 32
 const largeWindow = 1_024
+/** The automatic window grows by this factor with each batch of acknowledgements. */
+const windowGrowth = 4
 
 /**
  * The window if `session.max_inflight` is 0. 65,535 stands for MQTT 3 and for a missing Receive Maximum. Such a client
- * may be a small device.
+ * may be a small device, so its window grows only if it acknowledges in batches.
  */
 const automaticWindow = ({ receiveMaximum }: ClientConnection): number =>
   receiveMaximum === 65_535 ? smallWindow : Math.max(smallWindow, Math.min(receiveMaximum, largeWindow))
@@ -70,6 +73,7 @@ export class Exchanges {
     this.inflight.limit(this.services.settings.session.maxInflight || automaticWindow(connection))
     // [MQTT5-4.9.0-1]
     this.window = Math.min(connection.receiveMaximum, this.inflight.capacity)
+    this.inflight.batches = null
     this.outstanding = 0
     this.resend = this.inflight.size === 0 ? noEntries : this.inflight.inOrder()
     for (const entry of this.resend) entry.sent = false
@@ -90,6 +94,30 @@ export class Exchanges {
     const entry = this.inflight.restore(message, route, record)
     if (entry !== undefined && this.connection !== null) this.resend = [...this.resend, entry]
     return entry !== undefined
+  }
+
+  // --- the automatic window ----------------------------------------------------------------------------------------
+
+  /** True if the window grows when the client acknowledges all of it in one batch. */
+  get mayGrow(): boolean {
+    return this.window < largeWindow && this.connection?.receiveMaximum === 65_535 &&
+      this.services.settings.session.maxInflight === 0
+  }
+
+  /** Call this at the end of a turn. Returns true if the window has grown. */
+  adaptWindow(): boolean {
+    const isFull = this.outstanding >= this.window
+    return (isFull || this.inflight.batches !== null) && this.mayGrow && this.growsForBatch(isFull)
+  }
+
+  private growsForBatch(isFull: boolean): boolean {
+    const { inflight, services: { scheduler: { now } } } = this
+    const batches = inflight.batches ??= new AckBatches(inflight.finished, now)
+    if (batches.observe(inflight.finished, isFull, now) < this.window) return false
+    batches.endBatch()
+    inflight.limit(Math.min(this.window * windowGrowth, largeWindow))
+    this.window = inflight.capacity
+    return true
   }
 
   // --- new messages ------------------------------------------------------------------------------------------------

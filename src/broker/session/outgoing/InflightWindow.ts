@@ -7,6 +7,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import type { Route } from "../../router/Route.ts"
+import type { AckBatches } from "./AckBatches.ts"
 import { sizeOf } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
 
@@ -53,6 +54,8 @@ export class InflightWindow {
   size = 0
   /** Total size of the packets that are kept for the exchanges, in bytes. */
   bytes = 0
+  /** Set while the capacity may grow for the present connection. */
+  batches: AckBatches | null = null
   private readonly memory: QueuedMemory
   private slots: Array<InflightEntry>
   private lastIdentifier = 0
@@ -82,6 +85,11 @@ export class InflightWindow {
     this.first = first
     this.last = last
     this.limit(this.capacity)
+  }
+
+  /** Number of exchanges that have ended so far. */
+  get finished(): number {
+    return this.nextOrder - 1 - this.size
   }
 
   get isFull(): boolean {

@@ -397,6 +397,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (connection !== null) {
       const { outlet, outlet: { messagesSent } } = connection
       hasMore = this.sendWaiting(connection)
+      if (this.exchanges.adaptWindow()) hasMore = true
       if (outlet.messagesSent !== messagesSent) this.replayed = outlet.waitingBytes
       else if (this.replayed > 0 && outlet.waitingBytes === 0) this.replayed = 0
       if (!this.isListed && this.sentBytes + outlet.waitingBytes > listedFrom) this.list()
