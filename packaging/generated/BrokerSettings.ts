@@ -347,7 +347,7 @@ export interface BrokerSettings {
       readonly persistent_expiry?: string | number | undefined
       /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
       readonly max_expiry?: string | number | undefined
-      /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
+      /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. Their window grows up to 1,024 if they pause and then acknowledge all of it at once, as a collector does after its flush. */
       readonly max_inflight?: number | undefined
       /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. Exchanges of earlier connections do not count. If a session has more than this at a reconnect, the broker forgets and counts those that its last connection left untouched. */
       readonly max_awaiting_pubrel?: number | undefined
@@ -1301,7 +1301,7 @@ export interface BrokerSettings {
     readonly persistent_expiry?: string | number | undefined
     /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
     readonly max_expiry?: string | number | undefined
-    /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
+    /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. Their window grows up to 1,024 if they pause and then acknowledge all of it at once, as a collector does after its flush. */
     readonly max_inflight?: number | undefined
     /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. Exchanges of earlier connections do not count. If a session has more than this at a reconnect, the broker forgets and counts those that its last connection left untouched. */
     readonly max_awaiting_pubrel?: number | undefined
@@ -1346,6 +1346,8 @@ export interface BrokerSettings {
   readonly router?: {
     /** Subscriptions of all sessions together, 0 to 1,000,000,000. 0 = as many as fit into half of the memory that node.memory_high_watermark allows, with 1 KiB each. A long filter counts as several. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_subscriptions?: number | undefined
+    /** The client IDs that get a copy of a message for each Subscription Identifier of their matching subscriptions. A * stands for any text, so ["*"] is for all clients. Other clients get one packet with all identifiers. MQTT 5 allows both, but Node-RED and autopaho read only one identifier. The default matches the IDs that Node-RED generates. */
+    readonly copy_per_subscription?: ReadonlyArray<string> | undefined
     /** Topics whose subscribers are cached, 256 to 16,777,216 (rounded up to a power of two), about 300 bytes each. Other topics also work, but each message needs a new search. */
     readonly topic_cache?: number | undefined
     /** SUBSCRIBE and UNSUBSCRIBE requests of all clients that may wait, 16 to 1,048,576. Above it a SUBSCRIBE gets SUBACK 0x83 (3.1.1: 0x80). An UNSUBSCRIBE is always accepted. */

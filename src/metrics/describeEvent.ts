@@ -56,7 +56,10 @@ export const describeEvent = (info: EventInfo, times = 1): string => {
         ? `disconnected${from(info)}: the client sent DISCONNECT ${code(info)}${advised(info)}`
         : `disconnected${from(info)}${because(info)}${advised(info)}`
     case "subscribed":
-      return `subscribed to ${topic}${others}`
+      // The notice has no event name of its own, because clients of the API may know only the released names.
+      return info.reason === undefined
+        ? `subscribed to ${topic}${others}`
+        : `got ${topic} as one packet with several Subscription Identifiers${because(info)}`
     case "unsubscribed":
       return `unsubscribed from ${topic}${others}`
     case "subscription_denied":

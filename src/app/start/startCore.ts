@@ -151,6 +151,7 @@ const changeLimits = (
   services.memory.limit = queueMemory(settings)
   retainer.settings = retainWithin(settings)
   router.changeStrategy(settings.shared.strategy)
+  router.changeCopyPatterns(settings.router.copyPerSubscription)
   groups.changePolicies(settings.shared.groups)
 }
 
@@ -197,6 +198,7 @@ const makeRouter = (
     scheduler,
     ...parts,
     strategy: settings.shared.strategy,
+    copyPerSubscription: settings.router.copyPerSubscription,
     topicCache: settings.router.topicCache,
     mailboxCapacity: settings.router.mailboxCapacity,
     ...(clusteredNode === undefined ? {} : { remote: clusteredNode.routes }),

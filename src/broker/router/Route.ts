@@ -1,6 +1,7 @@
 // One subscriber with the options of its subscription. If several subscriptions of a client match a topic, their
 // options are merged. The RouteTable makes routes, and any part may read them. Invariant: a route does not change while
 // it is in the table, so queues can keep it. A route that was removed from the table delivers to no subscriber.
+import { getOrInsert } from "../../base/std/collections.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import type { Subscription } from "./Subscription.ts"
@@ -28,6 +29,16 @@ export interface Share {
   readonly name: string
 }
 
+/** The routes of one subscriber that match the same topic. */
+export type Overlap = readonly [Route, ...ReadonlyArray<Route>]
+
+/** A client gets at most so many copies of a message. The last one has all remaining identifiers. */
+export const maxCopies = 32
+
+/** The identifier that tells the copies of a message apart. 0: there is none. */
+export const identifierOf = ({ subscriptionIdentifiers }: Pick<Route, "subscriptionIdentifiers">): number =>
+  subscriptionIdentifiers?.[0] ?? 0
+
 /** Replaces a subscriber that has ended, so that an old result keeps no session in memory. */
 const nobody: Subscriber = { clientId: "", connected: false, deliver: () => {} }
 
@@ -53,6 +64,11 @@ export class Route {
    * Undefined: the subscriber does not get its own messages.
    */
   readonly forOwn: Route | undefined
+  /**
+   * Set if the subscriber gets a copy for each identifier. The router then delivers these routes instead of this one,
+   * the highest QoS first. `forOwn` is never this route then, so the packet path needs no further comparison.
+   */
+  readonly copies: ReadonlyArray<Route> | undefined
 
   private constructor(
     subscriber: Subscriber,
@@ -61,7 +77,8 @@ export class Route {
     subscriptionIdentifiers: ReadonlyArray<number> | undefined,
     group: Share | undefined,
     topicFilter: string,
-    forOwn: Route | undefined | "self"
+    forOwn: Route | undefined | "self",
+    copies?: ReadonlyArray<Route>
   ) {
     this.subscriber = subscriber
     this.qos = qos
@@ -70,6 +87,7 @@ export class Route {
     this.group = group
     this.topicFilter = topicFilter
     this.forOwn = forOwn === "self" ? this : forOwn
+    this.copies = copies
   }
 
   /**
@@ -104,8 +122,8 @@ export class Route {
     return new Route(subscriber, qos, retain, identifiers, undefined, topicFilter, "self")
   }
 
-  /** Merges the routes of a subscriber whose filters overlap. `routes` has at least one. */
-  static merge(routes: readonly [Route, ...ReadonlyArray<Route>]): Route {
+  /** Merges the routes of a subscriber whose filters overlap. A copy has each identifier only once. */
+  static merge(routes: Overlap, isCopy = false): Route {
     let [best] = routes
     let retainAsPublished = false
     const identifiers: Array<number> = []
@@ -121,10 +139,38 @@ export class Route {
       best.subscriber,
       best.qos,
       retainAsPublished,
-      identifiers.length === 0 ? undefined : identifiers,
+      identifiers.length === 0 ? undefined : isCopy ? [...new Set(identifiers)] : identifiers,
       undefined,
       best.topicFilter,
-      own.length === routes.length ? "self" : first === undefined ? undefined : Route.merge([first, ...others])
+      own.length === routes.length ? "self" : first === undefined ? undefined : Route.merge([first, ...others], isCopy)
+    )
+  }
+
+  /**
+   * Like `merge`, but subscriptions with different identifiers keep routes of their own [MQTT5-3.3.4-5]. Those without
+   * an identifier share one.
+   */
+  static withCopies(routes: Overlap): Route {
+    const merged = Route.merge(routes)
+    const byIdentifier = new Map<number, Array<Route>>()
+    for (const route of routes.toSorted((one, other) => other.qos - one.qos)) {
+      getOrInsert(byIdentifier, identifierOf(route), () => []).push(route)
+    }
+    const parts = [...byIdentifier.values()]
+    if (parts.length > maxCopies) parts.push(parts.splice(maxCopies - 1).flat())
+    const copies = parts.flatMap(([first, ...others]) =>
+      first === undefined ? [] : Route.merge([first, ...others], true)
+    )
+    const { forOwn, qos, retainAsPublished, subscriber, subscriptionIdentifiers, topicFilter } = merged
+    return new Route(
+      subscriber,
+      qos,
+      retainAsPublished,
+      subscriptionIdentifiers,
+      undefined,
+      topicFilter,
+      forOwn,
+      copies
     )
   }
 

@@ -5,7 +5,8 @@
 // A change of a filter without wildcards invalidates the result for one topic. A change of a filter with wildcards
 // invalidates all results. The cache is bounded. So invalidating results never costs more than computing them did.
 import { sumOf } from "../../base/std/collections.ts"
-import { isOfClient, isOfTenant } from "../../config/sessionIds.ts"
+import { fitsGlob } from "../../base/std/text.ts"
+import { isOfClient, isOfTenant, shownId } from "../../config/sessionIds.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
 import { hasWildcard, isSystemTopic, parseSharedFilter } from "../../mqtt/Topic.ts"
@@ -15,13 +16,15 @@ import { hidingTenant, tenantOfUnnamedSystem } from "./hiddenTopics.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"
 import { noQueues, type Queues } from "./Queues.ts"
 import { noRemoteRoutes, type RemoteRoutes, RouteLevel } from "./RemoteRoutes.ts"
-import { Route, type Subscriber } from "./Route.ts"
+import { type Overlap, Route, type Subscriber } from "./Route.ts"
 import { type Random, SharedGroup } from "./SharedGroup.ts"
 import type { Subscription } from "./Subscription.ts"
 import { TopicTrie } from "./TopicTrie.ts"
 
 export interface RouteTableOptions {
   readonly strategy?: SharedStrategy
+  /** `router.copy_per_subscription` */
+  readonly copyPerSubscription?: ReadonlyArray<string>
   readonly random?: Random
   /**
    * How many topics the cache holds. When it is full, the oldest result is removed. A result takes about 200 bytes.
@@ -45,6 +48,8 @@ export interface FilterUse {
 
 export class RouteTable {
   private strategy: SharedStrategy
+  /** The patterns of the client ids that get copies, split at their stars. */
+  private copyPatterns: ReadonlyArray<ReadonlyArray<string>> = []
   private readonly random: Random
   private readonly queues: Queues
   private readonly topicCache: number
@@ -72,6 +77,25 @@ export class RouteTable {
     this.remote = options.remote ?? noRemoteRoutes
     this.spend = options.spend
     this.isTenant = options.isTenant
+    this.changeCopyPatterns(options.copyPerSubscription ?? [])
+  }
+
+  changeCopyPatterns(patterns: ReadonlyArray<string>): void {
+    this.copyPatterns = patterns.map((pattern) => pattern.split("*"))
+    this.forgetAll()
+  }
+
+  /** True if this session gets a copy of a message for each Subscription Identifier. */
+  getsCopies(sessionId: string): boolean {
+    const clientId = shownId(sessionId)
+    return isOfClient(sessionId) && this.copyPatterns.some((parts) => fitsGlob(parts, clientId))
+  }
+
+  private readonly merge = (routes: Overlap): Route => {
+    const hasIdentifier = routes.some((route) => route.subscriptionIdentifiers !== undefined)
+    return hasIdentifier && this.getsCopies(routes[0].subscriber.clientId)
+      ? Route.withCopies(routes)
+      : Route.merge(routes)
   }
 
   changeStrategy(strategy: SharedStrategy): void {
@@ -349,11 +373,11 @@ export class RouteTable {
     if (found.length === 0) return new Matches(noRoutes, noGroups, this)
     const only = found.length === 1 ? found[0] : undefined
     const matches = only === undefined
-      ? new Matches(mergedRoutes(found), groupsOf(found), this)
+      ? new Matches(mergedRoutes(found, this.merge), groupsOf(found), this)
       : only instanceof Route
       ? new Matches([only], noGroups, this)
       : new Matches(only.handOut(), only.groups, this)
-    if (found.length > notLocal) matches.forwardedRoutes = mergedRoutes(found.slice(0, notLocal))
+    if (found.length > notLocal) matches.forwardedRoutes = mergedRoutes(found.slice(0, notLocal), this.merge)
     found.length = 0
     return matches
   }
@@ -400,7 +424,7 @@ const groupsOf = (found: ReadonlyArray<Leaf>): ReadonlyArray<SharedGroup> => {
  * One route per subscriber [MQTT-3.3.5-1]. The filter with the most subscribers is the base. The subscribers of the
  * other filters are merged into a copy of it. If the others have none, the base itself is returned.
  */
-const mergedRoutes = (found: ReadonlyArray<Leaf>): ReadonlyArray<Route> => {
+const mergedRoutes = (found: ReadonlyArray<Leaf>, merge: (routes: Overlap) => Route): ReadonlyArray<Route> => {
   let base: FilterSubscribers | undefined
   for (const leaf of found) {
     if (!(leaf instanceof Route) && leaf.size > (base?.size ?? 0)) base = leaf
@@ -441,6 +465,6 @@ const mergedRoutes = (found: ReadonlyArray<Leaf>): ReadonlyArray<Route> => {
     else for (const route of leaf.routes) take(route)
   }
   if (merged === undefined) return base?.handOut() ?? noRoutes
-  for (const [position, routes] of overlaps ?? []) merged[position] = Route.merge(routes)
+  for (const [position, routes] of overlaps ?? []) merged[position] = merge(routes)
   return merged
 }

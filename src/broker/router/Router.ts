@@ -203,18 +203,17 @@ export class Router extends MailboxActor<Request> {
 
   /**
    * Delivers a message to the sessions of this node that have a matching subscription [MQTT-4.5.0-1] [MQTT5-4.5.0-1]
-   * [MQTT-3.3.2-3] [MQTT5-3.3.2-3]: to each session once, and to one member or the queue of each shared group. Returns
+   * [MQTT-3.3.2-3] [MQTT5-3.3.2-3]: to each matching session, and to one member or the queue of each shared group. Returns
    * how many got it. `publish/publish.ts` calls it, and hands the message to other nodes afterwards.
    */
   publish(message: Message): number {
     const { groups, routes } = this.match(message.topicName)
     let receivers = 0
-    for (let route of routes) {
-      // [MQTT5-3.8.3-3] `forOwn` differs only if a matching subscription has No Local
+    for (const route of routes) {
+      // [MQTT5-3.8.3-3] `forOwn` differs only if a matching subscription has No Local, or the route has copies
       if (route.forOwn !== route) {
-        const allowed = this.withNoLocal(route, message)
-        if (allowed === undefined) continue
-        route = allowed
+        if (this.deliverByOptions(message, route)) receivers++
+        continue
       }
       route.subscriber.deliver(message, route)
       receivers++
@@ -247,16 +246,28 @@ export class Router extends MailboxActor<Request> {
     if (message.mark !== undefined && !this.marks.enterFromNode(message)) return 0
     let receivers = 0
     const matches = this.match(message.topicName)
-    for (let route of isForwarded ? matches.forwardedRoutes : matches.routes) {
+    for (const route of isForwarded ? matches.forwardedRoutes : matches.routes) {
       if (route.forOwn !== route) {
-        const allowed = this.withNoLocal(route, message)
-        if (allowed === undefined) continue
-        route = allowed
+        if (this.deliverByOptions(message, route)) receivers++
+        continue
       }
       route.subscriber.deliver(message, route)
       receivers++
     }
     return receivers
+  }
+
+  /** Applies No Local, and makes the copies of a route. Returns false if the subscriber gets nothing. */
+  private deliverByOptions(message: Message, route: Route): boolean {
+    if (route.copies !== undefined) {
+      let isDelivered = false
+      for (const copy of route.copies) if (this.deliverByOptions(message, copy)) isDelivered = true
+      this.scheduler.spend(route.copies.length * stepsPerDelivery)
+      return isDelivered
+    }
+    const allowed = route.forOwn === route ? route : this.withNoLocal(route, message)
+    allowed?.subscriber.deliver(message, allowed)
+    return allowed !== undefined
   }
 
   /**
@@ -273,10 +284,7 @@ export class Router extends MailboxActor<Request> {
   /** Delivers a message that these sessions have missed on their former nodes. */
   publishTo(message: Message, clientIds: Pick<ReadonlySet<string>, "has">): void {
     for (const route of this.match(message.topicName).forwardedRoutes) {
-      const { clientId } = route.subscriber
-      if (!clientIds.has(clientId)) continue
-      const allowed = this.withNoLocal(route, message)
-      allowed?.subscriber.deliver(message, allowed)
+      if (clientIds.has(route.subscriber.clientId)) this.deliverByOptions(message, route)
     }
   }
 
@@ -302,6 +310,17 @@ export class Router extends MailboxActor<Request> {
   changeStrategy(strategy: SharedStrategy): void {
     this.options = { ...this.options, strategy }
     this.table.changeStrategy(strategy)
+  }
+
+  /** Applies to the next message. Queued messages stay as they are. */
+  changeCopyPatterns(copyPerSubscription: ReadonlyArray<string>): void {
+    this.options = { ...this.options, copyPerSubscription }
+    this.table.changeCopyPatterns(copyPerSubscription)
+  }
+
+  /** See `RouteTable.getsCopies`. */
+  getsCopies(sessionId: string): boolean {
+    return this.table.getsCopies(sessionId)
   }
 
   /**

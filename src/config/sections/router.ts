@@ -1,5 +1,5 @@
 // `[router]`: the table of subscriptions. `[shared]`: how shared groups hand out their messages.
-import { choice, duration, integer, mqttText } from "../settingCodecs.ts"
+import { choice, duration, integer, mqttText, textList } from "../settingCodecs.ts"
 import { section, setting, tableList, type ValuesOf } from "../table.ts"
 
 export const router = section({
@@ -8,6 +8,18 @@ export const router = section({
       Subscriptions of all sessions together, {range}. 0 = as many as fit into half of the memory that
       node.memory_high_watermark allows, with 1 KiB each. A long filter counts as several. Above it: SUBACK 0x97 Quota
       exceeded (3.1.1: 0x80). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md).`,
+    copyPerSubscription: setting(
+      "copy_per_subscription",
+      "Clients that get a copy per subscription",
+      textList("patterns of client IDs"),
+      ["nodered*"],
+      "live",
+      "uniform"
+    )`
+      The client IDs that get a copy of a message for each Subscription Identifier of their matching
+      subscriptions. A * stands for any text, so ["*"] is for all clients. Other clients get one packet with all identifiers.
+      MQTT 5 allows both, but Node-RED and autopaho read only one identifier. The default matches the IDs that Node-RED
+      generates.`,
     topicCache: setting("topic_cache", "Cached topics", integer(256, 16_777_216), 65_536)`
       Topics whose subscribers are cached, {range} (rounded up to a power of two), about 300 bytes each. Other topics
       also work, but each message needs a new search.`,

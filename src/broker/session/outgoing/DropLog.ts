@@ -10,6 +10,7 @@ import { noOwner, type Owner, shownOwner } from "../../../metrics/ledger/Owner.t
 import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { maxCopies } from "../../router/Route.ts"
 import { messageTooLarge, queueEvicted, queueFull, sessionLost } from "../alerts.ts"
 import {
   type Drops,
@@ -32,12 +33,13 @@ export const countSent = (outlet: Outlet, { topicName }: Message, qos: number): 
   else counters.messages_sent_qos2_total++
 }
 
-type Services = DropServices & Pick<SessionServices, "counters" | "drops">
+type Services = DropServices & Pick<SessionServices, "counters" | "drops" | "router">
 
 export class DropLog {
   private readonly services: Services
   private readonly receiver: Receiver
   private congestionLogged = false
+  private hasNamedCopies = false
   /** The event that sums up the last dropped messages. */
   private lastDropped: RecordedEvent | undefined = undefined
 
@@ -122,6 +124,23 @@ export class DropLog {
   expired(): void {
     this.services.counters.deliveries_dropped_expired_total++
     countDrop(this.services.drops, "expired")
+  }
+
+  /**
+   * Some libraries drop a packet with several Subscription Identifiers, and acknowledge it all the same. The broker
+   * cannot see that, so it names the cure once for each session.
+   */
+  severalIdentifiers({ topic }: Message): void {
+    if (this.hasNamedCopies) return
+    this.hasNamedCopies = true
+    const { clientId, services: { log, router } } = this
+    const setting = "router.copy_per_subscription"
+    const reason = router.getsCopies(clientId)
+      ? `the message was queued before the client got copies, or over ${maxCopies} of its subscriptions match`
+      : `if the client loses such messages, as Node-RED and autopaho do, add its ID to ${setting}`
+    log.history.record(clientId, { event: "subscribed", topic, reason, by: setting })
+    const fields = { client_id: clientId, topic, advice: reason }
+    log.about(clientId, "info", "overlapping subscriptions: one packet has several Subscription Identifiers", fields)
   }
 
   tooLarge(message: Message, qos: number, bytes: number): void {

@@ -82,7 +82,7 @@ export class PacketWriter {
     if (message === undefined) return false
     if (translation?.sendsRetain === false) hop.retain = false
     hop.version = version
-    hop.subscriptionIdentifiers = route.subscriptionIdentifiers
+    const identifiers = hop.subscriptionIdentifiers = route.subscriptionIdentifiers
     // The packet is largest with both alias and topic. The alias is chosen later, so a dropped message does not use one
     // up.
     hop.topicAlias = aliases === undefined ? 0 : 1
@@ -105,6 +105,7 @@ export class PacketWriter {
     const end = output.position
     outlet.append(output.buffer, start, end)
     countSent(outlet, message, hop.qos)
+    if (identifiers !== undefined && identifiers.length > 1 && version === 5) this.drops.severalIdentifiers(message)
     // Each client of a tenant has a translation.
     const tenant = translation === undefined ? undefined : connection.subject.tenant
     if (tenant !== undefined && !hop.dup) this.services.ledger.traffic.sent(tenant, message.payloadLength, end - start)
