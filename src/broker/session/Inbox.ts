@@ -116,7 +116,7 @@ export class Inbox {
    * Removes the messages that have also come from another node. The remaining messages are recorded again, so that the
    * store also has them after the messages from that node.
    */
-  placeBehind(durable: DurableState | null, hasCome: (message: Message) => boolean): void {
+  placeBehind(durable: DurableState | null, hasCome: (message: Message, route: Route) => boolean): void {
     const { messages, records, routes } = this
     this.messages = this.routes = this.records = none
     this.messageCount = 0
@@ -124,7 +124,7 @@ export class Inbox {
       const route = routes[position] as Route
       const record = records[position]
       if (record !== null && record !== undefined) durable?.journal.done(record)
-      if (message === null || hasCome(message)) return
+      if (message === null || hasCome(message, route)) return
       this.addMessage(message, route, durable?.deliver(message, route, route.retainAsPublished && message.retain))
     })
   }

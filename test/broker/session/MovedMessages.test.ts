@@ -64,8 +64,8 @@ const setUp = () => {
       move.arrive({ node: "other", session: 1 }, payloads.map(row) as never, () => {}),
     /** Comes from the router of this node. */
     deliver: (payload: string) => {
-      if (move.isElsewhere()) return
-      session.inbox.addMessage(messageOf(payload), Route.of(session, subscription("t"), undefined), undefined)
+      const [message, route] = [messageOf(payload), Route.of(session, subscription("t"), undefined)]
+      if (!move.isElsewhere(message, route)) session.inbox.addMessage(message, route, undefined)
     },
     /** As a turn of the session does it. */
     turn: () => {
@@ -130,8 +130,9 @@ describe("MovedMessages", () => {
     const deliver = (payload: string) => {
       const message = messageOf(payload)
       message.recorded = { id: idOf(message) } as never
-      assert.isFalse(move.isElsewhere(message))
-      session.inbox.addMessage(message, Route.of(session, subscription("t"), undefined), undefined)
+      const route = Route.of(session, subscription("t"), undefined)
+      assert.isFalse(move.isElsewhere(message, route))
+      session.inbox.addMessage(message, route, undefined)
     }
     const row = (sequence: number) => {
       const message = messageOf(String(sequence))

@@ -19,6 +19,7 @@ import { costOf } from "../outgoing/MemoryHolder.ts"
 import { reportDrops, unwantedEnd } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
+import { CopiesOfPage, RoutedCopies } from "./Copies.ts"
 import { type DedupState, DedupWindow } from "./DedupWindow.ts"
 import type { SessionState } from "./RemoteSessions.ts"
 import {
@@ -96,6 +97,7 @@ export class MovedMessages {
   /** True if another user had the session on the other node: nothing of it is taken. */
   private refusesAll = false
   private taken: TakenDeliveries | null = null
+  private readonly routed = new RoutedCopies()
   /** Steps that wait for CONNACK. */
   private deferred: Array<() => void> | null = null
 
@@ -123,9 +125,11 @@ export class MovedMessages {
     const { dedup } = this
     const id = dedup === null ? undefined : this.services.cluster.reconciler?.idOf(message)
     if (this.comesAnotherWay(id !== undefined)) return true
-    if (id !== undefined && (dedup?.isEarlier(id) === true || dedup?.has(id) === true)) return true
+    const isFirstCopy = id !== undefined && !this.routed.continues(route, id)
+    if (isFirstCopy && (dedup?.isEarlier(id) === true || dedup?.has(id) === true)) return true
+    if (isFirstCopy) this.routed.begin(route, id)
     if (message.qos > 0 && route.qos > 0 && this.staging?.add(message, route, id) === true) return true
-    if (id === undefined) return false
+    if (!isFirstCopy) return false
     this.record(id)
     if (this.holdsInbox) (this.held ??= new Set()).add(keyOf(id))
     return false
@@ -275,13 +279,25 @@ export class MovedMessages {
     this.keepDedup(received ?? { before: seen, blocks: [] })
     this.note(state, true)
     this.hasMissedClient = state.hasMissedClient === true
+    const copies = new CopiesOfPage(this.dedup)
     for (const delivery of deliveries) {
+      copies.admits(delivery, idOfRow(delivery), true)
       const id = idOfRow(delivery) ?? nameOfExchange(delivery)
       if (id !== undefined && !this.record(id)) this.recordArrival(id)
       this.take(delivery)
     }
+    if (this.mayGetCopies(state)) copies.expectMore()
     if (this.dedup === null) this.see(seen)
     this.isHolding = this.awaitsNode = true
+  }
+
+  private mayGetCopies(
+    { deliveries, subscriptions }: Pick<SessionState, "deliveries"> & Partial<SessionState>
+  ): boolean {
+    const { services, session } = this
+    const hasIdentifiers = deliveries.some((row) => row.subscriptionIdentifiers.length > 0) ||
+      [...subscriptions ?? session.subscriptions?.values() ?? []].some((one) => one.subscriptionIdentifier !== 0)
+    return hasIdentifiers && services.router.getsCopies(session.clientId)
   }
 
   /**
@@ -430,11 +446,12 @@ export class MovedMessages {
     const overtaken = new Set<string>()
     const debt = this.taken?.debts.find((one) => isSameSession(one, from))
     const paid = this.taken?.debtsPaidBy(taken) ?? []
+    const copies = new CopiesOfPage(dedup)
     for (const row of rows) {
       const id = idOfRow(row)
       const name = nameOfExchange(row)
       if (debt?.remainder !== undefined && row.sequence <= debt.remainder.last) {
-        if (this.isStillOwed(id ?? name, [debt])) this.take(row)
+        if (copies.admits(row, id, this.isStillOwed(id ?? name, [debt]))) this.take(row)
         continue
       }
       if (id !== undefined && paid.length === 0 && this.staging?.isOvertakenBy(id) === true) {
@@ -442,24 +459,26 @@ export class MovedMessages {
         continue
       }
       if (paid.length > 0 && (id ?? name) !== undefined) {
-        if (this.isStillOwed(id ?? name, paid)) take(row, true)
+        if (copies.admits(row, id, this.isStillOwed(id ?? name, paid))) take(row, true)
         continue
       }
       const isNew = id !== undefined && dedup?.isEarlier(id, received) === false && this.record(id)
       if (id === undefined || !hadDedup) {
         if (name !== undefined && !this.record(name)) continue
+        if (!copies.admits(row, id, untaken.has(row))) continue
         // An outdated session passes the exchange on with its name, because the client may have completed it elsewhere.
-        if (untaken.has(row)) take(name === undefined || session.move.isOutdated ? row : renamed(row, undefined), false)
-      } else if (isNew) take(row, true)
-      else if (held?.delete(keyOf(id)) === true) {
-        overtaken.add(keyOf(id))
-        take(row, true)
+        take(name === undefined || session.move.isOutdated ? row : renamed(row, undefined), false)
+        continue
       }
+      const isHeld = !isNew && held?.delete(keyOf(id)) === true
+      if (isHeld) overtaken.add(keyOf(id))
+      if (copies.admits(row, id, isNew || isHeld)) take(row, true)
     }
+    if (this.mayGetCopies({ deliveries })) copies.expectMore()
     if (held === null || rows.length === 0) return
-    session.inbox.placeBehind(session.durable, ({ recorded }) => {
+    session.inbox.placeBehind(session.durable, ({ recorded }, { group }) => {
       const id = recordedId(recorded)
-      return id !== undefined && overtaken.delete(keyOf(id))
+      return id !== undefined && group === undefined && overtaken.has(keyOf(id))
     })
   }
 
