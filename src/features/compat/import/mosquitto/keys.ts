@@ -38,7 +38,7 @@ export const brokerOptions = new KeyTable([
     "clientid_prefixes",
     "every client id may connect; write access rules for client ids instead"
   ),
-  unsupported("allow_duplicate_messages", "a client with overlapping subscriptions gets each message once", off),
+  unsupported("allow_duplicate_messages", "an MQTT 3 client gets one packet for overlapping subscriptions", off),
   unsupported("allow_zero_length_clientid", "emqttd accepts an empty client id, and chooses one", on),
   unsupported("auto_id_prefix", "emqttd chooses client ids of its own form"),
   unsupported("connection_messages", "log.level decides whether connections are logged", on),
