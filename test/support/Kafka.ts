@@ -349,6 +349,11 @@ export class Kafka {
     return this.call("committed", { group, topic })
   }
 
+  /** Whether Java's client retries after an error, for each code. */
+  retriableCodes(): Promise<Readonly<Record<string, boolean>>> {
+    return this.call("retriableCodes", {})
+  }
+
   /** The sum of the end offsets. */
   count(topic: string): Promise<number> {
     return this.call("count", { topic })

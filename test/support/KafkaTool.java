@@ -13,6 +13,8 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.acl.*;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.quota.*;
 import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.serialization.*;
@@ -99,6 +101,10 @@ public class KafkaTool {
         var ends = new HashMap<TopicPartition, OffsetSpec>();
         describe(topic).forEach(partition -> ends.put(new TopicPartition(topic, partition.partition()), OffsetSpec.latest()));
         return admin.listOffsets(ends).all().get().values().stream().mapToLong(end -> end.offset()).sum();
+      case "retriableCodes":
+        var retriable = new TreeMap<Short, Boolean>();
+        for (var error : Errors.values()) retriable.put(error.code(), error.exception() instanceof RetriableException);
+        return retriable;
       case "produce":
         return produce(topic, command);
       case "consume":

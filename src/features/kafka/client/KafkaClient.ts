@@ -53,6 +53,11 @@ const mostCachedTopics = 10_000
 /** A hanging node gets this much of a request that another node can serve. */
 const longestTryMillis = 5_000
 
+/** Kafka creates its topic of offsets at the first use of a group, and only if it has a node for each replica. */
+const coordinatorAdvice =
+  "If this lasts, check that Kafka has as many nodes as its offsets.topic.replication.factor. " +
+  "That is 3 by default, and a single node needs 1"
+
 /** One address, with its connections. */
 interface Endpoint {
   node: KafkaNode
@@ -146,7 +151,9 @@ class Cluster {
   async coordinator(group: string, timeoutMillis: number): Promise<number> {
     const { coordinators: [found] } = await this.requestAny(findCoordinator(0, [group]), timeoutMillis)
     if (found?.errorCode !== 0) {
-      throw failureOf(found?.errorCode ?? KafkaCode.CoordinatorNotAvailable, `group ${JSON.stringify(group)}`)
+      const failure = failureOf(found?.errorCode ?? KafkaCode.CoordinatorNotAvailable, `group ${JSON.stringify(group)}`)
+      if (failure.code !== KafkaCode.CoordinatorNotAvailable) throw failure
+      throw new KafkaFailed({ ...failure, message: `${failure.message}. ${coordinatorAdvice}` })
     }
     this.nodes.set(found.nodeId, { id: found.nodeId, host: found.host, port: found.port })
     return found.nodeId

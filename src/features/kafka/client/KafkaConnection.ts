@@ -4,7 +4,7 @@ import type { Socket } from "node:net"
 import { connectionReason } from "../../../base/platform/outbound/dialFailure.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
 import { failureOf, type KafkaFailed, kafkaFailed, VersionMissing } from "./KafkaFailed.ts"
-import { apiVersions, type KafkaRequest } from "./wire.ts"
+import { apiVersions, type KafkaRequest, shouldClientThrottle } from "./wire.ts"
 
 /** Kafka's own limit for a request, and so for the batch that a fetch must be able to return. */
 export const largestFetchBytes = 100 * 1024 * 1024
@@ -76,7 +76,7 @@ export class KafkaConnection {
     const body = await this.exchange(request, version, encode(), timeoutMillis)
     try {
       const response = parse(body)
-      this.throttle(throttleOf(response))
+      if (shouldClientThrottle(request.key, version)) this.throttle(throttleOf(response))
       return response
     } catch (error) {
       throw this.close(this.unavailable(`its response to ${request.name} is malformed: ${errorMessage(error)}`))

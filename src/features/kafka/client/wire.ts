@@ -51,6 +51,25 @@ export interface KafkaRequest<Response> {
   readonly lane: "produce" | "fetch" | "control"
 }
 
+/**
+ * From these versions on, a node responds at once to a client above its quota, and the client has to wait (KIP-219).
+ * In earlier ones the node has delayed the response by the throttle time.
+ */
+const firstThrottledVersions: ReadonlyMap<number, number> = new Map([
+  [produceV8.api.key, 6],
+  [fetchV11.api.key, 8],
+  [listOffsetsV5.api.key, 3],
+  [metadataV8.api.key, 6],
+  [offsetCommitV7.api.key, 4],
+  [offsetFetchV5.api.key, 4],
+  [findCoordinatorV2.api.key, 2],
+  [apiVersionsV1.api.key, 2],
+  [initProducerIdV1.api.key, 1]
+])
+
+export const shouldClientThrottle = (key: number, version: number): boolean =>
+  version >= (firstThrottledVersions.get(key) ?? 0)
+
 interface Api<Parts extends Array<unknown>, Response> {
   readonly api: { readonly key: number; readonly version: number }
   readonly createRequest: (...parts: Parts) => Writer

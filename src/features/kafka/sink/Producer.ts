@@ -8,7 +8,7 @@ import { TtlCache } from "../../../base/std/TtlCache.ts"
 import { type SinkFailed, sinkFailed, type Verdict } from "../../messageRules/index.ts"
 import type { SinkSettings } from "../../messageRules/settings/index.ts"
 import type { KafkaClient, Metadata } from "../client/KafkaClient.ts"
-import { failureOf, KafkaCode, KafkaFailed } from "../client/KafkaFailed.ts"
+import { failureOf, KafkaCode, KafkaFailed, ofProducerId } from "../client/KafkaFailed.ts"
 import { batchHeadBytes, encodeBatch, recordBytes } from "../client/recordBatch.ts"
 import { initProducerId, produce, type ProduceResponse } from "../client/wire.ts"
 import { partitionOf } from "./partitioner.ts"
@@ -57,15 +57,6 @@ const largestRecord = 100_000_000
 const metadataAgeMillis = 60_000
 /** A leader that has moved is found at once. Longer failures get the back-off of the message rule. */
 const retryPausesMillis = [20, 200]
-
-/** Kafka has forgotten the producer, or has lost records that it had accepted. */
-const ofProducerId: ReadonlySet<number> = new Set([
-  KafkaCode.OutOfOrderSequenceNumber,
-  KafkaCode.InvalidProducerEpoch,
-  KafkaCode.UnknownProducerId,
-  KafkaCode.InvalidProducerIdMapping,
-  KafkaCode.ProducerFenced
-])
 
 const ofTopic: ReadonlySet<number> = new Set([
   KafkaCode.UnknownTopicOrPartition,

@@ -20,15 +20,16 @@ const sized = (bytes: number, content: string | Buffer) =>
   Buffer.concat([int(bytes, Buffer.byteLength(content)), Buffer.from(content)])
 const list = (items: ReadonlyArray<ReadonlyArray<Buffer>>) => Buffer.concat([int(4, items.length), ...items.flat()])
 
-const Key = { metadata: 3, saslHandshake: 17, apiVersions: 18, saslAuthenticate: 36 }
+const Key = { metadata: 3, findCoordinator: 10, saslHandshake: 17, apiVersions: 18, saslAuthenticate: 36 }
 
-/** Metadata in version 4, with node 7 and no topics. */
+/** Metadata in version 4 or 8, with node 7 and no topics. */
 const metadataOf = (host: string, port: number, throttleMillis = 0) => [
   int(4, throttleMillis),
   list([[int(4, 7), sized(2, host), int(4, port), int(2, -1)]]),
   sized(2, "imitated"),
   int(4, 7),
-  list([])
+  list([]),
+  int(4, 0)
 ]
 
 type Response = ReadonlyArray<Buffer> | undefined
@@ -44,7 +45,11 @@ const imitate = async (
   { host = "127.0.0.1", metadataVersions = [0, 5] } = {}
 ) => {
   const sockets: Array<net.Socket> = []
-  const ranges = [[Key.metadata, ...metadataVersions], [Key.saslHandshake, 0, 1], [Key.saslAuthenticate, 0, 0]]
+  const ranges = [[Key.metadata, ...metadataVersions], [Key.findCoordinator, 0, 2], [Key.saslHandshake, 0, 1], [
+    Key.saslAuthenticate,
+    0,
+    0
+  ]]
   const versions = [int(2, 0), list(ranges.map((range) => range.map((one) => int(2, one)))), int(4, 0)]
   const server = net.createServer({ noDelay: true }, (socket) => {
     sockets.push(socket.on("error", () => socket.destroy()))
@@ -89,9 +94,11 @@ describe("a Kafka node", () => {
     expect([tries > 0, hanging.sockets.length]).toEqual([true, tries])
   })
 
-  const throttling = async (millis: number) => {
+  const throttling = async (millis: number, metadataVersions = [0, 8]) => {
     const node = { requests: 0 }
-    const { brokers } = await imitate((request) => itself(request, node.requests++ === 0 ? millis : 0))
+    const { brokers } = await imitate((request) => itself(request, node.requests++ === 0 ? millis : 0), {
+      metadataVersions
+    })
     const client = openTestClient({ brokers })
     await run(client.metadata([], fresh))
     return { client, node }
@@ -105,6 +112,21 @@ describe("a Kafka node", () => {
 
   it("that has throttled gets the next request", async () => {
     await run((await throttling(50)).client.request(7, anyRequest, patience))
+  })
+
+  it("that has delayed its response itself, as in old versions, gets the next request at once", async () => {
+    const { client, node } = await throttling(300_000, [0, 5])
+    void run(Effect.ignore(client.request(7, anyRequest, patience)))
+    await expect.poll(() => node.requests, { timeout: patience }).toBe(2)
+  })
+
+  it("that has no coordinator gets a hint at the replication of its offsets", async () => {
+    const { brokers } = await imitate(() => [int(4, 0), int(2, 15), int(2, -1), int(4, -1), sized(2, ""), int(4, -1)])
+    expect(await failureIn(openTestClient({ brokers }).coordinator("g", patience))).toMatchObject({
+      kind: "unavailable",
+      code: 15,
+      message: expect.stringMatching(/COORDINATOR_NOT_AVAILABLE.*offsets\.topic\.replication\.factor/)
+    })
   })
 
   it("that is too old is named with its versions", async () => {

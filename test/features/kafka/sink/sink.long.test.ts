@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { trySink } from "../../../../src/features/messageRules/dryRun/sink/handlers.ts"
 import type { ValueMap } from "../../../../src/features/messageRules/sql/Value.ts"
 import { compressions, isAvailable } from "../../../../src/features/kafka/client/recordBatch.ts"
+import { failureOf } from "../../../../src/features/kafka/client/KafkaFailed.ts"
 import { sinkDefaults } from "../../../support/sinkDefaults.ts"
 import {
   type GivenSink,
@@ -285,6 +286,22 @@ describe.skipIf(missingKafka !== undefined)("the sink for Kafka", () => {
       })
       expect(new Set(proxy.batches.map((batch) => batch.readBigInt64BE(43))).size).toBe(2)
       await expectInOrder(topic, upTo(30))
+    })
+
+    it.each([2, 44])("sends the same batch again at once after the error %i", async (code) => {
+      const [topic, proxy] = [await kafka.createTopic(), await FaultyProxy.to(kafka.port())]
+      proxy.faults.push(code)
+      expect(await writeOnce(to(topic, { brokers: proxy.brokers }), "${n}", ...numbered(1))).toBeUndefined()
+      expect(proxy.batches[1]).toEqual(proxy.batches[0])
+      await expectInOrder(topic, [0])
+    })
+
+    it("follows the retry rules of Java's client, with a few exceptions", async () => {
+      const differing = Object.entries(await kafka.retriableCodes()).flatMap(([code, isRetriable]) => {
+        const { codeName, kind } = failureOf(Number(code), "")
+        return codeName.startsWith("error ") || isRetriable === (kind === "unavailable") ? [] : [Number(code)]
+      })
+      expect(differing.sort((one, other) => one - other)).toEqual([-1, 1, 3, 8, 44, 45, 47, 49, 59, 90])
     })
 
     it("uses new partitions after a minute", async () => {
