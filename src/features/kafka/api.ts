@@ -33,7 +33,7 @@ export const ListedKafkaSource = Schema.Struct({
   loops: Schema.Int,
   /** Offsets that were deleted or skipped before the source had read them. */
   missed: Schema.Finite,
-  /** Headers that could not become user properties. */
+  /** Headers that could not become properties. */
   headers_left_out: Schema.Int,
   /** Requests to Kafka that have failed. */
   errors: Schema.Int,

@@ -32,7 +32,7 @@ export const kafkaSourceFamilies = (sources: ReadonlyArray<SourceStatus>): Reado
     ),
     counter(
       "kafka_source_headers_left_out_total",
-      "Headers that could not become user properties.",
+      "Headers that could not become properties of a message.",
       each(({ tally }) => tally.headersLeftOut)
     ),
     counter("kafka_source_errors_total", "Requests to Kafka that have failed.", each(({ tally }) => tally.errors)),

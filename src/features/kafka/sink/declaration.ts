@@ -20,7 +20,7 @@ export const declaration = sinkType({
       The key of each Kafka record, with placeholders. The records of one key stay in order. "" = no key.`,
     recordHeaders: setting("record_headers", "Record headers", headerList, [])`
       Further headers of each Kafka record, as in ["site: \${site}"]. A record always has the MQTT topic, the ID of the
-      message and its user properties.`,
+      message, its user properties, and its Response Topic, Correlation Data and Content Type.`,
     recordTimestamp: setting("record_timestamp", "Record timestamp", timestamp, "")`
       The time of each Kafka record, as a placeholder for milliseconds since 1970. "" = when the message arrived.
       "now" = when the record is sent.`,

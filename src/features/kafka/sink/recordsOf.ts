@@ -28,6 +28,7 @@ import {
 import type { SinkSettings } from "../../messageRules/settings/index.ts"
 import { isTopicName } from "../client/KafkaClient.ts"
 import type { Bytes, NewRecord } from "../client/recordBatch.ts"
+import { contentTypeHeader, correlationDataHeader, responseTopicHeader } from "../propertyHeaders.ts"
 
 export interface Outgoing extends NewRecord {
   /** The ID of the result. */
@@ -100,6 +101,25 @@ const timeOf = (result: Envelope): number => {
 
 const pairsName = "User-Property-Pairs"
 
+/** The header for each of these parts of `pub_props`. */
+const propertyHeaders = [
+  ["Response-Topic", responseTopicHeader],
+  ["Correlation-Data", correlationDataHeader],
+  ["Content-Type", contentTypeHeader]
+] as const
+
+const namesForHeaders = [pairsName, ...propertyHeaders.map(([name]) => name)]
+
+/** The parts of `pub_props` that become headers. Undefined if it has none. */
+const partsForHeaders = (properties: Value | undefined): ValueMap | undefined => {
+  let parts: Record<string, Value> | undefined
+  for (const name of namesForHeaders) {
+    const part = partOf(properties, name)
+    if (part !== undefined) (parts ??= {})[name] = part
+  }
+  return parts
+}
+
 const selectsAll = (statement: Statement | undefined): boolean =>
   statement?.each === undefined && statement?.selections.length === 1 && statement.selections[0] === "*"
 
@@ -116,8 +136,8 @@ const keepingContext: Keep = (fields, message) => {
     const text = textOf(message.get(name) ?? null)
     if (labelOf(text) !== text) context[name] = text
   }
-  const pairs = partOf(message.get("pub_props"), pairsName)
-  if (pairs !== undefined) context["pub_props"] = { [pairsName]: pairs }
+  const properties = partsForHeaders(message.get("pub_props"))
+  if (properties !== undefined) context["pub_props"] = properties
   return { fields, context }
 }
 
@@ -126,7 +146,7 @@ const keepingMessage = (named: ReadonlyArray<string>): Keep => (all) => {
   if (!isPublished(all)) return { fields: all }
   const { clientid = null, payload = null, pub_props: properties = null, timestamp = null, topic = null } = all
   const fields: Record<string, Value> = { clientid, topic, payload, timestamp }
-  if (partOf(properties, pairsName) !== undefined) fields["pub_props"] = properties
+  if (partsForHeaders(properties) !== undefined) fields["pub_props"] = properties
   for (const name of named) if (Object.hasOwn(all, name)) fields[name] = all[name] ?? null
   return { fields }
 }
@@ -206,7 +226,9 @@ export const recordsOf = (
   const [topicFor, keyFor, valueFor] = [topicFiller(topic), key && filler(key), valueFiller(value, isMessage)]
   const timeFor = typeof timestamp === "object" ? filler(timestamp) : undefined
   const headersFor = headers.map(([name, template]) => [name, filler(template)] as const)
-  const ownHeaders = new Set([topicHeader, idHeader, pathHeader, ...headers.map(([name]) => name)])
+  const configured = headers.map(([name]) => name)
+  const ofProperties = propertyHeaders.filter(([, header]) => !configured.includes(header))
+  const ownHeaders = new Set([topicHeader, idHeader, pathHeader, ...configured, ...ofProperties.map(([, one]) => one)])
 
   const headersOf = (result: Envelope, path: string): NewRecord["headers"] => {
     const mqttTopic = topicOf(result)
@@ -214,7 +236,12 @@ export const recordsOf = (
     if (mqttTopic !== "") all.push([topicHeader, mqttTopic])
     all.push([pathHeader, path])
     for (const [name, fill] of headersFor) all.push([name, fill(result)])
-    const pairs = partOf(ofMessage(result, "pub_props"), pairsName)
+    const properties = ofMessage(result, "pub_props")
+    for (const [name, header] of ofProperties) {
+      const value = partOf(properties, name)
+      if (value !== undefined) all.push([header, exact(value)])
+    }
+    const pairs = partOf(properties, pairsName)
     if (!isList(pairs)) return all
     for (const pair of pairs) {
       const name = exactText(partOf(pair, "key") ?? null)

@@ -1,13 +1,13 @@
 // Turns a record into an MQTT message, by the templates of its source. Pure.
 // Invariant: the topic matches the source's filter and does not begin with `$`, whatever the record contains.
-import { Result } from "effect"
+import { Result, type Types } from "effect"
 import { Buffer } from "node:buffer"
 import { InputError } from "../../../base/std/InputError.ts"
 import { tenantsRoot } from "../../../config/tenantNames.ts"
 import { markName } from "../../../mqtt/bridgeMark.ts"
 import { hasControl } from "../../../mqtt/controlCharacters.ts"
 import { pathHeader } from "../../../mqtt/kafkaPath.ts"
-import type { QoS } from "../../../mqtt/Packet.ts"
+import type { PublishProperties, QoS } from "../../../mqtt/Packet.ts"
 import { hasWildcard, validateTopicName } from "../../../mqtt/Topic.ts"
 import { matchesName, overlaps } from "../../../mqtt/topicRelations.ts"
 import {
@@ -24,6 +24,7 @@ import {
   valueAt,
   type ValueMap
 } from "../../messageRules/index.ts"
+import { contentTypeHeader, correlationDataHeader, responseTopicHeader } from "../propertyHeaders.ts"
 import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import type { Header, KafkaRecord } from "./batches.ts"
 
@@ -32,8 +33,8 @@ export interface Mapped {
   readonly payload: Buffer
   readonly qos: QoS
   readonly retain: boolean
-  readonly userProperties: Array<[string, string]>
-  /** The number of headers that cannot be user properties. */
+  readonly properties: PublishProperties
+  /** The number of headers that cannot be properties. */
   readonly leftOut: number
 }
 
@@ -94,6 +95,33 @@ const mqttTextOf = (bytes: Buffer | null): string | undefined => {
   return text === undefined || hasControl(text) ? undefined : text
 }
 
+/** The first valid header for a property counts, because a sink writes its own headers first. */
+const propertiesOf = (headers: ReadonlyArray<Header>): Pick<Mapped, "leftOut" | "properties"> => {
+  const properties: Types.Mutable<PublishProperties> = {}
+  const userProperties: Array<[string, string]> = []
+  let leftOut = 0
+  for (const [nameBytes, bytes] of headers) {
+    const [name, text] = [mqttTextOf(nameBytes), mqttTextOf(bytes)]
+    if (name === pathHeader) continue
+    if (name === correlationDataHeader) {
+      if (bytes === null || bytes.length > 65_535 || properties.correlationData !== undefined) leftOut++
+      else properties.correlationData = bytes
+    } else if (name === responseTopicHeader) {
+      if (text === undefined || !validateTopicName(text) || properties.responseTopic !== undefined) leftOut++
+      else properties.responseTopic = text
+    } else if (name === contentTypeHeader) {
+      if (text === undefined || properties.contentType !== undefined) leftOut++
+      else properties.contentType = text
+    } else {
+      // A bridge would take a forged mark for a message that has been here before.
+      if (name === undefined || text === undefined || name === markName) leftOut++
+      else userProperties.push([name, text])
+    }
+  }
+  if (userProperties.length > 0) properties.userProperties = userProperties
+  return { properties, leftOut }
+}
+
 /** The last value of a repeated name counts. */
 const headersOf = (headers: ReadonlyArray<Header>): ValueMap => {
   const map = newMap()
@@ -150,16 +178,7 @@ export class Mapping {
     if (retain === undefined) return new InputError("its RETAIN is not true or false")
     const payload = record.value === null || this.isValueKept ? record.value ?? empty : this.payloadOf(fields)
     if (payload instanceof InputError) return payload
-    const userProperties: Mapped["userProperties"] = []
-    let leftOut = 0
-    for (const header of record.headers) {
-      const [name, value] = header.map(mqttTextOf)
-      if (name === pathHeader) continue
-      // A bridge would take a forged mark for a message that has been here before.
-      if (name === undefined || value === undefined || name === markName) leftOut++
-      else userProperties.push([name, value])
-    }
-    return { topic, payload, qos, retain, userProperties, leftOut }
+    return { topic, payload, qos, retain, ...propertiesOf(record.headers) }
   }
 
   private fieldsOf({ headers, key, timestamp, value }: KafkaRecord, { offset, partition }: Place): ValueMap {

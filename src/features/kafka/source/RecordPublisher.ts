@@ -205,7 +205,7 @@ export class RecordPublisher {
     const { mapping, services: { router, scheduler, topics }, settings } = this.parts
     const mapped = mapping.map(record, entry)
     if (mapped instanceof InputError) return mapped
-    const { leftOut, payload, qos, retain, topic, userProperties } = mapped
+    const { leftOut, payload, properties, qos, retain, topic } = mapped
     const crossing = crossingOf(letter?.clusterId ?? this.clusterId, letter?.topic ?? settings.topic)
     const path = parsePath(headerOf(record, pathHeader))
     // Another program may have copied the headers into a record of its own.
@@ -227,7 +227,6 @@ export class RecordPublisher {
       address: undefined,
       crossed: isDirect ? path.crossed : [...path?.crossed ?? [], crossing]
     }
-    const properties = userProperties.length === 0 ? null : { userProperties }
     const { now } = scheduler
     const message = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })
     const excess = excessOf(message, limits)

@@ -101,6 +101,18 @@ it("templates fill payload, QoS and RETAIN, and a tombstone stays empty", () => 
   })
 })
 
+it("leaves out a header for a property that is invalid or repeated", () => {
+  const headers = Object.entries({
+    "mqtt-response-topic": ["a/#", "", "a\n", null, "first", "second"],
+    "mqtt-correlation-data": [null, "x".repeat(65_536), "", "second"],
+    "mqtt-content-type": ["\0", "first", "second"]
+  }).flatMap(([name, all]) => all.map((one) => [Buffer.from(name), one === null ? null : Buffer.from(one)] as const))
+  assert.deepInclude(mapped({}, { headers }), {
+    properties: { responseTopic: "first", correlationData: Buffer.alloc(0), contentType: "first" },
+    leftOut: 10
+  })
+})
+
 describe("a fetcher", () => {
   const batch = (
     offset: number,

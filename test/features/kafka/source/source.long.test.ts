@@ -62,6 +62,31 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
     assert.strictEqual(statusOf(at).lag, 0)
   })
 
+  it("and a sink carry Response Topic, Correlation Data and Content Type in headers", async (test) => {
+    const topic = await kafka.createTopic()
+    const rule = (name: string, sql: string) => ({ ...messageRuleDefaults, name, sql, sink: "k" })
+    const { at, reader } = await startSource(test, sourceOf(kafka, topic), (settings) => ({
+      ...settings,
+      sinks: [{ ...sinkDefaults, name: "k", type: "kafka", brokers: kafka.brokers(), topic }],
+      message_rules: [rule("all", `SELECT * FROM "ask"`), rule("some", `SELECT payload FROM "ask"`)]
+    }))
+    const properties = { responseTopic: "re/1", correlationData: Buffer.of(0, 255, 128), contentType: "text/ä" }
+    const message = { cmd: "publish", topic: "ask", payload: "?", qos: 0, dup: false, retain: false } as const
+    const device = await at.durable(5, "device")
+    device.send({ ...message, properties })
+    for (const one of await take(reader, 3)) assert.deepInclude(one.properties, properties, one.topic)
+    for (const { headers } of await kafka.consume(topic)) {
+      assert.deepEqual(headers.slice(3), [
+        ["mqtt-response-topic", Buffer.from("re/1")],
+        ["mqtt-correlation-data", properties.correlationData],
+        ["mqtt-content-type", Buffer.from("text/ä")]
+      ])
+    }
+    // A user property would escape the mount point of a tenant.
+    device.send({ ...message, properties: { userProperties: { "mqtt-response-topic": "forged" } } })
+    for (const one of await take(reader, 3)) assert.isUndefined(one.properties?.responseTopic)
+  })
+
   it("reads only committed transactions, also if an aborted one is larger than a fetch", async (test) => {
     const topic = await kafka.createTopic()
     await kafka.produce(topic, values("no"), { transaction: "abort" })
