@@ -1,6 +1,7 @@
 // Runs a real OpenID Connect provider, `oidc-provider`, in the test's process. Its host is `localhost`, so a browser sees
 // another site than a broker on 127.0.0.1. Like Keycloak, it puts roles only into the access token. Unlike Keycloak, it
-// rotates each refresh token, and revokes the grant if an old one comes again.
+// rotates each refresh token, and revokes the grant if an old one comes again. As the standard says, it gives a refresh
+// token only for the scope offline_access, and in the code flow only with `prompt=consent`.
 import { generateKeyPairSync, randomUUID } from "node:crypto"
 import * as http from "node:http"
 import * as https from "node:https"
@@ -59,7 +60,6 @@ export class OidcProvider {
   readonly issued: Array<ProviderTokens> = []
   /** While it is true, each request gets the status 503. */
   isDown = false
-  givesRefreshTokens = true
   accessTokenSeconds = 300
   /** Each request waits for it. */
   gate: ((path: string) => Promise<unknown> | undefined) | undefined
@@ -107,6 +107,7 @@ export class OidcProvider {
       issuer: this.issuer,
       client_id: "dashboard",
       client_secret: "secret-dashboard",
+      scopes: ["profile", "email", "offline_access"],
       administrators: ["admins"],
       viewers: ["staff"],
       audience: "emqttd",
@@ -115,7 +116,7 @@ export class OidcProvider {
     }
   }
 
-  /** Registers the redirect URIs of dashboards. The first one gets the back-channel logouts. */
+  /** Registers the redirect URIs of dashboards and of oauth2-proxy. The first one gets the back-channel logouts. */
   async allow(...dashboards: ReadonlyArray<string>): Promise<void> {
     const all = this.dashboards = [...this.dashboards, ...dashboards]
     if (all.length === 0) return
@@ -123,7 +124,7 @@ export class OidcProvider {
       client_id: "dashboard",
       client_secret: "secret-dashboard",
       grant_types: ["authorization_code", "refresh_token"],
-      redirect_uris: all.map((one) => `${one}sso/callback`),
+      redirect_uris: all.flatMap((one) => [`${one}sso/callback`, `${one}oauth2/callback`]),
       post_logout_redirect_uris: all,
       backchannel_logout_uri: `${all[0]}sso/logout`,
       backchannel_logout_session_required: true
@@ -160,7 +161,7 @@ export class OidcProvider {
     const client = { client_id: clientId, ...clientId === "ctl" ? {} : { client_secret: `secret-${clientId}` } }
     const post = async (path: string, form: Readonly<Record<string, string>>) =>
       (await this.fetch(new URL(path, this.issuer), new URLSearchParams({ ...client, ...form }))).json()
-    const { device_code, verification_uri_complete } = await post("/device/auth", { scope: "openid profile email" })
+    const { device_code, verification_uri_complete } = await post("/device/auth", { scope })
     await this.visit(verification_uri_complete, user)
     return post("/token", { grant_type: deviceGrant, device_code })
   }
@@ -252,7 +253,6 @@ export class OidcProvider {
         await grant.save()
         return grant
       },
-      issueRefreshToken: () => this.givesRefreshTokens,
       rotateRefreshToken: true,
       renderError: (context: { body: string }, error: unknown) => void (context.body = JSON.stringify(error)),
       ttl: {

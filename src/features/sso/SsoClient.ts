@@ -12,6 +12,7 @@ import { boundedBody } from "../../base/platform/outbound/boundedBody.ts"
 import { fetchTrusting } from "../../base/platform/outbound/fetchTrusting.ts"
 import { requestError } from "../../base/platform/outbound/httpExchange.ts"
 import { errorCode, tryOr } from "../../base/std/errors.ts"
+import { ClientAuthentication } from "./ClientAuthentication.ts"
 import type { Confirmation, KeptTokens } from "./PersonLogins.ts"
 import { personOf } from "./personOf.ts"
 import { readSsoFiles } from "./readSsoFiles.ts"
@@ -19,7 +20,7 @@ import type { SsoSettings } from "./settings/sso.ts"
 import { SsoFailed } from "./SsoFailed.ts"
 import { hideSecrets } from "../../config/hideSecrets.ts"
 
-/** The time limit for one request. A recheck needs two at most, within its lease. */
+/** The time limit for one request. A recheck needs three at most, within its lease. */
 const timeoutSeconds = 10
 const maxResponseBytes = 1024 * 1024
 /** The store keeps these tokens, and the ID token has to fit into a URL. */
@@ -46,25 +47,41 @@ const stateOf = ({ isTest, verifier }: Attempt): string => `${isTest ? "test." :
 
 const unlessLonger = (token: string | undefined, most: number) => (token?.length ?? 0) > most ? undefined : token
 
-/** Google gives a refresh token only with these. It does not know the scope offline_access. */
-const forGoogle = { access_type: "offline", prompt: "consent" }
+/**
+ * Microsoft and Auth0 give a refresh token without a prompt. With one they ask at each login, and Microsoft Entra locks
+ * out the people who may not consent themselves.
+ */
+const hostsWithoutConsent = /\.(?:microsoftonline\.(?:com|us|cn)|windows\.net|(?:ciam|b2c)login\.com|auth0\.com)$/
+
+/** Other providers may ignore offline_access without `prompt=consent` (OpenID Connect Core, 11). */
+export const needsConsentForOfflineAccess = (server: oidc.ServerMetadata): boolean => {
+  const prompts = server["prompt_values_supported"]
+  // AD FS runs under any name.
+  const isExempt = hostsWithoutConsent.test(new URL(server.issuer).hostname) ||
+    "microsoft_multi_refresh_token" in server
+  return !isExempt && (!Array.isArray(prompts) || prompts.includes("consent"))
+}
 
 export class SsoClient {
+  readonly authentication: ClientAuthentication
   private readonly settings: SsoSettings
+  /** For the requests without the client secret. */
   private readonly configuration: oidc.Configuration
-  /** The client secret in each form in which it was sent. */
-  private readonly secrets: ReadonlySet<string>
 
-  constructor(settings: SsoSettings, configuration: oidc.Configuration, secrets: ReadonlySet<string>) {
+  constructor(settings: SsoSettings, configuration: oidc.Configuration, authentication: ClientAuthentication) {
     this.settings = settings
     this.configuration = configuration
-    this.secrets = secrets
+    this.authentication = authentication
   }
 
   /** `asksAgain` lets somebody who is logged in at the provider choose another account. */
   async loginUrl(attempt: Attempt, asksAgain = false): Promise<string> {
     const { issuer, scopes } = this.settings
+    // Google does not know the scope offline_access. It gives a refresh token for consent and `access_type`.
     const isGoogle = issuer === "https://accounts.google.com"
+    const asksConsent = isGoogle ||
+      (scopes.includes("offline_access") && needsConsentForOfflineAccess(this.configuration.serverMetadata()))
+    const prompts = [...asksConsent ? ["consent"] : [], ...asksAgain ? [isGoogle ? "select_account" : "login"] : []]
     return oidc.buildAuthorizationUrl(this.configuration, {
       redirect_uri: attempt.redirectUri,
       scope: [...new Set(["openid", ...scopes])].join(" "),
@@ -72,8 +89,8 @@ export class SsoClient {
       nonce: derived(attempt.verifier, "nonce"),
       code_challenge: await oidc.calculatePKCECodeChallenge(attempt.verifier),
       code_challenge_method: "S256",
-      ...isGoogle ? forGoogle : {},
-      ...asksAgain ? { prompt: isGoogle ? "consent select_account" : "login" } : {}
+      ...isGoogle ? { access_type: "offline" } : {},
+      ...prompts.length > 0 ? { prompt: prompts.join(" ") } : {}
     }).href
   }
 
@@ -87,33 +104,38 @@ export class SsoClient {
     const search = String(new URLSearchParams({ code, state: stateOf(attempt), iss: this.settings.issuer }))
     const callback = Object.assign(new URL(redirectUri), { search })
     try {
-      const response = await oidc.authorizationCodeGrant(this.configuration, callback, {
-        pkceCodeVerifier: verifier,
-        expectedState: stateOf(attempt),
-        expectedNonce: derived(verifier, "nonce")
-      })
+      const response = await this.authentication.send((configuration) =>
+        oidc.authorizationCodeGrant(configuration, callback, {
+          pkceCodeVerifier: verifier,
+          expectedState: stateOf(attempt),
+          expectedNonce: derived(verifier, "nonce")
+        })
+      )
       const sub = response.claims()?.sub ?? ""
       return await this.read(response, { sub, redirectUri, refreshToken: undefined, idToken: undefined })
     } catch (error) {
-      return failureOf("the login", error, [code, verifier, ...this.secrets])
+      return failureOf("the login", error, [code, verifier, ...this.authentication.secrets])
     }
   }
 
   async refresh(kept: KeptTokens, refreshToken: string): Promise<ProviderResponse | SsoFailed> {
     try {
-      const response = await oidc.refreshTokenGrant(this.configuration, refreshToken)
+      const response = await this.authentication.send((configuration) =>
+        oidc.refreshTokenGrant(configuration, refreshToken)
+      )
       const isSame = (response.claims()?.sub ?? kept.sub) === kept.sub
       return isSame ? await this.read(response, kept) : new SsoFailed("refused", "the provider names another person")
     } catch (error) {
-      return failureOf("the recheck", error, [refreshToken, ...this.secrets])
+      return failureOf("the recheck", error, [refreshToken, ...this.authentication.secrets])
     }
   }
 
   /** Does nothing if the provider has no revocation endpoint. */
   async revoke({ refreshToken }: KeptTokens): Promise<SsoFailed | void> {
     if (refreshToken === undefined || this.configuration.serverMetadata().revocation_endpoint === undefined) return
-    return oidc.tokenRevocation(this.configuration, refreshToken, { token_type_hint: "refresh_token" })
-      .catch((error) => failureOf("the revocation", error, [refreshToken, ...this.secrets]))
+    const hint = { token_type_hint: "refresh_token" }
+    return this.authentication.send((configuration) => oidc.tokenRevocation(configuration, refreshToken, hint))
+      .catch((error) => failureOf("the revocation", error, [refreshToken, ...this.authentication.secrets]))
   }
 
   /** Returns undefined if the provider has no end-session endpoint. */
@@ -175,51 +197,61 @@ export class SsoClient {
       const response = error instanceof oidc.WWWAuthenticateChallengeError ? error.response : causeOf(error)
       const status = response instanceof Response ? response.status : undefined
       if (status === 400 || status === 401 || status === 403) return undefined
-      return status === undefined ? failureOf("UserInfo", error, [accessToken, ...this.secrets]) : new SsoFailed(
-        "broken",
-        `UserInfo has failed: the provider's response has the status ${status}, and no claims`
-      )
+      return status === undefined
+        ? failureOf("UserInfo", error, [accessToken, ...this.authentication.secrets])
+        : new SsoFailed(
+          "broken",
+          `UserInfo has failed: the provider's response has the status ${status}, and no claims`
+        )
     }
   }
 }
 
-/** Reads the files of the settings, and the discovery document. `limits` apply to other origins than the issuer's. */
-export const discoverProvider = async (settings: SsoSettings, limits: DialLimits): Promise<SsoClient | SsoFailed> => {
+/**
+ * Reads the files of the settings, and the discovery document. `limits` apply to other origins than the issuer's.
+ * The new client first sends its secret in the way that has worked for `former`.
+ */
+export const discoverProvider = async (
+  settings: SsoSettings,
+  limits: DialLimits,
+  former?: SsoClient
+): Promise<SsoClient | SsoFailed> => {
   const files = await Effect.runPromise(Effect.result(readSsoFiles(settings)))
   if (Result.isFailure(files)) return new SsoFailed("broken", files.failure.message)
   const { ca, secret } = files.success
-  const secrets = new Set([secret])
-  // The body comes first, because providers disagree about the encoding of Basic credentials.
-  const authenticate: oidc.ClientAuth = (server, client, body, headers) => {
-    const inBody = server.token_endpoint_auth_methods_supported?.includes("client_secret_post") === true
-    const method = secret === "" ? oidc.None() : (inBody ? oidc.ClientSecretPost : oidc.ClientSecretBasic)(secret)
-    method(server, client, body, headers)
-    const basic = headers.get("authorization")?.split(" ")[1]
-    if (basic !== undefined) secrets.add(basic).add(atob(basic).replace(/^[^:]*:/, ""))
-  }
   try {
-    const client = { client_id: settings.clientId }
-    const configuration = await readDiscovery(settings.issuer, client, authenticate, fetchFor(settings, ca, limits))
+    const [{ clientId, issuer }, send] = [settings, fetchFor(settings, ca, limits)]
+    const configuration = await readDiscovery(issuer, { client_id: clientId }, send)
     // This throws if the provider has no such endpoint.
     oidc.buildAuthorizationUrl(configuration, {})
-    return new SsoClient(settings, configuration, secrets)
+    const server = configuration.serverMetadata()
+    const authentication = new ClientAuthentication(server, secret, (method) => {
+      const withMethod = new oidc.Configuration(server, clientId, undefined, method)
+      withMethod[oidc.customFetch] = send
+      withMethod.timeout = timeoutSeconds
+      for (const extend of extensionsFor(issuer)) extend(withMethod)
+      return withMethod
+    })
+    authentication.accepted = former?.authentication.accepted
+    return new SsoClient(settings, configuration, authentication)
   } catch (error) {
     return failureOf("discovery", error, [])
   }
 }
 
+const extensionsFor = (issuer: string) => issuer.startsWith("http:") ? [oidc.allowInsecureRequests] : []
+
 /** `emqttd ctl login` uses it too. Throws SsoFailed if the document names another issuer. */
 export const readDiscovery = async (
   issuer: string,
   client: oidc.ClientMetadata,
-  authenticate: oidc.ClientAuth,
   send: oidc.CustomFetch
 ) => {
   const document = new URL(`${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`)
-  const configuration = await oidc.discovery(document, client.client_id, client, authenticate, {
+  const configuration = await oidc.discovery(document, client.client_id, client, oidc.None(), {
     [oidc.customFetch]: send,
     timeout: timeoutSeconds,
-    execute: issuer.startsWith("http:") ? [oidc.allowInsecureRequests] : []
+    execute: extensionsFor(issuer)
   })
   // The library's own comparison would accept all tenants of Microsoft Entra.
   const named = configuration.serverMetadata().issuer

@@ -23,21 +23,26 @@ export const reportFailure = ({ services: { counters, log } }: Parts<"services">
   log.warning("single sign-on fails", { reason: message }, ssoFailing)
 }
 
-const discover = async (settings: Settings): Promise<SsoClient | SsoFailed> => {
+const discover = async (settings: Settings, former: SsoClient | undefined): Promise<SsoClient | SsoFailed> => {
   const { discoverProvider } = await import("./SsoClient.ts")
-  return discoverProvider(settings.sso, dialLimitsOf(settings))
+  return discoverProvider(settings.sso, dialLimitsOf(settings), former)
 }
+
+const isSameClient = (one: Settings["sso"] | undefined, other: Settings["sso"]): boolean =>
+  one?.issuer === other.issuer && one.clientId === other.clientId
 
 export const ssoClientOf = (node: Parts<"currentSettings" | "services">): Sso["client"] => {
   let kept: Discovery | undefined
+  let former: SsoClient | undefined
   return () => {
     const [settings, { clock }] = [node.currentSettings, node.services.scheduler]
     if (kept?.settings === settings && clock.now() < kept.until) return kept.client
-    const client = discover(settings).then((found) => {
+    if (!isSameClient(kept?.settings.sso, settings.sso)) former = undefined
+    const client = discover(settings, former).then((found) => {
       if (found instanceof SsoFailed) {
         reportFailure(node, found)
         discovery.until = clock.now() + backOffMillis
-      }
+      } else former = found
       return found
     })
     const discovery: Discovery = kept = { settings, client, until: clock.now() + keptMillis }

@@ -1,6 +1,7 @@
 // Checks and words what a login and a test login have in common. Pure.
 import { Predicate } from "effect"
 import { formatDuration } from "../../base/std/Quantity.ts"
+import { refreshTokenRemedy } from "./refreshTokenRemedy.ts"
 import { rechecksUntilLapse } from "./PersonLogins.ts"
 import { noGrant, severalTenants } from "./personOf.ts"
 import type { SsoSettings } from "./settings/sso.ts"
@@ -10,9 +11,9 @@ import type { ProviderResponse } from "./SsoClient.ts"
 export const isRedirectUri = (value: unknown): value is string =>
   Predicate.isString(value) && /^https?:\/\/[^?#@]{1,1000}\/sso\/callback$/.test(value) && URL.canParse(value)
 
-export const withoutRefreshToken = ({ recheckMillis }: SsoSettings) => ({
+export const withoutRefreshToken = ({ recheckMillis, scopes }: SsoSettings) => ({
   effect: `each login ends after ${formatDuration(rechecksUntilLapse * recheckMillis)}`,
-  remedy: "add offline_access to sso.scopes, or allow refresh tokens at the provider"
+  remedy: refreshTokenRemedy(scopes)
 })
 
 const shownGroups = 5

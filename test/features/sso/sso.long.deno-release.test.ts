@@ -38,9 +38,9 @@ const startProvider = async (options?: ProviderOptions) => {
   return provider
 }
 
-const flagsOf = ({ settings: { administrators, client_id, client_secret, issuer, viewers } }: OidcProvider) =>
+const flagsOf = ({ settings: { administrators, client_id, client_secret, issuer, scopes, viewers } }: OidcProvider) =>
   Object.fromEntries(
-    Object.entries({ issuer, client_id, client_secret, administrators, viewers })
+    Object.entries({ issuer, client_id, client_secret, scopes, administrators, viewers })
       .map(([key, value]) => [`sso.${key}`, String(value)])
   )
 
@@ -352,8 +352,8 @@ describe("the recheck", () => {
   })
 
   it("ends a login without a refresh token after 15 minutes, and tells the operator", async () => {
-    const { alerts, logInAs, pass, provider, url } = await start()
-    provider.givesRefreshTokens = false
+    const { alerts, change, logInAs, pass, url } = await start()
+    await change({ "sso.scopes": "profile,email" })
     const login = await logInAs("ann")
     assert.include(alerts("setup_problem"), "offline_access")
     pass(10 * minute)

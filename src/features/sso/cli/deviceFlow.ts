@@ -48,7 +48,7 @@ const discover = (target: LoginTarget) =>
       trusting.fetch(url, { ...init as RequestInit, ...trusting.optionsFor(url) })
     // ctl does not use the ID token. So the check of its times must not fail a login on a machine with a wrong clock.
     const client = { client_id: target.client_id, [oidc.clockTolerance]: Number.MAX_SAFE_INTEGER }
-    return readDiscovery(target.issuer, client, oidc.None(), send)
+    return readDiscovery(target.issuer, client, send)
   })
 
 const withTokens = (former: LoginTarget & Partial<StoredLogin>, tokens: oidc.TokenEndpointResponse) =>

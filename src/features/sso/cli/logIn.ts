@@ -11,6 +11,7 @@ import { exitFor, RemoteFailed } from "../../../manage/ctl/RemoteFailed.ts"
 import { overHttp, type RemoteNode, textOf } from "../../../manage/ctl/remoteNode.ts"
 import { nodeClient, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { timeLimits } from "../../../manage/timeLimits.ts"
+import { refreshTokenRemedy } from "../refreshTokenRemedy.ts"
 import { logInAtProvider, revokeAtProvider } from "./deviceFlow.ts"
 import { hasLogin, readLogin, removeLogin, type StoredLogin, withLock, writeLogin } from "./StoredLogin.ts"
 
@@ -70,8 +71,9 @@ export const logIn = Effect.fnUntraced(function* (providerCacert: string | undef
   if (person === undefined) return yield* exitWith(ExitCode.Refused, [`emqttd: ${url} has not confirmed the login`])
   yield* orExit(withLock(url, writeLogin(login)))
   if (login.refresh_token === undefined) {
+    const remedy = refreshTokenRemedy(provider.scopes)
     printNotice(
-      `warning: the provider gave no refresh token, so this login ends soon. Add "offline_access" to sso.scopes`
+      `warning: the provider gave no refresh token, so this login ends soon. To keep it, ${remedy}`
     )
   }
   if (node.key !== undefined) printNotice("warning: an API key is set too, and commands prefer it to this login")
