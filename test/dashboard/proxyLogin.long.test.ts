@@ -20,7 +20,8 @@ it("the person whom nginx names uses the dashboard, and other pages cannot", pat
   const service = createServer(({ headers, url }, response) => {
     if (url === "/other") return void response.setHeader("content-type", "text/html").end("<p>Another page</p>")
     const [, name, groups = ""] = /person=([^|]+)\|(\w*)/.exec(headers.cookie ?? "") ?? []
-    if (name === undefined) return void response.writeHead(401).end()
+    const location = `http://127.0.0.1:${port + 1}/other?from=${headers["x-forwarded-for"]}`
+    if (name === undefined) return void response.writeHead(401, { location }).end()
     const user = Buffer.from(decodeURIComponent(name))
     response.socket?.end(`HTTP/1.0 200 OK\r\nRemote-User: ${user}\r\nRemote-Groups: ${groups}\r\n\r\n`)
   }).listen(port + 1, "127.0.0.1")
@@ -31,6 +32,10 @@ it("the person whom nginx names uses the dashboard, and other pages cannot", pat
   const location = block("nginx").replace("18084", String(port)).replace("9091", String(port + 1))
   const nginx = await startNginx(node, location)
   context.onTestFinished(nginx.stop)
+
+  const stranger = await fetch(`${nginx.url}/`, { redirect: "manual", headers: { "x-forwarded-for": "10.0.0.1" } })
+  assert.strictEqual(stranger.status, 302)
+  assert.strictEqual(stranger.headers.get("location"), `http://127.0.0.1:${port + 1}/other?from=127.0.0.1`)
 
   // The browser claims a group of its own in each request.
   const ui = await openPage(browser, nginx.url, "about:blank", { extraHTTPHeaders: { "Remote-Groups": "ops" } })
