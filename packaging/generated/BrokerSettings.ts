@@ -465,7 +465,7 @@ export interface BrokerSettings {
     readonly topic?: string | undefined
     /** The key of each Kafka record, with placeholders. The records of one key stay in order. "" = no key. */
     readonly record_key?: string | undefined
-    /** Further headers of each Kafka record, as in ["site: ${site}"]. A record always has the MQTT topic, the ID of the message and its user properties. */
+    /** Further headers of each Kafka record, as in ["site: ${site}"]. A record always has the MQTT topic, the ID of the message, its user properties, and its Response Topic, Correlation Data and Content Type. */
     readonly record_headers?: ReadonlyArray<string> | undefined
     /** The time of each Kafka record, as a placeholder for milliseconds since 1970. "" = when the message arrived. "now" = when the record is sent. */
     readonly record_timestamp?: string | undefined
@@ -663,6 +663,10 @@ export interface BrokerSettings {
     readonly publish_retain?: boolean | string | undefined
     /** How long the source waits for a connected subscriber whose queue fills up, "100ms" to "1h". A subscriber that takes too few messages in this time is left behind, and its queue may overflow. "0s" = the source never waits. */
     readonly subscriber_wait?: string | number | undefined
+    /** How long clients get to subscribe again after a start of the node or a takeover, "1s" to "10m". All records wait for the first third of this time. Then a record waits only if nobody has subscribed to its topic. "0s" = no record waits. */
+    readonly start_wait?: string | number | undefined
+    /** The source skips a record whose timestamp is older than this, "1s" to "3650d". Any other message expires at that age, also in a queue or as a retained message. */
+    readonly max_age?: string | number | undefined
     /** Time limit for one request, "100ms" to "10m". */
     readonly timeout?: string | number | undefined
     /** Records that cannot become a message and that the source keeps, 1 to 100,000. Then it drops the oldest and raises an alert. */

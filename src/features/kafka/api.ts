@@ -27,6 +27,10 @@ export const ListedKafkaSource = Schema.Struct({
     Schema.Struct({ partition: Schema.Int, offset: Schema.Finite, lag: Schema.NullOr(Schema.Finite) })
   ),
   published: Schema.Int,
+  /** Those of the published records that had no subscriber and were not retained. Release 0.4.0 does not send it. */
+  unreceived: Schema.optionalKey(Schema.Int),
+  /** Records that were skipped because of max_age. Release 0.4.0 does not send it. */
+  expired: Schema.optionalKey(Schema.Int),
   /** The average of the last seconds. */
   per_second: Schema.Finite,
   /** Records of this broker's own sinks that would have returned to their MQTT topic. */
@@ -78,6 +82,8 @@ const combinedSource = (all: All<ListedKafkaSource>): ListedKafkaSource => {
   return {
     ...all.find(({ state }) => state !== "elsewhere" && state !== "disabled") ?? all[0],
     published: total("published"),
+    unreceived: sumOf(all, ({ unreceived = 0 }) => unreceived),
+    expired: sumOf(all, ({ expired = 0 }) => expired),
     loops: total("loops"),
     missed: total("missed"),
     headers_left_out: total("headers_left_out"),

@@ -35,6 +35,8 @@ const detailLines = (one: ListedKafkaSource): ReadonlyArray<string> =>
     ["publishes to", plain(one.publish_filter)],
     ["lag", String(one.lag ?? "unknown")],
     ["published", `${one.published}, ${one.per_second} per second`],
+    ["without a subscriber", String(one.unreceived ?? "unknown")],
+    ["skipped as too old", String(one.expired ?? "unknown")],
     ["dead letters", String(one.dead_letters)],
     ["skipped as loops", String(one.loops)],
     ["missed", String(one.missed)],

@@ -69,6 +69,8 @@ const rowOf = ({ tally, ...source }: SourceStatus): ListedKafkaSource => ({
   lag: source.lag ?? null,
   partitions: source.partitions.map((one) => ({ ...one, lag: one.lag ?? null })),
   published: tally.published,
+  unreceived: tally.unreceived,
+  expired: tally.expired,
   per_second: Math.round(source.perSecond * 10) / 10,
   loops: tally.loops,
   missed: tally.missed,

@@ -20,10 +20,15 @@ export const kafkaSourceFamilies = (sources: ReadonlyArray<SourceStatus>): Reado
     counter(
       "kafka_source_records_total",
       "Records that the source has read, by what became of them.",
-      sources.flatMap(({ name: source, tally: { loops, published, refused } }) =>
-        Object.entries({ published, dead_letter: refused, loop: loops })
+      sources.flatMap(({ name: source, tally: { expired, loops, published, refused } }) =>
+        Object.entries({ published, dead_letter: refused, loop: loops, expired })
           .map(([outcome, count]) => [{ source, outcome }, count] as const)
       )
+    ),
+    counter(
+      "kafka_source_unreceived_total",
+      "Published records that had no subscriber, and were not retained.",
+      each(({ tally }) => tally.unreceived)
     ),
     counter(
       "kafka_source_missed_total",

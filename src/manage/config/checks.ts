@@ -88,6 +88,7 @@ export const newKeys: Array<RegExp> = [
   /^alerts\.(?:broker_name|time_zone)$/,
   /^auth_http\.response_format$/,
   /^tenants\.allowed_for_/,
+  /^kafka_sources\.[^.]+\.(?:max_age|start_wait)$/,
   /^watches\.[^.]+\.severity$/,
   /^channels\.[^.]+\.(?:body|helo_name|server_name|topic_id)$/,
   /^watches\..*\.(?:preset|time_field|o(?:n|ff)line_payload)$/,

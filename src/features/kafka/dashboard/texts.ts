@@ -11,6 +11,8 @@ export const kafkaTexts = {
   lag: "Lag",
   in: "In/s",
   published: "Published",
+  unreceived: "No subscriber",
+  expired: "Too old",
   loops: "Skipped as loops",
   missed: "Missed",
   lastError: "Last error",

@@ -50,6 +50,12 @@ const fields = {
   subscriberWaitMillis: setting("subscriber_wait", "Wait for slow subscribers", duration("100ms", "1h", "0s"), "5s")`
     How long the source waits for a connected subscriber whose queue fills up, {range}. A subscriber that takes too few
     messages in this time is left behind, and its queue may overflow. "0s" = the source never waits.`,
+  startWaitMillis: setting("start_wait", "Wait for subscribers at a start", duration("1s", "10m", "0s"), "30s")`
+    How long clients get to subscribe again after a start of the node or a takeover, {range}. All records wait for the
+    first third of this time. Then a record waits only if nobody has subscribed to its topic. "0s" = no record waits.`,
+  maxAgeMillis: setting("max_age", "Maximum age", duration("1s", "3650d", "never"), "never")`
+    The source skips a record whose timestamp is older than this, {range}. Any other message expires at that age, also
+    in a queue or as a retained message.`,
   timeoutMillis: setting("timeout", "Time limit", duration("100ms", "10m"), "10s")`
     Time limit for one request, {range}.`,
   maxDeadLetters: setting("max_dead_letters", "Dead letters to keep", integer(1, 100_000), 10_000)`

@@ -14,7 +14,9 @@ import { type ReaderParts, TopicReader } from "./TopicReader.ts"
 import { TopicRequests } from "./TopicRequests.ts"
 
 export interface SourceParts
-  extends Pick<PublisherParts, "current" | "obstacle" | "services">, Pick<ReaderParts, "checkpoints"> {
+  extends
+    Pick<PublisherParts, "current" | "obstacle" | "reconnectedAt" | "services">,
+    Pick<ReaderParts, "checkpoints"> {
   readonly deadLetters: DeadLetters
   readonly scope: Scope.Scope
 }
@@ -143,6 +145,7 @@ export class KafkaSource {
     const pause = obstacle() ?? publisher.waitsFor
     if (pause !== undefined && this.fiber !== undefined) return { state: "paused", reason: pause }
     if (error !== undefined) return { state: "waiting", reason: error }
+    if (publisher.awaitsSubscribers) return { state: "starting", reason: "clients get time to subscribe again" }
     return { state: reader === undefined || reader.partitions.length === 0 ? "starting" : "reading", reason: "" }
   }
 }

@@ -19,7 +19,8 @@ export interface SourcesParts extends Pick<SourceParts, "checkpoints" | "deadLet
   /** Undefined if the node is in no cluster. */
   readonly placement: Placement | undefined
   readonly isMemoryHigh: () => boolean
-  readonly isServing: () => boolean
+  /** When the node became ready, by the broker's clock. Undefined while it serves no clients. */
+  readonly servingSince: () => number | undefined
   /** Says why a node that has started takes no clients. */
   readonly closedBecause: () => string | undefined
 }
@@ -44,6 +45,8 @@ export class KafkaSources {
   /** The sources that another node has run. */
   private readonly wereElsewhere = new Set<string>()
   private settings: Settings
+  /** When this node last refused clients, or took a source over. The clients of the former node may be on their way. */
+  private disturbedAt = -Infinity
 
   static readonly prepare = Effect.fnUntraced(function* (parts: SourcesParts) {
     const made = new KafkaSources(parts, yield* Effect.scope)
@@ -53,7 +56,13 @@ export class KafkaSources {
   })
 
   private constructor(parts: SourcesParts, scope: SourceParts["scope"]) {
-    this.parts = { ...parts, scope, current: () => this.settings, obstacle: () => this.obstacle }
+    this.parts = {
+      ...parts,
+      scope,
+      current: () => this.settings,
+      obstacle: () => this.obstacle(),
+      reconnectedAt: () => Math.max(this.disturbedAt, parts.servingSince() ?? -Infinity)
+    }
     this.settings = parts.services.settings
   }
 
@@ -65,11 +74,13 @@ export class KafkaSources {
     return Array.from(this.byName, ([name, source]) => source.status(this.nodeOf(name)))
   }
 
-  private get obstacle(): string | undefined {
-    const { closedBecause, isMemoryHigh, services: { journal, memory } } = this.parts
+  private obstacle(): string | undefined {
+    const { closedBecause, isMemoryHigh, services: { journal, memory, scheduler } } = this.parts
+    const closed = closedBecause()
+    if (closed !== undefined) this.disturbedAt = scheduler.clock.now()
     if (journal.failing !== null) return "the store fails"
     if (journal.isOverQuota) return "the store is full"
-    return isMemoryHigh() || memory.isFull ? "the broker is short of memory" : closedBecause()
+    return isMemoryHigh() || memory.isFull ? "the broker is short of memory" : closed
   }
 
   private nodeOf(name: string): string | undefined {
@@ -108,12 +119,14 @@ export class KafkaSources {
   /** Starts the sources that belong to this node, and stops the others. */
   readonly place: Effect.Effect<void> = Effect.suspend(() =>
     this.turn.withPermit(Effect.forEach(this.byName, ([name, source]) => {
-      const { isServing, services } = this.parts
+      const { services, servingSince } = this.parts
       const node = this.nodeOf(name)
       const isHere = node === services.settings.node.name
       if (!isHere && node !== undefined) this.wereElsewhere.add(name)
-      if (!isHere || !source.settings.enabled || !isServing()) return source.stop
-      return source.start(this.wereElsewhere.delete(name) ? takeoverMillis : 0)
+      if (!isHere || !source.settings.enabled || servingSince() === undefined) return source.stop
+      if (!this.wereElsewhere.delete(name)) return source.start(0)
+      this.disturbedAt = services.scheduler.clock.now()
+      return source.start(takeoverMillis)
     }, { concurrency: "unbounded", discard: true }))
   )
 }

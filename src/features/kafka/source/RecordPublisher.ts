@@ -10,6 +10,7 @@ import { later, type PublishResult, refusedWith, unstorable } from "../../../bro
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource, type Source } from "../../../broker/publish/Source.ts"
 import type { Settings } from "../../../config/Settings.ts"
+import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import {
   crossingOf,
   earlierTopicHeader,
@@ -22,7 +23,7 @@ import { type Identity, Message } from "../../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
-import { kafkaDeadLetters, kafkaRecordsMissed } from "./alerts.ts"
+import { kafkaDeadLetters, kafkaRecordsExpired, kafkaRecordsMissed, kafkaRecordsUnreceived } from "./alerts.ts"
 import type { Header, KafkaRecord } from "./batches.ts"
 import type { Mapping, Place } from "./Mapping.ts"
 import { type Receiver, SlowSubscribers } from "./SlowSubscribers.ts"
@@ -47,6 +48,8 @@ export interface PublisherParts {
   readonly tally: SourceTally
   /** Says why the broker takes no records now. */
   readonly obstacle: () => string | undefined
+  /** When clients last had to connect again, by the broker's clock. */
+  readonly reconnectedAt: () => number
 }
 
 /** At most this many messages wait for their acknowledgement. */
@@ -57,8 +60,8 @@ const stepsPerRecord = 64
 const lookMillis = 200
 const defect = refusedWith(ReasonCode.UnspecifiedError)
 
-/** "again": the broker had no room. */
-type Outcome = "nothing" | "published" | "loop" | "again" | InputError
+/** "again": the broker had no room. A message stands for itself, if it was published and nobody has received it. */
+type Outcome = "nothing" | "published" | "loop" | "expired" | "again" | InputError | Message
 
 interface Slice {
   readonly entries: ReadonlyArray<SourceRecord>
@@ -66,7 +69,10 @@ interface Slice {
   /** The messages without an acknowledgement. */
   open: number
   isRefused: boolean
+  /** The subscriber that the next entry has to wait for. */
   slow: Receiver | undefined
+  /** The next message, if it has to wait for subscribers to come back. */
+  early: Message | undefined
 }
 
 export class RecordPublisher {
@@ -74,6 +80,8 @@ export class RecordPublisher {
   clusterId = ""
   /** Why the last slice had to wait. */
   waitsFor: string | undefined
+  /** True while clients get time to subscribe again. */
+  awaitsSubscribers = false
   private readonly parts: PublisherParts
   private readonly queue: PublishQueue
   private readonly subscribers: SlowSubscribers
@@ -100,11 +108,12 @@ export class RecordPublisher {
         yield* until(() => this.parts.obstacle() === undefined, lookMillis)
         // Dead letters have no acknowledgement that could slow the source down. A failure is the next obstacle.
         if (journal.isFull) yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
-        const { done, slow } = yield* this.attempt(rest)
+        const { done, early, slow } = yield* this.attempt(rest)
         rest = rest.slice(done)
         // A backlog makes garbage faster than the runtime collects it.
         memory.collector?.check()
         if (slow !== undefined) yield* this.subscribers.waitFor(slow)
+        else if (early !== undefined) yield* this.awaitSubscribers(early)
         else if (rest.length > 0 && done === 0) {
           this.waitsFor = "this broker or another node has no room for its messages"
           yield* Effect.sleep(lookMillis)
@@ -114,15 +123,27 @@ export class RecordPublisher {
     }).pipe(Effect.ensuring(Effect.sync(() => this.waitsFor = undefined)))
   }
 
-  /** Returns the number of entries that are done, and the subscriber that the next one has to wait for. */
+  /** A subscriber that is back early, such as a monitor of all topics, must not end the wait for the devices at once. */
+  private isEarly({ retain, topicName }: Message): boolean {
+    const { reconnectedAt, services: { router, scheduler }, settings: { startWaitMillis } } = this.parts
+    const passed = Math.max(0, scheduler.clock.now() - reconnectedAt())
+    return passed < startWaitMillis && (passed < startWaitMillis / 3 || !(retain || router.concerns(topicName)))
+  }
+
+  private awaitSubscribers(message: Message): Effect.Effect<void> {
+    const waits = () => this.awaitsSubscribers = this.isEarly(message)
+    return Effect.ensuring(until(() => !waits(), lookMillis), Effect.sync(() => this.awaitsSubscribers = false))
+  }
+
+  /** Returns the number of entries that are done, and why the next one has to wait. */
   private attempt(entries: ReadonlyArray<SourceRecord>) {
-    const attempt = Effect.callback<{ readonly done: number; readonly slow: Receiver | undefined }>((resume) => {
-      const slice: Slice = { entries, outcomes: [], open: 1, isRefused: false, slow: undefined }
+    const attempt = Effect.callback<{ readonly done: number } & Pick<Slice, "early" | "slow">>((resume) => {
+      const slice: Slice = { entries, outcomes: [], open: 1, isRefused: false, slow: undefined, early: undefined }
       this.slice = slice
       const onOutcome = () => {
         if (--slice.open > 0) return
         this.slice = undefined
-        resume(Effect.succeed({ done: this.finish(slice), slow: slice.slow }))
+        resume(Effect.succeed({ done: this.finish(slice), slow: slice.slow, early: slice.early }))
       }
       const { scheduler } = this.parts.services
       const task = {
@@ -157,13 +178,15 @@ export class RecordPublisher {
       if (typeof made === "string" || made instanceof InputError) outcomes.push(made)
       else {
         const { leftOut, message } = made
-        slice.slow = this.subscribers.find(message.topicName)
-        if (slice.slow !== undefined) break
+        // The operator chooses when dead letters are tried again.
+        if (entry.letter === undefined && this.isEarly(message)) slice.early = message
+        else slice.slow = this.subscribers.find(message.topicName)
+        if (slice.early !== undefined || slice.slow !== undefined) break
         outcomes.push("again")
         slice.open++
         publishAcknowledged(services, this.queue, message, (acknowledgement) => {
-          outcomes[index] = outcomeOf(acknowledgement)
-          if (outcomes[index] === "published") this.parts.tally.headersLeftOut += leftOut
+          outcomes[index] = outcomeOf(acknowledgement, message)
+          if (acknowledgement.reasonCode < 0x80) this.parts.tally.headersLeftOut += leftOut
           onOutcome()
         })
       }
@@ -205,7 +228,7 @@ export class RecordPublisher {
     const { mapping, services: { router, scheduler, topics }, settings } = this.parts
     const mapped = mapping.map(record, entry)
     if (mapped instanceof InputError) return mapped
-    const { leftOut, payload, properties, qos, retain, topic } = mapped
+    const { leftOut, payload, qos, retain, topic } = mapped
     const crossing = crossingOf(letter?.clusterId ?? this.clusterId, letter?.topic ?? settings.topic)
     const path = parsePath(headerOf(record, pathHeader))
     // Another program may have copied the headers into a record of its own.
@@ -216,6 +239,9 @@ export class RecordPublisher {
         `it has passed more than ${maxCrossings} Kafka sinks. Look for a loop over a bridge or client`
       )
     }
+    // An old tombstone still has to clear its retained message.
+    const lifeMillis = retain && payload.length === 0 ? Infinity : this.lifeOf(record)
+    if (lifeMillis <= 0) return letter === undefined ? "expired" : new InputError("it is older than max_age")
     if (retain && !limits.retainAvailable) return new InputError("connection.retain_available is false")
     if (payload.length > limits.maxPacketSize) {
       return new InputError(`it has ${payload.length} bytes, more than connection.max_packet_size`)
@@ -227,10 +253,20 @@ export class RecordPublisher {
       address: undefined,
       crossed: isDirect ? path.crossed : [...path?.crossed ?? [], crossing]
     }
+    const properties = lifeMillis === Infinity
+      ? mapped.properties
+      : { ...mapped.properties, messageExpiryInterval: Math.ceil(lifeMillis / 1_000) }
     const { now } = scheduler
     const message = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })
     const excess = excessOf(message, limits)
     return excess === undefined ? { message, leftOut } : new InputError(excess)
+  }
+
+  /** The time that is left of `max_age`. A record without a timestamp, or with one in the future, counts as new. */
+  private lifeOf({ timestamp }: KafkaRecord): number {
+    const { services: { scheduler }, settings: { maxAgeMillis } } = this.parts
+    if (maxAgeMillis === Infinity || timestamp < 0) return maxAgeMillis
+    return maxAgeMillis - Math.max(0, scheduler.clock.toSystemTime(scheduler.now) - timestamp)
   }
 
   private finish({ entries, outcomes }: Slice): number {
@@ -242,10 +278,31 @@ export class RecordPublisher {
       if (outcome instanceof InputError) this.refuse(entry, outcome.reason)
       else if (outcome === "published") tally.published++
       else if (outcome === "loop") tally.loops++
+      else if (outcome === "expired") this.reportExpired(entry)
+      else if (outcome instanceof Message) this.reportUnreceived(entry, outcome)
       entry.onDone(outcome instanceof InputError)
       done++
     }
     return done
+  }
+
+  private reportExpired({ offset, partition }: Place): void {
+    const { services: { log }, settings: { name }, tally } = this.parts
+    tally.expired++
+    log.alerts.report(kafkaRecordsExpired, name, `offset ${offset} of partition ${partition}`)
+    const fields = { source: name, partition, offset }
+    log.about(name, "warning", "kafka source: a record is older than max_age", fields, raisedBeside)
+  }
+
+  /** QoS 0 promises no delivery, so it is only counted. */
+  private reportUnreceived({ offset, partition }: Place, { qos, topic }: Message): void {
+    const { services: { log }, settings: { name }, tally } = this.parts
+    tally.published++
+    tally.unreceived++
+    if (qos === 0) return
+    log.alerts.report(kafkaRecordsUnreceived, name, topic.slice(0, 200).toWellFormed())
+    const fields = { source: name, partition, offset, topic }
+    log.about(name, "warning", "kafka source: a record has no subscriber", fields, raisedBeside)
   }
 
   private refuse({ letter, offset, partition, record: given }: SourceRecord, reason: string): void {
@@ -263,13 +320,15 @@ export class RecordPublisher {
   }
 }
 
-const outcomeOf = ({ quota, reasonCode }: Acknowledgement): Outcome =>
+const outcomeOf = ({ quota, reasonCode }: Acknowledgement, message: Message): Outcome =>
   quota !== undefined
     ? new InputError(`the broker refuses it: it exceeds ${quota}`)
     : reasonCode === ReasonCode.QuotaExceeded
     ? "again"
     : reasonCode >= 0x80
     ? new InputError(`the broker refuses it: ${reasonName(reasonCode)}`)
+    : reasonCode === ReasonCode.NoMatchingSubscribers && !message.retain
+    ? message
     : "published"
 
 const isNamed = ([name]: Header, wanted: string): boolean => name.length === wanted.length && name.toString() === wanted

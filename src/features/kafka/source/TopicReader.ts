@@ -146,7 +146,7 @@ export class TopicReader {
       this.fetchers = yield* Effect.forkChild(this.fetch(layout))
     } else if (performance.now() - this.last.checkpoint >= checkpointMillis) yield* this.saveCheckpoint
     // No fetch tells the ends meanwhile.
-    if (isSurvey && (obstacle() ?? publisher.waitsFor) !== undefined) {
+    if (isSurvey && ((obstacle() ?? publisher.waitsFor) !== undefined || publisher.awaitsSubscribers)) {
       const ends = yield* requests.offsetsAt(layout, this.partitions.map(({ index }) => index), latest)
       for (const one of this.partitions) one.end = ends.get(one.index)
     }

@@ -26,6 +26,32 @@ export const kafkaRecordsMissed: AlertKind = {
   isNamedByOperator: true
 }
 
+export const kafkaRecordsUnreceived: AlertKind = {
+  name: "kafka_records_unreceived",
+  severity: "warning",
+  title: "Nobody has received records of a Kafka source",
+  advice: "Give the subscribers persistent sessions, so that messages wait for them. If they only come back late " +
+    "after a restart, raise kafka_sources.NAME.start_wait. If nobody needs these records, set publish_qos = 0.",
+  manual: "docs/reference/kafka.md#absent-subscribers",
+  ends: 3_600_000,
+  concern: "dropped",
+  describe: (count, detail) => `Records without a subscriber: ${count}. The last one was for the topic ${detail}.`,
+  isNamedByOperator: true
+}
+
+export const kafkaRecordsExpired: AlertKind = {
+  name: "kafka_records_expired",
+  severity: "warning",
+  title: "A Kafka source has skipped old records",
+  advice: "Send them again if they are still needed. If the source was neither stopped nor behind, check the clocks " +
+    "of this broker and of the producer.",
+  manual: "docs/reference/kafka.md#old-records",
+  ends: 3_600_000,
+  concern: "dropped",
+  describe: (count, detail) => `Records older than max_age: ${count}. The last one was at ${detail}.`,
+  isNamedByOperator: true
+}
+
 export const kafkaDeadLetters: AlertKind = {
   name: "kafka_dead_letters",
   severity: "warning",

@@ -22,28 +22,29 @@ export const layer = Layer.effect(KafkaSourcesService)(Effect.gen(function* () {
     "services"
   )
   const { deadLetters } = yield* node.extensions.load(MessageRulesService)
-  let isServing = false
+  let servingSince: number | undefined
   const sources = yield* KafkaSources.prepare({
     services: node.services,
     placement: node.placement?.("kafka sources"),
     deadLetters,
     checkpoints: node.builtIn.records.of(checkpointKind),
     isMemoryHigh: () => node.overload.isMemoryHigh,
-    isServing: () => isServing,
-    closedBecause: () => node.losses.isLocked ? lockReason : isServing ? node.catchUp.closedBecause : undefined
+    servingSince: () => servingSince,
+    closedBecause: () =>
+      node.losses.isLocked ? lockReason : servingSince === undefined ? undefined : node.catchUp.closedBecause
   })
-  const serve = (isOn: boolean) =>
+  const serve = (since: number | undefined) =>
     Effect.suspend(() => {
-      isServing = isOn
+      servingSince = since
       return sources.place
     })
   node.monitor.add(sources, checks)
   yield* addHooks({
     apply: (settings) => sources.apply(settings),
-    onReady: () => serve(true),
+    onReady: serve,
     metrics: () => kafkaSourceFamilies(sources.list()),
     // The sources commit their offsets while subscribers can still get their messages.
-    stopPublishing: serve(false)
+    stopPublishing: serve(undefined)
   })
   return sources
 }))

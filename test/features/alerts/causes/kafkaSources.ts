@@ -2,7 +2,9 @@ import { onTestFinished } from "vitest"
 import {
   kafkaDeadLetters,
   kafkaOffsetsChanged,
+  kafkaRecordsExpired,
   kafkaRecordsMissed,
+  kafkaRecordsUnreceived,
   kafkaSourceDown
 } from "../../../../src/features/kafka/source/alerts.ts"
 import { kafkaSourceDefaults } from "../../../../src/features/kafka/settings/kafkaSources.ts"
@@ -29,6 +31,16 @@ const afterAbsence = async ({ start }: Scene, meanwhile?: (kafka: Kafka, topic: 
   return inner
 }
 
+/** The source reads a command that is ten minutes old, and nobody subscribes. */
+const withOldCommand = async ({ start }: Scene, maxAgeMillis: number) => {
+  const kafka = await Kafka.shared()
+  onTestFinished(() => kafka.stop())
+  const topic = await kafka.createTopic()
+  await kafka.produce(topic, [{ key: "pump", value: "on", timestamp: Date.now() - 600_000 }])
+  const kafka_sources = [sourceOf(kafka, topic, { start: "beginning", maxAgeMillis })]
+  await start((settings) => ({ ...settings, kafka_sources }))
+}
+
 export const causes: ReadonlyArray<Cause> = [{
   kind: kafkaSourceDown,
   cause: async ({ start }) => {
@@ -52,6 +64,20 @@ export const causes: ReadonlyArray<Cause> = [{
   cause: async (scene) => {
     await afterAbsence(scene, (kafka, topic) => kafka.deleteRecords(topic, 0, 2))
     return { subject: "s", count: 2, message: /Kafka has deleted 2 unread offsets of partition 0/ }
+  }
+}, {
+  kind: kafkaRecordsUnreceived,
+  applies,
+  cause: async (scene) => {
+    await withOldCommand(scene, Infinity)
+    return { subject: "s", count: 1, message: /for the topic in\/pump/ }
+  }
+}, {
+  kind: kafkaRecordsExpired,
+  applies,
+  cause: async (scene) => {
+    await withOldCommand(scene, 60_000)
+    return { subject: "s", count: 1, message: /offset 0 of partition 0/ }
   }
 }, {
   kind: kafkaOffsetsChanged,

@@ -63,7 +63,9 @@ describe.skipIf(missingKafka !== undefined)("Kafka with each codec", () => {
     const port = await start({
       sinks: each((compression) => ({ ...reach, type: "kafka", topic: up, compression })),
       message_rules: each((sink) => ({ sql: `SELECT * FROM "up/${sink}"`, sink })),
-      kafka_sources: { down: { ...reach, topic: down, group: down, start: "beginning", publish_topic: "down" } }
+      kafka_sources: {
+        down: { ...reach, topic: down, group: down, start: "beginning", publish_topic: "down", start_wait: "1s" }
+      }
     })
     const client = await connectAsync(`mqtt://127.0.0.1:${port}`)
     onTestFinished(() => client.endAsync(true))

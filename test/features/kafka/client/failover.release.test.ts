@@ -40,6 +40,7 @@ describe.skipIf(missingKafka !== undefined)("Kafka under load", { timeout: 900_0
        topic = "${down}"
        group = "${down}"
        start = "beginning"
+       start_wait = "0s"
        publish_topic = "down/\${key}"`
     )
     farm.args = ["--config", file]

@@ -22,7 +22,8 @@ export const publishRecords = async (broker: Broker, records: ReadonlyArray<Pick
     current: () => broker.currentSettings,
     mapping: Result.getOrThrow(Mapping.of(settings)),
     tally: new SourceTally(),
-    obstacle: () => undefined
+    obstacle: () => undefined,
+    reconnectedAt: () => -Infinity
   })
   await Effect.runPromise(publisher.publish(
     records.map((one, offset) => ({ partition: 0, offset, record: { ...one, headers: [], timestamp: 0 }, onDone() {} }))

@@ -7,8 +7,10 @@ import { messageRuleDefaults } from "../../../../src/features/messageRules/setti
 import { storeFailure } from "../../../../src/store/Engine.ts"
 import { BrokerCluster } from "../../../cluster/BrokerCluster.ts"
 import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
+import { DurableBroker } from "../../../support/durableBroker.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { startInnerBroker } from "../../../support/innerBroker.ts"
+import { jumpClock } from "../../../support/jumpClock.ts"
 import { Kafka, kafkaStartMillis, kafkaUsers, missingKafka } from "../../../support/Kafka.ts"
 import { sinkDefaults } from "../../../support/sinkDefaults.ts"
 import {
@@ -147,6 +149,71 @@ describe.skipIf(missingKafka !== undefined).concurrent("a Kafka source", () => {
     await at.start()
     assert.deepEqual(await payloads(await at.durable(5, "reader"), 1), ["2"])
     assert.deepEqual(alertsOf(at), { kafka_offsets_changed: 1, kafka_records_missed: 2 })
+  })
+
+  it("gives clean sessions time to come back after a restart, and reports what nobody has received", async (test) => {
+    const topic = await kafka.createTopic()
+    const source = sourceOf(kafka, topic, { start: "beginning", startWaitMillis: 600_000, publishQoS: "${value}" })
+    const at = await new DurableBroker((settings) => ({ ...settings, kafka_sources: [source] })).start()
+    test.onTestFinished(() => at.stop())
+    await reaches(at, "reading")
+    await at.end()
+    await kafka.produce(topic, ["early", "late", "never"].map((key) => ({ key, value: "1" })))
+    await kafka.produce(topic, [{ key: "never", value: "0" }])
+    await at.start()
+    const subscribed = async (key: string) => {
+      const client = await at.connect(5, { clientId: key })
+      await client.subscribe(`in/${key}`, 1)
+      return client
+    }
+    const waitsAfter = (published: number) =>
+      eventually(`the source waits after ${published} records`, () => {
+        const { reason, state, tally } = statusOf(at)
+        return state === "starting" && reason !== "" && tally.published === published
+      })
+    const early = await subscribed("early")
+    await waitsAfter(0)
+    jumpClock(at.broker, 200_000)
+    assert.deepEqual(await payloads(early, 1), ["1"])
+    await waitsAfter(1)
+    assert.deepEqual(await payloads(await subscribed("late"), 1), ["1"])
+    await waitsAfter(2)
+    jumpClock(at.broker, 400_000)
+    await isCommitted(topic, 4)
+    assert.include(statusOf(at).tally, { published: 4, unreceived: 2 })
+    assert.deepEqual(alertsOf(at), { kafka_records_unreceived: 1 })
+  })
+
+  it("gives clients that time again when another node takes over", async ({ onTestFinished }) => {
+    const topic = await kafka.createTopic()
+    const kafka_sources = [sourceOf(kafka, topic, { startWaitMillis: 600_000 })]
+    const cluster = new BrokerCluster((settings) => ({ ...settings, kafka_sources }))
+    onTestFinished(() => cluster.stop())
+    const nodes = await cluster.start("a", "b")
+    const states = () => nodes.map((node) => statusOf(node).state)
+    await eventually("one node reads", () => states().toSorted().join() === "elsewhere,reading")
+    const [first = assert.fail(), second = assert.fail()] = states()[0] === "reading" ? nodes : nodes.toReversed()
+    for (const { broker } of nodes) jumpClock(broker, 600_000)
+    await Effect.runPromise(first.broker.shutdown)
+    await kafka.produce(topic, values("1"))
+    await eventually("the record waits", () => statusOf(second).reason === "clients get time to subscribe again")
+    assert.strictEqual(statusOf(second).tally.published, 0)
+  })
+
+  it("skips records above max_age, except tombstones, and lets the others expire at that age", async (test) => {
+    const [topic, hour] = [await kafka.createTopic(), 3_600_000]
+    const { at, reader } = await startSource(test, sourceOf(kafka, topic, { maxAgeMillis: hour, publishRetain: true }))
+    const aged = (value: string | null, hours: number) => ({ key: "k", value, timestamp: Date.now() - hours * hour })
+    await kafka.produce(topic, [aged("old", 2), aged(null, 2), aged("half", 0.5), aged("future", -0.5)])
+    const got = await take(reader, 3)
+    assert.deepEqual(got.map(({ payload }) => `${payload}`), ["", "half", "future"])
+    const [never, half = 0, whole = 0] = got.map(({ properties }) => properties?.messageExpiryInterval)
+    assert.isUndefined(never)
+    assert.closeTo(half, 1_650, 150)
+    assert.closeTo(whole, 3_450, 150)
+    await isCommitted(topic, 4)
+    assert.include(statusOf(at).tally, { published: 3, expired: 1, refused: 0 })
+    assert.deepEqual(alertsOf(at), { kafka_records_expired: 1 })
   })
 
   it("starts at a time, and reads a new partition from its beginning", async (test) => {

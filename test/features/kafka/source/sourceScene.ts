@@ -25,6 +25,7 @@ export const sourceOf = (
   topic,
   group: topic,
   publishTopic: "in/${key}",
+  startWaitMillis: 0,
   ...more
 })
 
