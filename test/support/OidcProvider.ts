@@ -194,7 +194,7 @@ export class OidcProvider {
     const { params, session } = await this.provider.interactionDetails(request, response)
     const user = new URLSearchParams(await text(request)).get("user")
     const accountId = user === null ? undefined : `id-${user}`
-    if (accountId === undefined && (session === undefined || params.prompt === "login")) {
+    if (accountId === undefined && (session === undefined || params.prompt?.split(" ").includes("login"))) {
       const form = `<form method="post" action="${request.url}"><label>User <input name="user"></label>` +
         `<button>Sign in</button></form>`
       return void response.writeHead(200, { "content-type": "text/html" }).end(page(form))

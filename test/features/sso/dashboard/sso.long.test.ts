@@ -52,7 +52,9 @@ it("an operator sets up single sign-on in its form, and people log in and out", 
   await ui.sees("bob has no role", test)
   await ui.sees(/"realm_access"[^]*"staff"/, test.getByRole("group", { name: "Claims of the access token" }))
   await ui.checkAccessibility("test login", { isNarrow: true })
-  await ui.enter({ Viewers: "staff" })
+  await ui.sees("add offline_access to sso.scopes", test)
+  await ui.page.getByText("More settings").click()
+  await ui.enter({ Viewers: "staff", Scopes: provider.settings.scopes.join("\n") })
   await ui.press("Test", test)
   await test.getByRole("link").click()
   await ui.sees("viewer", test)
@@ -94,8 +96,8 @@ it("behind nginx, a disabled person loses the page, and a local account remains"
   const nginx = await startNginx({ folder: broker.broker.currentSettings.node.dataDir, url: broker.url })
   onTestFinished(() => nginx.stop().then(broker.stop))
   await provider.allow(`${nginx.url}/`)
-  const { administrators, client_id, client_secret, issuer } = provider.settings
-  await patch(broker, { set: { sso: { issuer, client_id, client_secret, administrators } } })
+  const { administrators, client_id, client_secret, issuer, scopes } = provider.settings
+  await patch(broker, { set: { sso: { issuer, client_id, client_secret, scopes, administrators } } })
   await adminCall(broker, "POST", "/api/v1/accounts", { name: "boss", password })
 
   const ui = await open(nginx.url)
