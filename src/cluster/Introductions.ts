@@ -56,6 +56,8 @@ export class Introductions implements BusPart, MembersListener {
   private body: Uint8Array
   /** Peers that have not got the introduction yet, because their link was full. */
   private readonly due = new Set<string>()
+  /** The peers that have introduced themselves on their present link. */
+  private readonly heard = new Set<string>()
 
   constructor(options: IntroductionsOptions) {
     this.options = options
@@ -64,6 +66,11 @@ export class Introductions implements BusPart, MembersListener {
 
   listen(listener: IntroductionsListener): void {
     this.listeners.push(listener)
+  }
+
+  /** True for a linked peer that is known to be the member itself, and not its recovery broker. */
+  isOwnProcess(name: string): boolean {
+    return this.heard.has(name) && this.details.get(name)?.replacedEpoch === 0
   }
 
   /** Changes details of this node and tells all peers. */
@@ -83,6 +90,7 @@ export class Introductions implements BusPart, MembersListener {
 
   linkDown({ name }: Peer): void {
     this.due.delete(name)
+    this.heard.delete(name)
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
@@ -90,6 +98,7 @@ export class Introductions implements BusPart, MembersListener {
     const before = this.known.get(name)
     this.known.set(name, introduction)
     this.details.set(name, details)
+    this.heard.add(name)
     if (before?.version !== introduction.version || before.description !== introduction.description) {
       for (const listener of this.listeners) listener.onChange?.(name, introduction)
     }

@@ -1,6 +1,7 @@
 // Tells the other nodes whether the store of this node is down or full, when a link comes up and after each change. The
 // forwarder and the health checks of workers read their results. A part of the cluster. Only peers with a link have a
 // state here.
+import { SetOnce } from "../base/std/hooks.ts"
 import type { Journal } from "../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
 import { BodyReader } from "./frameBody.ts"
@@ -18,6 +19,9 @@ export class StoreStates implements BusPart {
   readonly down = new Set<string>()
   /** The peers whose store refuses new messages. The value is true if its reserve is low too. */
   readonly full = new Map<string, boolean>()
+  /** The peers whose database does not respond. An idle one is not `down`, because it has nothing to commit. */
+  readonly cutOff = new Set<string>()
+  readonly isCutOff = new SetOnce<() => boolean>()
   /** The last state that each peer was told. */
   private readonly told = new Map<string, number>()
   private readonly bus: Bus
@@ -33,7 +37,7 @@ export class StoreStates implements BusPart {
   }
 
   linkDown({ name }: Peer): void {
-    for (const known of [this.down, this.full, this.told]) known.delete(name)
+    for (const known of [this.down, this.full, this.cutOff, this.told]) known.delete(name)
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
@@ -43,6 +47,9 @@ export class StoreStates implements BusPart {
     const fullness = reader.uint8()
     if (fullness === Fullness.Roomy) this.full.delete(name)
     else this.full.set(name, fullness === Fullness.ReserveLow)
+    // Release 0.4.0 sends no third byte.
+    if (reader.atEnd || reader.uint8() === 0) this.cutOff.delete(name)
+    else this.cutOff.add(name)
   }
 
   tick(): void {
@@ -53,8 +60,9 @@ export class StoreStates implements BusPart {
     const { failing, isOverQuota, isReserveLow } = this.journal
     const down = failing === null ? 0 : 1
     const fullness = isReserveLow ? Fullness.ReserveLow : isOverQuota ? Fullness.Full : Fullness.Roomy
-    const state = down + 2 * fullness
+    const cutOff = this.isCutOff.value?.() === true ? 1 : 0
+    const state = down + 2 * cutOff + 4 * fullness
     if (this.told.get(name) === state) return
-    if (this.bus.send(name, FrameKind.StoreState, Uint8Array.of(down, fullness))) this.told.set(name, state)
+    if (this.bus.send(name, FrameKind.StoreState, Uint8Array.of(down, fullness, cutOff))) this.told.set(name, state)
   }
 }

@@ -111,6 +111,7 @@ probes:
     periodSeconds: 10
     timeoutSeconds: 5
     failureThreshold: 9
+  # A pod whose store fails is not ready, unless no other pod has a working one.
   readiness:
     httpGet: { path: /readyz, port: http }
     periodSeconds: 5

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { SetOnce } from "../../base/std/hooks.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
+import { type ClusteredNode, isInMinority } from "../../manage/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../manage/feature/Extensions.ts"
 import type { HealthCheck, HealthChecks } from "../../manage/web/health.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
@@ -21,6 +21,20 @@ type Phase = keyof typeof phases
 
 /** The node gets ready after this time, even if other nodes have sent it nothing, in ms. */
 const clusterMillis = 10_000
+
+/**
+ * True if the stores of all other nodes fail too, as in an outage of their database. A load balancer then has no better
+ * node, and this one still serves clean sessions.
+ */
+const sharesOutage = (node: ClusteredNode): boolean => {
+  const { introductions, lifecycle, links, membership: { machines }, routes: { parts: { stores } } } = node
+  const others = [...links.peers.keys()].filter((name) =>
+    !machines.workers.has(name) && introductions.isOwnProcess(name)
+  )
+  const failing = [...stores.down, ...stores.cutOff]
+  return others.length > 0 && !isInMinority(node) && lifecycle.recoveries.size === 0 &&
+    others.every((name) => failing.some((one) => machines.areSame(one, name)))
+}
 
 export class NodeHealth implements HealthChecks {
   private readonly done = new Set<Phase>()
@@ -54,21 +68,26 @@ export class NodeHealth implements HealthChecks {
   }
 
   /**
-   * The store check fails while this process or another worker of its node refuses durable clients. The response names
-   * no details, because health checks need no credentials.
+   * The store check fails while this process or another worker of its node refuses durable clients, unless all
+   * other nodes do too. The response names no details, because health checks need no credentials.
    */
   watchStores({ engine, journal }: DurableStore, node: ClusteredNode | undefined, settings: Settings): void {
     const lease = leaseOf(engine)
     const isOwnWorker = (peer: string) => node?.membership.machines.workers.has(peer)
-    this.storeError = () => {
-      // The next probe gets the result.
-      Effect.runFork(noticeDisplacedFiles(engine, journal))
-      if (lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)) {
-        return "the database does not respond"
-      }
+    const isCutOff = () =>
+      lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)
+    node?.routes.parts.stores.isCutOff.set(isCutOff)
+    const ownError = () => {
+      if (isCutOff()) return "the database does not respond"
       if (journal.failing !== null) return "the store takes no changes"
       const other = [...node?.routes.parts.stores.down ?? []].find(isOwnWorker)
       return other === undefined ? undefined : `the store of the worker ${other} takes no changes`
+    }
+    this.storeError = () => {
+      // The next probe gets the result.
+      Effect.runFork(noticeDisplacedFiles(engine, journal))
+      const error = ownError()
+      return error !== undefined && node !== undefined && sharesOutage(node) ? undefined : error
     }
   }
 

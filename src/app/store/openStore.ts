@@ -6,7 +6,7 @@ import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { goodNews, lostByFailure } from "../../metrics/generalAlerts.ts"
+import { goodNews, lostByFailure, raisedBeside } from "../../metrics/generalAlerts.ts"
 import { storeFailing, storeRescued, storeTrouble } from "../../store/alerts.ts"
 import { aliveAt, markingAlive } from "../../store/aliveFile.ts"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
@@ -72,7 +72,7 @@ const makeJournal = (foundation: Foundation, engine: Engine | undefined, reads: 
     log.warning(
       "store: a commit has failed, clients wait for up to store.refuse_after",
       fieldsOf(engine, failure),
-      storeTrouble
+      troubleOf(failure)
     )
   const onAlarm = (failure: StoreFailure | undefined) => {
     if (failure === undefined) {
@@ -130,7 +130,7 @@ export const startStoreWorkers = (
   if (engine === undefined) return
   const { retryIntervalMillis } = settings.store
   const onFailure = (failure: StoreFailure) =>
-    log.warning("store: cannot be read", fieldsOf(engine, failure), storeTrouble)
+    log.warning("store: cannot be read", fieldsOf(engine, failure), troubleOf(failure))
   const onSkipped = (session: number, sequence: number, failure: StoreFailure) => {
     counters.store_deliveries_unreadable_total++
     losses.report("delivery", [session, sequence])
@@ -204,6 +204,9 @@ const makeTimers = (
   ]
 }
 
+/** A short outage of the database needs no operator, and a long one raises store_failing. */
+const troubleOf = ({ kind }: StoreFailure) => kind === "unreachable" ? raisedBeside : storeTrouble
+
 const compact = (engine: Engine, log: Foundation["log"], hasCommitted: Latch.Latch): Effect.Effect<never> => {
   const step = Effect.suspend(() => {
     hasCommitted.closeUnsafe()
@@ -214,7 +217,7 @@ const compact = (engine: Engine, log: Foundation["log"], hasCommitted: Latch.Lat
     onSuccess: (more) => more ? Effect.sleep(compactionPauseMillis) : Effect.andThen(hasCommitted.await, rest),
     onFailure: (failure) =>
       Effect.andThen(
-        Effect.sync(() => log.warning("store: maintenance has failed", fieldsOf(engine, failure), storeTrouble)),
+        Effect.sync(() => log.warning("store: maintenance has failed", fieldsOf(engine, failure), troubleOf(failure))),
         rest
       )
   }))

@@ -22,10 +22,13 @@ const spareBytes = ({ services: { budget, ledger, log, settings } }: Parts<"serv
     ? Math.min(budget.usedBytes, ledger.held.queued_bytes.total)
     : 0
 
-const ofWrites: AlertCheck<Parts<"services">> = {
+const ofWrites: AlertCheck<Parts<"clusteredNode" | "services">> = {
   kinds: [storeFailing, storeFull, storeNearlyFull],
   *find(node) {
-    const { budget, journal: { failing, isOverQuota } } = node.services
+    const { budget, journal, journal: { isOverQuota } } = node.services
+    // An idle node has no commit that could fail, but it misses its lease.
+    const isCutOff = node.clusteredNode?.routes.parts.stores.isCutOff.value?.() === true
+    const failing = journal.failing ?? (isCutOff ? { message: "the database does not respond" } : null)
     const message = failing === null ? budget.concern : `The store cannot write: ${failing.message}`
     // On a full disk some commits fail too. That must not turn one alert into two.
     const kind = isOverQuota ? storeFull : failing === null ? storeNearlyFull : storeFailing
@@ -74,4 +77,8 @@ const ofLosses: AlertCheck<Parts<"losses" | "services">> = {
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck<Parts<"losses" | "services">>> = [ofWrites, ofDisk, ofLosses]
+export const checks: ReadonlyArray<AlertCheck<Parts<"clusteredNode" | "losses" | "services">>> = [
+  ofWrites,
+  ofDisk,
+  ofLosses
+]

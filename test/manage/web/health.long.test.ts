@@ -9,9 +9,10 @@ import { WorkerNode } from "../../cli/WorkerNode.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
 import { httpPort, startHttpBroker } from "../../broker/http/httpBroker.ts"
 import { onlyIf } from "../../support/applicable.ts"
+import { DatabaseRelay } from "../../support/DatabaseRelay.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { freePort } from "../../support/freePort.ts"
-import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../../support/PostgresServer.ts"
 
 const statuses = (ask: (path: string) => Promise<{ readonly status: number }>) =>
   Promise.all(["/livez", "/startupz", "/readyz"].map(async (path) => (await ask(path)).status))
@@ -133,6 +134,46 @@ describe("health checks", () => {
       }
     },
     120_000
+  )
+
+  it.skipIf(missingPostgres !== undefined)(
+    "fail on the node that alone loses the database, but not on all",
+    async () => {
+      const database = PostgresDatabase.create()
+      const relays = new Map([["a", await DatabaseRelay.start(database)], ["b", await DatabaseRelay.start(database)]])
+      const cluster = new BrokerCluster((settings) => ({
+        ...settings,
+        http: { ...settings.http, enabled: true, port: 0 },
+        store: {
+          ...settings.store,
+          engine: "postgres",
+          url: relays.get(settings.node.name).url("emqttd"),
+          refuseAfterMillis: 2_000
+        },
+        cluster: { ...settings.cluster, ownership: "database", suspicionTimeoutMillis: 60_000 }
+      }))
+      try {
+        const nodes = [await cluster.startOne("a"), await cluster.startOne("b")]
+        const show = (wanted: string) =>
+          eventually(async () => {
+            const all = await Promise.all(nodes.map((node) => fetch(`http://127.0.0.1:${httpPort(node)}/readyz`)))
+            return all.map(({ status }) => status).join() === wanted
+          })
+        await show("200,200")
+        relays.get("a").close()
+        await show("503,200")
+        relays.get("b").close()
+        await eventually(async () =>
+          nodes.every(({ broker }) =>
+            broker.services.log.alerts.active.some(({ kind }) => kind.name === "store_failing")
+          )
+        )
+        await show("200,200")
+      } finally {
+        for (const relay of relays.values()) relay.close()
+        await cluster.stop()
+      }
+    }
   )
 
   it("wait for all workers at the start, and not after a crash", onlyIf(process.platform === "linux"), async () => {

@@ -35,6 +35,7 @@ describe.skipIf(programAt("helm") === undefined)("the chart", () => {
         `cluster.enabled=${isCluster},settings.log.format=json`
       )
       assert.include(manifests, `\nkind: ${kind}\n`)
+      assert.include(manifests, isCluster ? "path: /readyz\n" : "path: /readyz?exclude=store\n")
       const [, file = ""] = /^ {2}emqttd\.toml: \|\n((?: {4}.*\n)+)/m.exec(manifests) ?? []
       assert.strictEqual(decoded(file).log.format, "json")
     }

@@ -64,6 +64,11 @@ spec:
         - { name: cluster, containerPort: 4370 }
         {{- end }}
       {{- range $kind, $probe := .Values.probes }}
+      {{- /* No other pod can take the clients of a single node, and it serves clean sessions without its store. */}}
+      {{- $isSingle := or (not $.Values.cluster.enabled) (eq (int $.Values.cluster.replicas) 1) }}
+      {{- if and $isSingle (eq (dig "httpGet" "path" "" $probe) "/readyz") }}
+      {{- $probe = mergeOverwrite (deepCopy $probe) (dict "httpGet" (dict "path" "/readyz?exclude=store")) }}
+      {{- end }}
       {{ $kind }}Probe:
         {{- toYaml $probe | nindent 8 }}
       {{- end }}
