@@ -13,6 +13,7 @@ import { tenantKind } from "../access/tenants/Tenant.ts"
 import { uploadKind } from "../access/uploads/Upload.ts"
 import { userKind } from "../access/users/User.ts"
 import { bridgeKind } from "../broker/session/bridges/BridgeRegister.ts"
+import { vacancyKind } from "../manage/cluster/Vacancy.ts"
 import { revisionKindOf } from "../manage/config/stored/Revisions.ts"
 import { silenceKind } from "../manage/health/Silence.ts"
 import type { RecordKind } from "../store/RecordKind.ts"
@@ -36,5 +37,6 @@ export const recordKinds: ReadonlyArray<RecordKind> = [
   ruleKind,
   bridgeKind,
   silenceKind,
+  vacancyKind,
   ...features.flatMap(({ records = [] }) => records)
 ]

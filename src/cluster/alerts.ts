@@ -26,6 +26,17 @@ export const memberStopped: AlertKind = {
   isNamedByOperator: true
 }
 
+export const memberAlone: AlertKind = {
+  name: "member_alone",
+  severity: "error",
+  title: "A restored member runs without its cluster",
+  advice: "Restore its cluster settings, or invite it again under its former name. If it is meant to run alone, run: " +
+    "emqttd ctl alerts silence --kind member_alone",
+  manual: "docs/operate/backup.md#back-up-a-cluster",
+  ends: "check",
+  concern: "member"
+}
+
 export const linkRefused: AlertKind = {
   name: "link_refused",
   severity: "warning",
@@ -110,6 +121,7 @@ export const clusterTrouble: AlertKind = {
   advice: "Check the members and their links: emqttd ctl cluster status. The log has the details.",
   manual: "docs/operate/cluster.md#when-something-is-wrong",
   ends: 12 * fiveMinutes,
+  delayMillis: 60_000,
   concern: "member",
   counters: [
     "cluster_frames_bad_total",

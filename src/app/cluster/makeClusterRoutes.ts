@@ -11,7 +11,7 @@ import { filledKind, gapKind } from "../../cluster/forward/SessionGaps.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { listedKind } from "../../cluster/routes/AbsentSubscribers.ts"
 import { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
-import { groupKind, memberKind, peerKind } from "../../cluster/routes/KnownMembers.ts"
+import { groupKind, peerKind } from "../../cluster/routes/KnownMembers.ts"
 import type { ClusterRoutesOptions, SessionKnowledge } from "../../cluster/routes/makeRouteParts.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
@@ -20,7 +20,7 @@ import { dropReasons } from "../../metrics/dropReasons.ts"
 import { lostByFailure, qos0Dropped, raisedBeside } from "../../metrics/generalAlerts.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
-import { peerStoreKind } from "../../store/workers/storedMember.ts"
+import { memberKind, peerStoreKind } from "../../store/workers/storedMember.ts"
 import type { Core } from "../start/startCore.ts"
 
 const drops: Record<ForwardDrop, readonly [AlertKind, string]> = {
@@ -34,6 +34,9 @@ const drops: Record<ForwardDrop, readonly [AlertKind, string]> = {
 
 const replacedText =
   "This member has returned with another store. Its sessions have lost their queues, and the messages that were kept for clients that have not subscribed again."
+
+const behindText =
+  "This member has returned with another store, and with a clock before its former start. Sessions may skip its new messages as duplicates."
 
 export interface ClusterRoutesNeeds
   extends Pick<SessionServices, "settings" | "scheduler" | "counters" | "log" | "journal" | "topics"> {
@@ -138,11 +141,12 @@ const lossReports = (
     if (dropped > 0) log.warning("cluster: messages for a node that is gone were dropped", fields, raisedBeside)
     else if (kept > 0) log.info("cluster: messages for a node that is gone were delivered", fields)
   },
-  onReplaced: ({ hadSessions, kept, lost, node }) => {
+  onReplaced: ({ hadSessions, isBehind, kept, lost, node }) => {
     counters.forward_dropped_removed_total += lost
     if (lost > 0) log.alerts.report(forwardLost, node, dropReasons.forward_replaced, lost)
     // A message that has found a subscription may still be missing for another client, which has not returned yet.
     if (hadSessions) log.alerts.report(memberDataLost, node, replacedText)
+    if (isBehind) log.alerts.report(memberDataLost, node, behindText)
     const [text, fields] = ["cluster: member has returned with another store", { node, kept, dropped: lost }]
     if (hadSessions || lost > 0) log.warning(text, fields, raisedBeside)
     else log.info(text, fields)

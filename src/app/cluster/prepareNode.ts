@@ -91,6 +91,9 @@ const makeParts = Effect.fnUntraced(function* (
   const introductions = new Introductions({ bus: links, own: thisNode })
   introductions.change((yield* RecoveryDetails) ?? {})
   membership.listen(introductions)
+  // The alert about an absent member ends as soon as it is back, replaced or removed.
+  const checkMembers = () => log.alerts.suspected.emit(memberDown)
+  introductions.listen({ onChange: checkMembers, onDetails: checkMembers })
   const time = makeClusterTime(needs, { cluster, links }, (millis) => clocks.rejected(millis))
   const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
   const bridges = new BridgePlacement({

@@ -12,6 +12,8 @@ import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterRecon
 import { Takeover, type TakeoverOptions } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import { isInMinority, type PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
+import { thisNode } from "../../metrics/Alerts.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../start/startCore.ts"
@@ -159,7 +161,8 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
       log.warning(
         "cluster: the table of owners does not respond, durable clients wait",
         { reason: failure.message },
-        clusterTrouble
+        // A lasting outage raises store_failing or clients_locked_out, which end with it.
+        raisedBeside
       )
     }
   })
@@ -193,7 +196,10 @@ const startDatabase = (
     }
   }, stages)
   root.startChild({ id: "session owners", kind: "worker", restart: "permanent", start: database.batches.run })
-  root.startChild({ id: "session owners start", kind: "worker", restart: "transient", start: changing })
+  // The wait for the other members is over then, and so is its alert.
+  const endWait = Effect.sync(() => database === ownership || log.alerts.resolve(clusterTrouble, thisNode))
+  const start = Effect.asVoid(Effect.andThen(changing, endWait))
+  root.startChild({ id: "session owners start", kind: "worker", restart: "transient", start })
 }
 
 /** The function returns undefined while the node may not know all members yet. */

@@ -18,6 +18,8 @@ export interface Replacement {
   readonly node: string
   /** True if the former store had durable subscriptions. */
   readonly hadSessions: boolean
+  /** True if its clock was before its former start. Deduplication windows can then take its new messages for old ones. */
+  readonly isBehind: boolean
   /** The messages that were kept for the node, and those among them that have found no subscription. */
   readonly kept: number
   readonly lost: number
@@ -104,8 +106,9 @@ export class ReplacedStores implements BusPart, MembersListener {
     if (due.length === 0) return
     redelivery.replace(due.map(({ node }) => node), (lost) => {
       for (const { hadSessions, kept, node, store } of due) {
+        const isBehind = store.start > 0 && store.start < (this.known.get(node)?.start ?? 0)
         if (this.suspects.has(node)) this.accept(node, store)
-        onReplaced?.({ node, hadSessions, kept, lost: lost.get(node) ?? 0 })
+        onReplaced?.({ node, hadSessions, isBehind, kept, lost: lost.get(node) ?? 0 })
       }
     })
   }

@@ -51,7 +51,7 @@ export class Machines {
   }
 
   /** The name alone is not enough: an operator may call two machines `mqtt-1@plant` and `mqtt-2@plant`. */
-  private machineOf(name: string): string {
+  machineOf(name: string): string {
     const member = this.workers.has(name) ? this.self : name
     const node = nodeOfWorker(member)
     return node === undefined ? member : `${node} ${this.hostOf(member)}`

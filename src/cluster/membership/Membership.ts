@@ -3,6 +3,7 @@
 // counts as dead. Plain code over the bus, in the cluster's turn.
 // Invariant: only a member itself raises its incarnation. So all nodes agree on the order of entries about a member
 // (MemberTable.ts).
+import { Signal } from "../../base/std/hooks.ts"
 import {
   type Bus,
   type BusPart,
@@ -87,6 +88,8 @@ export class Membership implements BusPart, Members {
   readonly self: string
   readonly table: MemberTable
   readonly machines: Machines
+  /** This node removes a dead member. To the other nodes it looks like a leave. */
+  readonly onRemove = new Signal<[name: string]>()
   private readonly options: MembershipOptions
   private readonly bus: Bus
   private readonly listeners: Array<MembersListener> = []
@@ -212,8 +215,10 @@ export class Membership implements BusPart, Members {
   /** Removes a dead member on all nodes. Returns undefined on success, or the reason why not. */
   remove(name: string): string | undefined {
     const member = this.table.get(name)
-    if (member === undefined && this.options.isRemembered?.(name)) return void this.removeRemembered(name)
-    if (member?.status !== "dead") return this.whyNotRemovable(name)
+    const obstacle = this.whyNotRemovable(name)
+    if (obstacle !== undefined) return obstacle
+    this.onRemove.emit(name)
+    if (member === undefined) return void this.removeRemembered(name)
     const { address, epoch, incarnation } = member
     this.learn({ name, epoch, incarnation: incarnation + 1, status: "left", address, ageSeconds: 0 })
     return undefined

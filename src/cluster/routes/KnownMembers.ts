@@ -26,11 +26,6 @@ type Parts = () => { routes: RouteExchange; forwarder: Forwarder; filler: GapFil
  * these peers.
  */
 export const peerKind = "cluster_peer"
-/**
- * The kind of the records that name all other members. Each of them may keep messages for this node. The value is a
- * zero byte, and then the host of a worker (membership/Machines.ts).
- */
-export const memberKind = "cluster_member"
 /** The kind of the records that name shared groups with members on other nodes. */
 export const groupKind = "cluster_group"
 /**

@@ -1,16 +1,20 @@
 // Finds the alerts about the other members, as this node sees them.
-import { counted } from "../../base/std/text.ts"
+import { Effect } from "effect"
+import { counted, someOf } from "../../base/std/text.ts"
 import {
   clocksDiffer,
   clusterTrouble,
   linkRefused,
+  memberAlone,
   memberDataLost,
   memberDown,
   memberStopped
 } from "../../cluster/alerts.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
+import { readOtherNodes, readStoredMember } from "../../store/workers/storedMember.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
+import { fillVacancies, vacancyKind } from "./Vacancy.ts"
 
 const dayMillis = 86_400_000
 
@@ -20,7 +24,7 @@ export const absentMembers = ({ clusteredNode: node }: Parts<"clusteredNode">) =
     name !== node?.membership.self && node?.links.links.has(name) === false && status !== "left"
   )
 
-const ofMembers: AlertCheck<Parts<"clusteredNode">> = {
+const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
   kinds: [memberDown, memberStopped, linkRefused],
   *find(node) {
     const { clusteredNode } = node
@@ -37,10 +41,32 @@ const ofMembers: AlertCheck<Parts<"clusteredNode">> = {
         `The log has the cause. To give up its sessions, run: emqttd ctl cluster remove ${name}`
       yield { kind: memberDown, subject: name, message, since }
     }
+    const reported = new Set(workers.map(({ name }) => name))
+    const vacancies = node.builtIn.records.of(vacancyKind)
+    if (clusteredNode.state === "member") fillVacancies(vacancies, clusteredNode)
+    for (const { name, since, was_stopped } of clusteredNode.state === "left" ? [] : vacancies.all()) {
+      if (reported.has(name)) continue
+      reported.add(name)
+      yield {
+        kind: was_stopped ? memberStopped : memberDown,
+        subject: name,
+        message: "Other members adopt its sessions, but the cluster has one node less until it returns or is replaced.",
+        since: node.services.scheduler.clock.fromSystemTime(since)
+      }
+    }
     // A node that has started since then knows of a stop only from its peers.
     const stopped = new Set(awaited.members.flatMap(({ cause, name }) => cause === "stopped" ? [name] : []))
+    for (const name of clusteredNode.state === "left" ? [] : clusteredNode.routes.others()) {
+      if (membership.table.get(name) !== undefined || reported.has(name) || membership.machines.workers.has(name)) {
+        continue
+      }
+      // Nodes that have stopped together need some time to start again.
+      const mayBeStopped = awaited.members.some((one) => one.name === name && ["stopped", "unseen"].includes(one.cause))
+      const message = "This node knows the member from its store, and has not reached it since its start."
+      yield { kind: mayBeStopped ? memberStopped : memberDown, subject: name, message }
+    }
     for (const { name, since } of absentMembers(node)) {
-      if (workers.some((one) => one.name === name)) continue
+      if (reported.has(name)) continue
       const target = links.dialer.ofMember(name)
       yield {
         kind: membership.hasStopped(name) || stopped.has(name) ? memberStopped : memberDown,
@@ -51,6 +77,18 @@ const ofMembers: AlertCheck<Parts<"clusteredNode">> = {
     }
   }
 }
+
+/** A start in a cluster ends the mark of the restore. Until then the store does not change, so it is read once. */
+const ofRestore = (others?: ReadonlyArray<string>): AlertCheck<Parts<"clusteredNode" | "engine">> => ({
+  kinds: [memberAlone],
+  probe: Effect.fnUntraced(function* ({ clusteredNode, engine }) {
+    if (clusteredNode !== undefined || engine === undefined) return []
+    others ??= (yield* readStoredMember(engine))?.since === "restored" ? yield* readOtherNodes(engine) : []
+    const message = `Its backup is from a cluster with ${someOf(others)}. It shares no sessions or messages with them.`
+    return others.length === 0 ? [] : [{ kind: memberAlone, subject: thisNode, message }]
+    // A store that fails has its own alert, and the next probe reads it again.
+  }, Effect.catchTag("StoreFailure", () => Effect.succeed([])))
+})
 
 const ofClocks: AlertCheck<Parts<"clusteredNode" | "services">> = {
   kinds: [clocksDiffer],
@@ -78,7 +116,11 @@ const ofClocks: AlertCheck<Parts<"clusteredNode" | "services">> = {
 /** The protocols of the cluster only count what they drop at these bounds. */
 const bounds = [
   ["cluster_gaps_dropped_total", memberDataLost, "Sessions have moved while too many nodes were offline."],
-  ["cluster_facts_dropped_total", clusterTrouble, "cluster.max_facts is reached. Ended sessions can return."],
+  [
+    "cluster_facts_dropped_total",
+    clusterTrouble,
+    "cluster.max_facts is reached. Ended sessions can return, and merging ones can lose messages."
+  ],
   ["cluster_receipts_dropped_total", clusterTrouble, "cluster.max_receipt_blocks is reached. Messages can come twice."]
 ] as const
 
@@ -98,5 +140,5 @@ const ofBounds = (reported: Map<string, number>): AlertCheck<Parts<"services">> 
 })
 
 export const makeChecks = (): ReadonlyArray<
-  AlertCheck<Parts<"clusteredNode" | "services">>
-> => [ofMembers, ofClocks, ofBounds(new Map())]
+  AlertCheck<Parts<"builtIn" | "clusteredNode" | "engine" | "services">>
+> => [ofMembers, ofRestore(), ofClocks, ofBounds(new Map())]

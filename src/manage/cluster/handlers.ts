@@ -33,8 +33,9 @@ import {
 } from "./api.ts"
 import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
+import { vacancyKind } from "./Vacancy.ts"
 
-type Needs = Parts<"auditLog" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "services">
+type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "services">
 
 export const handlers: Handlers<typeof ClusterApi, Needs> = (node) => {
   const clustered = node.clusteredNode === undefined ? Effect.fail(noCluster) : Effect.succeed(node.clusteredNode)
@@ -73,7 +74,7 @@ export const handlers: Handlers<typeof ClusterApi, Needs> = (node) => {
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
       const clusteredNode = yield* clustered
       yield* logChange(node, "cluster: asked to remove a member", { node: name })
-      yield* removeMember(clusteredNode, name)
+      yield* removeWithVacancy(node, clusteredNode, name)
     }),
     removeAndReport: Effect.fnUntraced(function* ({ params: { name }, payload }) {
       const clusteredNode = yield* clustered
@@ -253,12 +254,14 @@ interface Responses {
  * Invariant: with `deliver`, nothing is removed before every living member has done so.
  */
 export const removeMembers = Effect.fnUntraced(function* (
-  node: Parts<"clusteredNode" | "engine" | "services">,
+  node: Parts<"builtIn" | "clusteredNode" | "engine" | "services">,
   clusteredNode: ClusteredNode,
   name: string,
   { deliver = false, dry_run = false }: Removal
 ): Effect.fn.Return<MembersRemoved, Refused> {
-  const members = membersCalled(clusteredNode.otherNodes.members(), name)
+  const vacant = Array.from(node.builtIn.records.of(vacancyKind).all(), (one) => one.name)
+  const named = membersCalled([...new Set([...clusteredNode.otherNodes.members(), ...vacant])], name)
+  const members = named.filter((member) => !isAdopted(node, clusteredNode, member))
   yield* requireDead(clusteredNode, members)
   const giveUpAt = performance.now() + longestMillis
   // The first request to a node can take long, because the node loads the code of its API then.
@@ -268,10 +271,12 @@ export const removeMembers = Effect.fnUntraced(function* (
   })
   if (deliver) yield* requireAble(counted)
   const { keepers, missing } = deliver && !dry_run ? yield* deliverAll(clusteredNode, members, giveUpAt) : counted
-  const kinds = outcomesOfStores(node, members)
-  if (!dry_run) yield* Effect.forEach(members, (member) => removeMember(clusteredNode, member), { discard: true })
+  const kinds = members.length === 0 ? [] : outcomesOfStores(node, members)
+  if (!dry_run) {
+    yield* Effect.forEach(named, (member) => removeWithVacancy(node, clusteredNode, member), { discard: true })
+  }
   return {
-    members,
+    members: named,
     messages: sumOf(keepers, ({ messages }) => messages),
     bytes: sumOf(keepers, ({ bytes }) => bytes),
     delivered: sumOf(keepers, ({ delivered }) => delivered),
@@ -286,7 +291,7 @@ const outcomesOfStores = (
   { clusteredNode, engine, services }: Parts<"clusteredNode" | "engine" | "services">,
   members: ReadonlyArray<string>
 ) => {
-  const isAdopted = members.every((name) => leaseOf(engine)?.watch.row(name) !== undefined)
+  const willBeAdopted = members.every((name) => leaseOf(engine)?.watch.row(name) !== undefined)
   const hasSchema = members.some((name) => clusteredNode?.introductions.details.get(name)?.schema)
   const own = {
     lost: true,
@@ -298,8 +303,19 @@ const outcomesOfStores = (
   const streams = new Set(members.flatMap((name) => [...services.streams.sources.remote.value?.streamsOf(name) ?? []]))
   const history = streams.size === 0 ? own : { ...own, reason: `${own.reason} (streams: ${[...streams].join(", ")})` }
   const ofKind = (kind: StateKind) => shared.includes(kind) ? copied : kind === "streams" ? history : own
-  return stateKinds.map((kind) => ({ kind, count: null, ...isAdopted ? adopted : ofKind(kind) }))
+  return stateKinds.map((kind) => ({ kind, count: null, ...willBeAdopted ? adopted : ofKind(kind) }))
 }
+
+/** True if only the vacancy of the member is left. */
+const isAdopted = ({ builtIn }: Parts<"builtIn">, { membership, routes }: ClusteredNode, name: string): boolean =>
+  builtIn.records.of(vacancyKind).hasKey(name) && membership.status(name) === undefined && !routes.others().has(name)
+
+const removeWithVacancy = Effect.fnUntraced(
+  function* (node: Parts<"builtIn">, clusteredNode: ClusteredNode, name: string) {
+    if (!isAdopted(node, clusteredNode, name)) yield* removeMember(clusteredNode, name)
+    node.builtIn.records.of(vacancyKind).remove(name)
+  }
+)
 
 export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
   const error = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))

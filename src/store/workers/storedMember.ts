@@ -1,6 +1,8 @@
 // The record in which a store says under which name and epoch it last took part in a cluster. Other stores keep messages
 // for that name. The name changes with the number of workers, and a backup may be restored under another one.
 import { Effect, Option, Schema } from "effect"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { eachRecord } from "../eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../Engine.ts"
 
 export const storedMemberKind = "cluster_self"
@@ -8,6 +10,11 @@ export const storedMemberKind = "cluster_self"
 export const provenanceKind = "cluster_provenance"
 /** The records of cluster/forward/ReplacedStores.ts. The key is the name of a peer. */
 export const peerStoreKind = "cluster_peer_store"
+/**
+ * The records that name all other members. Each of them may keep messages for this node. The value is a zero byte, and
+ * then the host of a worker (cluster/membership/Machines.ts).
+ */
+export const memberKind = "cluster_member"
 
 const StoredMember = Schema.Struct({
   name: Schema.String,
@@ -33,3 +40,16 @@ export const readStoredMember = (
     store.readRecords(storedMemberKind, "", 1),
     ([row]) => row && Option.getOrUndefined(decode(Buffer.from(row.value).toString()))
   )
+
+export const readOtherMembers = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords">) {
+  const names: Array<string> = []
+  yield* eachRecord(store, memberKind, ({ key }) => void names.push(key))
+  return names
+})
+
+/** Like `readOtherMembers`, without the workers that this node has or had. */
+export const readOtherNodes = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords">) {
+  const { name: own = "" } = (yield* readStoredMember(store)) ?? {}
+  const nodeOf = (name: string) => nodeOfWorker(name) ?? name
+  return (yield* readOtherMembers(store)).filter((name) => nodeOf(name) !== nodeOf(own))
+})

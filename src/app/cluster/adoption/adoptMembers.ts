@@ -5,8 +5,10 @@ import { Effect, type Scope } from "effect"
 import { until } from "../../../base/otp/until.ts"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import { vacancyKind } from "../../../manage/cluster/Vacancy.ts"
 import { goodNews } from "../../../metrics/generalAlerts.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
+import { readOtherMembers } from "../../../store/workers/storedMember.ts"
 import type { Broker } from "../../Broker.ts"
 import { type AdoptedStore, checkMillis, runRecoveryBroker } from "./runRecoveryBroker.ts"
 
@@ -41,6 +43,7 @@ export const adoptMembers = Effect.fnUntraced(function* (
   }
   const adopt = Effect.fnUntraced(function* (name: string, store: AdoptedStore) {
     log.warning("cluster: adopting the sessions of a dead member", { node: name, schema: store.schema }, goodNews)
+    yield* noteVacancy(host, node, name, store)
     const mustGiveBack = () => store.isCalledFor() || host.isClosing || !isMember()
     const sessions = yield* Effect.raceAllFirst([
       runRecoveryBroker(host, node, name, store),
@@ -72,3 +75,24 @@ export const adoptMembers = Effect.fnUntraced(function* (
     yield* Effect.sleep(checkMillis)
   }
 })
+
+/** A member that has left or was removed is not missed. After a failed attempt, the first record stays. */
+const noteVacancy = Effect.fnUntraced(
+  function* (host: Broker, { membership }: ClusteredNode, name: string, { details, engine }: AdoptedStore) {
+    const { clock } = host.services.scheduler
+    const vacancies = host.builtIn.records.of(vacancyKind)
+    const known = yield* readOtherMembers(engine)
+    const member = membership.table.get(name)
+    if (member?.status === "left" || vacancies.hasKey(name) || vacancies.isFull) return
+    // The store writes its members lazily. A node that ran before this one began is no replacement either.
+    const earlier = [...membership.table.members.values()].filter(({ epoch }) => epoch <= details.replacedEpoch)
+    vacancies.put({
+      name,
+      epoch: details.replacedEpoch,
+      machine: membership.machines.machineOf(name),
+      since: clock.toSystemTime(member?.since ?? clock.now()),
+      was_stopped: membership.hasStopped(name),
+      known: [...new Set([...known, ...earlier.map((one) => one.name)])]
+    })
+  }
+)

@@ -3,9 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
-import { clocksDiffer, linkRefused, memberDown, memberStopped } from "../../../../src/cluster/alerts.ts"
+import { clocksDiffer, linkRefused, memberAlone, memberDown, memberStopped } from "../../../../src/cluster/alerts.ts"
 import { settingsDiffer } from "../../../../src/manage/config/alerts.ts"
 import { watchIncomplete } from "../../../../src/features/devices/watches/alerts.ts"
+import { awaitBatch } from "../../../../src/store/whenCommitted.ts"
+import { storedMemberRecord } from "../../../../src/store/workers/storedMember.ts"
 import { patch } from "../../../manage/config/calls.ts"
 import { seeAsPreviousRelease } from "../../../manage/config/previousRelease.ts"
 import { adminCall } from "../../../support/adminCall.ts"
@@ -58,6 +60,23 @@ export const causes: ReadonlyArray<Cause> = [{
     await Effect.runPromise(b.broker.shutdown)
     await b.end()
     return { subject: "b@t", message: /^The link is down: /, end: restart }
+  }
+}, {
+  kind: memberAlone,
+  cause: async (scene) => {
+    const { a, b } = await startPair(scene)
+    await b.end()
+    const { currentSettings: settings, services: { journal } } = a.broker
+    // `emqttd store restore` leaves this mark.
+    const { key, kind, value } = storedMemberRecord({ name: "a@t", epoch: 1, since: "restored" })
+    await Effect.runPromise(awaitBatch(journal, journal.putRecord(kind, key, value)))
+    await a.end()
+    const alone = await scene.start((same) => ({ ...same, node: settings.node }))
+    const end = async () => {
+      await alone.end()
+      await scene.start(() => ({ ...settings, channels: [] }))
+    }
+    return { message: /from a cluster with b@t/, end }
   }
 }, {
   kind: watchIncomplete,

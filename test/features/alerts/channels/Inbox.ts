@@ -12,7 +12,8 @@ import { jumpClock } from "../../../support/jumpClock.ts"
 
 export type Received = Pick<Notification, "began" | "ended" | "id" | "node" | "notices">
 
-export const openInbox = async () => {
+/** A concurrent test passes the hook of its context. */
+export const openInbox = async (onFinished = onTestFinished) => {
   const server = createServer(async (request, response) => {
     const body = await json(request) as Received
     inbox.attempts++
@@ -21,7 +22,7 @@ export const openInbox = async () => {
     response.writeHead(inbox.status).end()
   })
   await once(server.listen(0, "127.0.0.1"), "listening")
-  onTestFinished(() => void server.close().closeAllConnections())
+  onFinished(() => void server.close().closeAllConnections())
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
   const inbox = {
     url,
