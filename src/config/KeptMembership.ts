@@ -18,7 +18,7 @@ import { fileSource, type SettingsSource, valueAt } from "./SettingsSource.ts"
 export const KeptPeer = Schema.Struct({ name: Schema.String, address: Schema.String })
 export type KeptPeer = typeof KeptPeer.Type
 
-const KeptMembership = Schema.Struct({
+export const KeptMembership = Schema.Struct({
   /** While it is "new", the stores of workers may still have their former names. */
   state: Schema.Literals(["new", "member", "left"]),
   cluster: Schema.String,

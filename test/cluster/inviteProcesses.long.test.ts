@@ -99,7 +99,21 @@ for (const workers of isReleaseCheck ? [1, 2] : [1]) {
     await eventually("the kept peer", () => fs.readFileSync(kept, "utf8").includes(second.listen))
     assert.deepEqual(JSON.parse((await first.ctl("reload", "--json")).stdout).need_restart, [])
     assert.notInclude((await first.ctl("cluster", "invite")).stderr, "reconnect")
+    const backup = path.join(first.cwd, "backup")
+    assert.equal((await first.ctl("cluster", "backup", backup)).code, 0)
     assert.deepEqual([(await stop(joiner)).code, (await stop(inviter)).code], [0, 0])
+
+    // Both machines are lost, and the backup has to bring the cluster back.
+    for (const node of [first, second]) {
+      const data = path.join(node.cwd, "data")
+      const { node: name } = JSON.parse(fs.readFileSync(path.join(data, "membership/member.json"), "utf8"))
+      fs.rmSync(data, { recursive: true })
+      const file = path.join(backup, `${encodeURIComponent(name).replaceAll("%40", "@")}.sqlite`)
+      assert.include((await runInProcess(["store", "restore", file, "--data", data])).stdout, "membership: restored")
+    }
+    await first.start()
+    assert.match((await first.ctl("alerts", "list")).stdout, /has not reached it since its start/)
+    await (await second.start()).told(/link up.*address=127/)
   })
 }
 

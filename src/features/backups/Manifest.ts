@@ -1,6 +1,8 @@
 // The content of a backup beside its stores. Backups of release 0.4.0 have no manifest.
-import { Schema } from "effect"
+import { Schema, Struct } from "effect"
 import * as path from "node:path"
+import { readDataFile } from "../../base/platform/dataFiles.ts"
+import { KeptMembership, membershipFile, readMembership } from "../../config/KeptMembership.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
@@ -17,7 +19,9 @@ export const Manifest = Schema.Struct({
   /** See schedule/BackupCatalog.ts. */
   series: Schema.optionalKey(Schema.String),
   /** In the order in which the broker reads them. Empty in a backup without secrets. */
-  config_files: Schema.Array(ConfigFile)
+  config_files: Schema.Array(ConfigFile),
+  /** Only for a node that has invited or was invited. A backup without secrets has none. */
+  membership: Schema.optionalKey(Schema.Struct({ kept: KeptMembership, secret: Schema.optional(Schema.String) }))
 })
 export type Manifest = typeof Manifest.Type
 
@@ -28,10 +32,26 @@ export const configFilesOf = ({ file, texts = [] }: LoadedSettings): ReadonlyArr
 export const wholeNodeName = ({ node: { name, worker } }: Settings): string =>
   (worker === 0 ? undefined : nodeOfWorker(name)) ?? name
 
+/** The files are read anew, because peers and secrets change while the node runs. */
+const membershipOf = ({ node }: Settings): Pick<Manifest, "membership"> => {
+  const dataDir = path.resolve(node.dataDir, node.worker > 1 ? ".." : ".")
+  const kept = readMembership(dataDir)
+  return kept === undefined
+    ? {}
+    : { membership: { kept, secret: readDataFile(membershipFile(dataDir, "secret"))?.trim() } }
+}
+
+export const withoutSecretFiles = (manifest: Manifest): Manifest => ({
+  ...Struct.omit(manifest, ["membership"]),
+  config_files: []
+})
+
+/** Throws if the files of the membership cannot be read. */
 export const manifestOf = (loaded: LoadedSettings, madeAt: number, series: string | undefined): Manifest => ({
   node: wholeNodeName(loaded.settings),
   made_at: madeAt,
   ...series !== undefined && { series },
   had_schedule: loaded.settings.backup.directory !== "" || hasLostSchedule(loaded),
-  config_files: configFilesOf(loaded)
+  config_files: configFilesOf(loaded),
+  ...membershipOf(loaded.settings)
 })

@@ -26,7 +26,7 @@ export const BackupPiece = Schema.Struct({
   size: Schema.NullOr(Schema.Int),
   /** Up to 1 MiB, in base64. */
   bytes: Schema.String,
-  /** Comes with the first piece. Only the local `emqttd ctl` gets config files. */
+  /** Comes with the first piece. Only the local `emqttd ctl` gets config files and the membership. */
   manifest: Schema.optionalKey(Manifest)
 })
 

@@ -5,6 +5,7 @@
 import { Effect, Option, Schema } from "effect"
 import { randomUUID } from "node:crypto"
 import * as path from "node:path"
+import { errorMessage } from "../../base/std/errors.ts"
 import { differenceOf, withoutSecrets } from "../../config/stored/shownValues.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { asRefused, NotFound, refuse, type Refused } from "../../manage/errors.ts"
@@ -17,7 +18,7 @@ import { storeFile } from "../../store/openEngine.ts"
 import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
 import { LiveCopy } from "./LiveCopy.ts"
-import { manifestOf } from "./Manifest.ts"
+import { manifestOf, withoutSecretFiles } from "./Manifest.ts"
 import { seriesOf } from "./schedule/BackupCatalog.ts"
 import { redactionOf } from "./Redaction.ts"
 
@@ -45,8 +46,11 @@ export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
         if (position > 0 || piece.size === null) return piece
         const { clock } = node.services.scheduler
         const { base } = node.nodeSettings.inForce
-        const manifest = manifestOf(base, clock.toSystemTime(clock.now()), seriesOf(base.settings.node.dataDir))
-        return { ...piece, manifest: (yield* getsSecrets) ? manifest : { ...manifest, config_files: [] } }
+        const manifest = yield* Effect.try({
+          try: () => manifestOf(base, clock.toSystemTime(clock.now()), seriesOf(base.settings.node.dataDir)),
+          catch: (error) => failed([`${member}: ${errorMessage(error)}`])
+        })
+        return { ...piece, manifest: (yield* getsSecrets) ? manifest : withoutSecretFiles(manifest) }
       }
       const path = `${pathOf(id)}/stores/${encodeURIComponent(member)}?position=${position}`
       return yield* Effect.mapError(ask(nodes, member, path, undefined, BackupPiece), (reason) => failed([reason]))

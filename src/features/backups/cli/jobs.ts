@@ -17,6 +17,7 @@ import { manifestOf } from "../Manifest.ts"
 import { continueSeries, seriesOf } from "../schedule/BackupCatalog.ts"
 import { chooseBackup } from "./chooseBackup.ts"
 import { dataDirLines, offerLines, scheduleLine, writeConfig } from "./restoreConfig.ts"
+import { restoreMembership } from "./restoreMembership.ts"
 import { backupFromInput, backUpToOutput } from "./streamBackup.ts"
 
 const onlySqlite = (settings: Settings, instead: string) =>
@@ -31,7 +32,9 @@ export const backup = Effect.fnUntraced(function* (loaded: LoadedSettings, file:
   yield* onlySqlite(settings, "pg_dump")
   const isSynced = settings.store.durability === "fsync"
   // oxlint-disable-next-line no-restricted-properties -- No broker runs here.
-  const manifest = manifestOf(loaded, Date.now(), seriesOf(settings.node.dataDir))
+  const madeAt = Date.now()
+  const { dataDir } = settings.node
+  const manifest = yield* runJob(onFile("read", dataDir, () => manifestOf(loaded, madeAt, seriesOf(dataDir))))
   const job = { stores: yield* runJob(findStores(settings)), isSynced, manifest, verifiesRows: false }
   const summary = (bytes: number, stores: number) =>
     `${megabytes(bytes)}${stores > 1 ? `, the stores of ${stores} workers` : ""}`
@@ -84,8 +87,9 @@ const restoreStores = Effect.fnUntraced(function* (settings: Settings, from: str
 const restoreManifest = Effect.fnUntraced(function* (loaded: LoadedSettings, wanted: Restore) {
   const { configTo, file, isDryRun, isOnlyConfig } = wanted
   const { backup, node: { dataDir } } = loaded.settings
-  const { config_files: files = [], had_schedule = false, series } = (yield* readManifest(file)) ?? {}
+  const { config_files: files = [], had_schedule = false, membership, series } = (yield* readManifest(file)) ?? {}
   if (had_schedule && !isDryRun && !isOnlyConfig) yield* onFile("write", dataDir, () => continueSeries(dataDir, series))
+  if (!isDryRun && !isOnlyConfig) yield* restoreMembership(loaded, membership)
   if (configTo !== undefined && files.length === 0) {
     const message = "The backup has no config files. Remote backups and those of release 0.4.0 omit them."
     yield* isOnlyConfig ? Effect.fail(storeFailure("other", message)) : Console.log(message)

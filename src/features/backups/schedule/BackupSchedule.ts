@@ -167,10 +167,10 @@ export class BackupSchedule {
         return yield* Effect.fail(storeFailure("other", `the store of worker ${worker} is missing`))
       }
       const at = clock.now()
-      const manifest = {
-        ...manifestOf(this.parts.loaded(), clock.toSystemTime(at), catalog.series),
-        had_schedule: true
-      }
+      const manifest = yield* Effect.try({
+        try: () => ({ ...manifestOf(this.parts.loaded(), clock.toSystemTime(at), catalog.series), had_schedule: true }),
+        catch: (error) => storeFailure("other", `the membership cannot be read: ${errorMessage(error)}`)
+      })
       const to = path.join(directory, scheduledName(manifest))
       if (yield* exists(to)) return yield* Effect.fail(storeFailure("other", `${to}: this file exists already`))
       catalog.unfinished = to
