@@ -3,6 +3,7 @@ import { isInCluster } from "../../manage/feature/Extension.ts"
 import type { Feature } from "../../manage/feature/Feature.ts"
 import { management } from "./management.ts"
 import { settings } from "./usage/settings.ts"
+import { usageGapKind } from "./usage/UsageGap.ts"
 import { UsageLogService } from "./usage/UsageLogService.ts"
 import { grantMissing } from "../../access/alerts.ts"
 
@@ -10,6 +11,7 @@ export const tenants: Feature = {
   name: "tenants",
   settings,
   management,
+  records: [usageGapKind],
   extensions: [{
     noun: "usage",
     phase: "cluster",

@@ -62,6 +62,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "kafka_checkpoint",
     "clock",
     "usage_store",
+    "usage_gap",
     "curve",
     "store_loss",
     "store_loss_accepted",
@@ -75,6 +76,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "cluster_peer_store",
     "cluster_capabilities",
     "cluster_awaited",
+    "cluster_vacancy",
     "cluster_peer",
     "cluster_member",
     "cluster_position"

@@ -57,7 +57,7 @@ export const UsageApi = group("usage", {
   HttpApiEndpoint.get("list", "/", { query: UsageQuery.fields, success: UsagePage, error: Invalid }).pipe(declared({
     summary: "List the daily usage of tenants",
     description:
-      `Returns the sums of the whole cluster. ${range} A page has whole days, and next is the from of the next page. complete is false if a node has not responded.`,
+      `Returns the sums of the whole cluster. ${range} A page has whole days, and next is the from of the next page. complete is false if a node has not responded, or has lost its store.`,
     forTenants: "A tenant gets only its own usage.",
     combining: gathered
   })),

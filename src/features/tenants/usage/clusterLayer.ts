@@ -1,13 +1,17 @@
 // Gives other members the usage records that they ask for, and moves those of a node that leaves to another member.
 // They never keep a node from leaving. A record keeps its key, so a repeated or interrupted move counts nothing twice.
+// It also records the gap that a lost store leaves.
 import { Effect, Layer } from "effect"
+import { ascending } from "../../../base/std/collections.ts"
 import { giveToFirst } from "../../../manage/cluster/giveToFirst.ts"
 import { asRefused } from "../../../manage/errors.ts"
 import { addHooks, ownCluster } from "../../../manage/feature/Extension.ts"
 import { parts } from "../../../manage/feature/parts.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
+import { leaseOf } from "../../../store/shared/HeldLease.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
+import { usageGapKind } from "./UsageGap.ts"
 import { UsageLogService } from "./UsageLogService.ts"
 import { dayOf, type UsageRecord, withPacketBytes } from "./UsageRecord.ts"
 import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
@@ -15,8 +19,15 @@ import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usag
 type Failing<A> = Effect.Effect<A, { readonly message: string }>
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
-  const { requests } = yield* ownCluster
-  const broker = yield* parts("clusteredNode", "extensions", "services")
+  const { membership, requests, routes } = yield* ownCluster
+  const broker = yield* parts("builtIn", "clusteredNode", "engine", "extensions", "services")
+  const onAbsent = (name: string) => {
+    // A store with a lease is still adopted.
+    if (leaseOf(broker.engine)?.watch.row(name) === undefined) noteGap(broker, name)
+  }
+  routes.parts.replaced.onCertain.listen((name) => noteGap(broker, name))
+  membership.onRemove.listen(onAbsent)
+  membership.listen({ memberChanged: (name, status) => void (status === "forgotten" && onAbsent(name)) })
   const usage = yield* broker.extensions.load(UsageLogService)
   const served =
     <Request, Response>(respond: (node: typeof broker, request: Request) => Failing<Response>) => (request: Request) =>
@@ -46,6 +57,19 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
   })
   yield* addHooks({ afterHandOvers })
 }))
+
+const noteGap = (
+  { builtIn, services: { scheduler: { clock } } }: Parts<"builtIn" | "services">,
+  name: string
+): void => {
+  if (!builtIn.tenants.wereUsed) return
+  const gaps = builtIn.records.of(usageGapKind)
+  // The latest gap covers the days of all earlier ones.
+  const [oldest] = [...gaps.all()].sort((one, other) => ascending(one.until, other.until))
+  if (oldest !== undefined && !gaps.hasRoomFor(name)) gaps.remove(oldest.name)
+  const today = dayOf(clock.toSystemTime(clock.now()))
+  if ((gaps.find(name)?.until ?? "") < today) gaps.put({ name, until: today })
+}
 
 const takeOver = Effect.fnUntraced(
   function* (broker: Parts<"clusteredNode" | "extensions" | "services">, records: ReadonlyArray<UsageRecord>) {

@@ -12,6 +12,7 @@ import { downloadHeaders } from "../../../manage/server/jointResponse.ts"
 import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { UsageApi, UsagePage, UsageQuery, UsageRow } from "./api.ts"
 import { csvHead, csvLines } from "./usageCsv.ts"
+import { usageGapKind } from "./UsageGap.ts"
 import { type DailyUsage, type Day, dayOf, isDay, sumsByTenant } from "./UsageRecord.ts"
 import { ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 
@@ -21,7 +22,7 @@ type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services">
 const rowsPerPage = 5_000
 
 /** The nodes are the operator's concern. */
-const missingForTenants: ReadonlyArray<Missing> = [{ node: "", reason: "a part of the broker has not responded" }]
+const missingForTenants: ReadonlyArray<Missing> = [{ node: "", reason: "the usage of a part of the broker is missing" }]
 
 export const handlers: Handlers<typeof UsageApi, Needs> = (node) => ({
   list: ({ query }) => Effect.flatMap(selectionOf(node, query), (selection) => readPage(node, selection)),
@@ -97,6 +98,11 @@ const readPage = Effect.fnUntraced(function* (
     for (const row of rows) usage.push(isOperator ? row : { ...row, generation: undefined })
     yield* Effect.yieldNow
   }
+  for (const gap of node.builtIn.records.of(usageGapKind).all()) {
+    if (gap.until >= from) {
+      missing.push({ node: gap.name, reason: `its usage up to ${gap.until} is lost with its store` })
+    }
+  }
   const complete = missing.length === 0
   return { usage, next, complete, ...!complete && { missing: isOperator ? missing : missingForTenants } }
 })
@@ -131,7 +137,9 @@ const askAll = <Request, Item>(
       Effect.promise(() => clusteredNode.requests.ask(kind, member, request)),
       (result) => "response" in result ? Effect.succeed(result.response) : Effect.fail({ message: result.reason })
     )
-  const members = [self, ...clusteredNode?.otherNodes.members() ?? []]
+  // After its start, a node knows absent members only from its store.
+  const others = clusteredNode?.state === "left" ? [] : clusteredNode?.routes.others() ?? []
+  const members = [...new Set([self, ...clusteredNode?.otherNodes.members() ?? [], ...others])]
   return Effect.forEach(
     members.filter((member) => !missing.some((one) => one.node === member)),
     (member) =>
