@@ -4,6 +4,7 @@ import { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { IntensityExceeded, Supervisor } from "../../base/otp/Supervisor.ts"
 import type { Listeners } from "../../broker/listener/Listeners.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { serveWhoGotIn } from "../../manage/clients/askWhoGotIn.ts"
 import { NodeSettings } from "../../manage/config/stored/NodeSettings.ts"
 import type { SettingsHost } from "../../manage/config/stored/SettingsHost.ts"
 import { SettingsPeers } from "../../manage/config/stored/SettingsPeers.ts"
@@ -53,6 +54,7 @@ export const makeRunningNode = Effect.fnUntraced(
       [...node.listeners.open].find((one) => one.settings.name === name)?.trust?.cas
     core.root.startChild(clientRecheck(node, live))
     serveStops(node)
+    serveWhoGotIn(node)
     const broker: RunningNode = withParts(node, {
       state,
       nodeSettings,

@@ -79,6 +79,14 @@ export class Lockouts {
     if (this.refused.size > 0) this.refused.delete(`${address} id ${clientId}`)
   }
 
+  /** The client has got in at another node, after this refusal. */
+  onConnectedElsewhere({ address, clientId, lastAt }: Refused): void {
+    const key = `${address} id ${clientId}`
+    if (this.refused.get(key)?.lastAt === lastAt) this.refused.delete(key)
+    const network = getOrInsert(this.networks, networkKey(address), newNetwork)
+    network.lastLoginAt = Math.max(network.lastLoginAt, lastAt)
+  }
+
   onDisconnected(address: string): void {
     const network = this.networkOf(address)
     // The table may have dropped the network since this client connected.

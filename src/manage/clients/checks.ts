@@ -9,6 +9,7 @@ import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import { briefRefusal, describeEvent, describeRefusal } from "../../metrics/describeEvent.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import { askWhoGotIn } from "./askWhoGotIn.ts"
 import type { RecentEvent } from "./ClientTroubles.ts"
 
 const manyRefusals = 3
@@ -46,10 +47,11 @@ const reasonsOf = (all: ReadonlyArray<{ readonly info: EventInfo }>, describe: (
   ).join("; ")
 }
 
-function* ofRefusals(node: Parts<"recorders" | "services">): Iterable<Finding> {
+function* ofRefusals(node: Parts<"clusteredNode" | "monitor" | "recorders" | "services">): Iterable<Finding> {
   const { lockouts, refused } = node.recorders.troubles
   const { now } = node.services.scheduler
   const locked = lockouts.lockedOut(now)
+  askWhoGotIn(node, locked)
   if (locked.length > 0) {
     const names = someNames(locked.map(({ address, clientId }) => shownClient(clientId) || `one at ${address}`))
     yield {
@@ -182,7 +184,9 @@ function* ofControlCharacters({ currentSettings, services }: Parts<"currentSetti
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck<Parts<"currentSettings" | "recorders" | "services">>> = [
+export const checks: ReadonlyArray<
+  AlertCheck<Parts<"clusteredNode" | "currentSettings" | "monitor" | "recorders" | "services">>
+> = [
   { kinds: [clientsLockedOut, strangersRefused], find: ofRefusals },
   { kinds: [accessDenied], find: ofDenials },
   { kinds: [clientLoop, clientsReconnecting, clientStuck], find: ofLostConnections },
