@@ -16,6 +16,8 @@ import { type Verdict, verify } from "./verify.ts"
 export interface Outcome extends Verdict {
   readonly withoutSession: ReadonlyArray<string>
   readonly crashes: ReadonlyArray<string>
+  /** The lines that raise `session_replaced`. */
+  readonly replaced: ReadonlyArray<string>
 }
 
 interface SiteParts {
@@ -148,7 +150,9 @@ export class Site {
       if (verdict.lost.length < missing) progressAt = performance.now()
     }
     const crashes = this.nodes.flatMap(({ crashes }) => crashes)
-    return { ...verdict, withoutSession: this.fleet.withoutSession, crashes }
+    const replaced = this.nodes.flatMap(({ logLines }) => logLines)
+      .filter((line) => /the client has a newer session|client gets a new session/.test(line))
+    return { ...verdict, withoutSession: this.fleet.withoutSession, crashes, replaced }
   }
 
   get summary(): string {

@@ -47,7 +47,7 @@ export class Run {
    * lost node, because it must not go to another member [MQTT5-4.8.2-5].
    */
   hasQoS2ForGroups: boolean
-  private readonly plan: { readonly faults: ReadonlyArray<Fault>; readonly final: Fault | undefined }
+  readonly plan: { readonly faults: ReadonlyArray<Fault>; readonly final: Fault | undefined }
   private readonly names: Array<string>
   private readonly network: Network
   private readonly faults: Faults
@@ -99,6 +99,7 @@ export class Run {
 
   /** From now on, clients connect to the machine, and faults can meet it. */
   addMachine(machine: Machine): void {
+    this.history.joined.add(machine.name)
     this.faults.machines = [...this.faults.machines, machine]
     this.machines.push(machine)
     this.names.push(machine.name)

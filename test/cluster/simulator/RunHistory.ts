@@ -1,5 +1,6 @@
 // Records the faults, broken links and errors of one run. The checker needs it to tell whether a
 // promise was in force.
+import type { Alert } from "../../../src/metrics/Alerts.ts"
 import type { LostDisk } from "./LostDisk.ts"
 import type { World } from "./World.ts"
 
@@ -61,6 +62,10 @@ export class RunHistory {
   readonly replaced = new Set<string>()
   /** The members that the alert `member_data_lost` has named, each with the node that has raised it. */
   readonly givenUp: Array<{ readonly node: string; readonly member: string; readonly at: number }> = []
+  /** The alerts that have needed attention. The end of a process ends its alerts. */
+  readonly alerts: Array<{ readonly node: string; readonly alert: Alert; readonly from: number; until: number }> = []
+  /** The nodes that have joined since the start of the run. */
+  readonly joined = new Set<string>()
   /** The times at which a link went up or down. */
   readonly linkChanges: Array<number> = []
   private readonly world: World

@@ -1,7 +1,8 @@
 // Compares what the clients of a run have seen with what docs/concepts/clusters.md guarantees.
 // Invariant: a finding is excused only by a row of the table "What is not promised", and the report counts each excuse.
+import { memberDown, memberStopped } from "../../../src/cluster/alerts.ts"
 import type { Client, Delivery, Sent, Visit } from "./Client.ts"
-import type { Limit } from "./modes.ts"
+import { type Limit, plannedFaults } from "./modes.ts"
 import { type Run, Stuck } from "./Run.ts"
 
 export interface Finding {
@@ -41,6 +42,8 @@ export const findAll = (run: Run): ReadonlyArray<Finding> => [
   ...run.subscribers.flatMap((client) => checkMessages(run, client, flowsTo(run, client))),
   ...checkGroup(run, run.members, run.publishers[0]),
   ...run.clients.flatMap((client) => checkAlert(run, client)),
+  ...checkMaintenance(run),
+  ...checkLostMembers(run),
   ...run.quitters.flatMap((client) => checkEnd(run, client)),
   ...run.devices.flatMap((client) => checkStatus(run, client)),
   ...run.loads.flatMap((load) => load.check?.() ?? [])
@@ -209,12 +212,15 @@ export const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =
 
 /** The operator learns of each session that is replaced, and of no other. */
 const checkAlert = (run: Run, client: Client): ReadonlyArray<Finding> => {
-  const { history: { lostDisks, replaced }, mode } = run
-  if (lostDisks.length > 0) return []
+  const { history: { givenUp, lostDisks, replaced }, mode } = run
+  const ownDisks = lostDisks.filter((disk) => disk.hadSession(client.id))
   if (replaced.has(client.id)) {
-    const hasCause = mode.limits.includes("new session") && client.visits.some((one) => mayHaveTwo(run, client, one))
+    const hasCause = mode.limits.includes("new session") &&
+      (ownDisks.length > 0 || client.visits.some((one) => mayHaveTwo(run, client, one)))
     return hasCause ? [] : [{ kind: "alert", text: `${client.id} is reported as replaced` }]
   }
+  // The alert about a member that has returned empty stands for all its sessions.
+  if (ownDisks.some((disk) => givenUp.some(({ at, member }) => member === disk.node && at > disk.at))) return []
   const hasLost = client.visits.every(({ terms }) => terms.isDurable && !terms.cleanStart) &&
     accepted(client).slice(1).some(({ acceptedAt, node, sessionPresent }) =>
       // The alert about a forgotten member stands for all its sessions.
@@ -222,6 +228,38 @@ const checkAlert = (run: Run, client: Client): ReadonlyArray<Finding> => {
     )
   return hasLost ? [{ kind: "alert", text: `${client.id} has lost its session without an alert` }] : []
 }
+
+/** Stops and leaves, as in a rolling upgrade, cause no notification. An alert becomes one after the delay of its kind. */
+const checkMaintenance = ({ history, plan: { faults, final }, site, world }: Run): ReadonlyArray<Finding> =>
+  ![...faults, ...final === undefined ? [] : [final]].every((fault) => plannedFaults.includes(fault))
+    ? []
+    : history.alerts
+      // Some runs fill the historian's queue, or let messages of the stream expire, on purpose.
+      .filter(({ alert }) =>
+        `${alert.kind.name} ${alert.subject}` !== "queue_full historian0" || !site.flags["queue.max_bytes"]
+      )
+      .filter(({ alert }) => alert.kind.name !== "reader_behind" || site.flags["streams.kept.max_age"] > world.now)
+      .filter(({ alert, from, until }) => Math.min(until, world.now) - from >= (alert.kind.delayMillis ?? 0))
+      .map(({ alert: { detail, kind }, node }) => ({
+        kind: "alert",
+        text: `${node} notifies of ${kind.name}: ${detail}`
+      }))
+
+/** At the end, each node reports the members that are lost for good, also after their adoption, and no others. */
+const checkLostMembers = ({ database, history, running }: Run): ReadonlyArray<Finding> =>
+  running.flatMap(({ broker, name }) => {
+    const reported = broker.services.log.alerts.active
+      .flatMap(({ kind, subject }) => kind === memberDown || kind === memberStopped ? subject : [])
+    // Without a database, the run has removed them.
+    const lost = database === undefined ? [] : [...history.lost.keys()]
+    const unreported = lost.filter((one) => !reported.includes(one))
+    // A node that has joined replaces one.
+    const joined = history.joined.size
+    return [
+      ...unreported.slice(joined).map((one) => `${name} has no alert about the lost ${one}`),
+      ...reported.filter((one) => !lost.includes(one)).map((one) => `${name} still misses ${one}`)
+    ].map((text) => ({ kind: "alert", text }) as const)
+  })
 
 /** Messages of one publisher that a client has to get in this order. */
 export interface Flow {

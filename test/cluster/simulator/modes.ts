@@ -45,6 +45,8 @@ const failures = [
 ] as const
 const stops = ["stop", "rolling restart", "two stop", "all stop"] as const
 const leaves = ["leave", "two leave"] as const
+/** The steps of an upgrade and of other maintenance. */
+export const plannedFaults: ReadonlyArray<string> = [...stops, ...leaves]
 /** These outlast `restart_timeout`, `forget_after` and the life of all records. */
 export const longFaults = ["long stop", "long crash", "long freeze", "long split"] as const
 /** These meet one worker, apart from the last three. */

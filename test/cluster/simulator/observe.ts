@@ -32,6 +32,12 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     if (kind === memberDataLost) history.givenUp.push({ node: name, member, at: world.now })
     return report(kind, member, ...more)
   }
+  const ownAlerts = () => history.alerts.filter(({ node, until }) => node === name && until === Infinity)
+  services.log.alerts.changed.listen((alert) => {
+    for (const one of ownAlerts()) if (one.alert === alert) one.until = world.now
+    if (alert.endedAt !== undefined || alert.kind.severity === "info") return
+    history.alerts.push({ node: name, alert, from: world.now, until: Infinity })
+  })
   /** The peers that had a link when the session began to leave. */
   const linkedAtMove = new Map<string, ReadonlyArray<string>>()
   const storedAt = new Map<string, number>()
@@ -76,6 +82,7 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
   }
   return () => {
     endRecovery?.()
+    for (const one of ownAlerts()) one.until = world.now
     for (const clientId of ending) history.failedMoves.push({ clientId, node: name, at: world.now })
     for (const peer of links.peers.keys()) history.linkDown(name, peer)
     for (const { clientId } of [...takeover.arrivals.moves.all, ...takeover.departures.moves.all]) {
