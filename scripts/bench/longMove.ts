@@ -2,7 +2,7 @@
 // Prints a table. The exit code is 1 if a message is missing or out of order, or if a figure is above its limit.
 // Environment: MIB, the size of the queue, and BYTES, the size of a payload.
 import { setTimeout as pause } from "node:timers/promises"
-import { residentBytes } from "./brokers.ts"
+import { emqttdCommand, residentBytes } from "./brokers.ts"
 import { BenchCluster } from "./failures/BenchCluster.ts"
 import { grouped, numberFrom } from "./figures.ts"
 import { ProbeClient } from "./ProbeClient.ts"
@@ -33,7 +33,10 @@ const receive = async (client: ProbeClient, first: number, end: number): Promise
   }
 }
 
-const figures = await BenchCluster.run({ settings: [] }, async ([from, to, third], cluster) => {
+/** Other benchmarks set a capacity. This one needs the default. */
+const command = [...emqttdCommand(), "--set", "queue.capacity=0"]
+
+const figures = await BenchCluster.run({ command, settings: [] }, async ([from, to, third], cluster) => {
   const sleep = async (port: number, clientId: string, topic: string) => {
     const { client } = await ProbeClient.connect(port, clientId, expirySeconds)
     await client.subscribe(topic)

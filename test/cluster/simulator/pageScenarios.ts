@@ -124,7 +124,8 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     stage
   ) => {
     const { client } = await begin(stage)
-    slowDown(stage, 700)
+    // A CONNECT without a move still fits into the time of the client.
+    slowDown(stage, stage.database === undefined ? 700 : 580)
     client.leave("close")
     for (let tries = 1; !client.isConnected; tries++) {
       assert.ok(tries <= 12, "the client is locked out")
