@@ -244,6 +244,16 @@ describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "B
     await setDoor("before the crash")
     await ended(app.child, "SIGKILL")
     archive()
+    app = await restore()
+    assert.strictEqual(await door(), "before the crash")
+
+    // A backup of 0.4.0 has the snapshot beside the broker's directory, whose store may be torn.
+    await hook("backup_pre")
+    await ended(app.child, "SIGKILL")
+    archive()
+    fs.rmSync(`${data}-archive/broker`)
+    fs.renameSync(`${data}-archive/snapshot-files`, `${data}-archive/broker`)
+    fs.writeFileSync(`${data}-archive/broker/store.sqlite`, "torn")
     await restore()
     assert.strictEqual(await door(), "before the crash")
   })
