@@ -57,10 +57,11 @@ export interface ArrivalsOptions extends MovesOptions {
 export class Arrivals {
   private readonly options: ArrivalsOptions
   private readonly moves: Moves<Arrival>
-  private readonly budget = new PageBudget(pagesAtOnce * pageCost)
+  private readonly budget: PageBudget
 
   constructor(options: ArrivalsOptions) {
     this.options = options
+    this.budget = new PageBudget(pagesAtOnce * pageCost, options.sessions.services.memory.collector)
     this.moves = new Moves(options, this.actions())
   }
 

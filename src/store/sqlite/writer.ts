@@ -29,6 +29,11 @@ let isDisplaced = false
 let compiler: CompilerPacer | undefined
 let limitHeap: (() => void) | undefined
 
+/** A page or a batch of this size is part of a bulk transfer, such as the move of a long queue. */
+const bulkBytes = 256 * 1024
+/** Its buffers would otherwise pile up to several times the size of the log. */
+const limitHeapInBulk = heapLimiter(8 * 2 ** 20)
+
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
   parentPort?.postMessage(message, [...transfer])
 
@@ -124,8 +129,10 @@ const claimSpaceWhenQuiet = (millis = 100): void => {
 
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
   compiler?.look()
+  let bytes = ask._tag === "Commit" ? ask.length : 0
   try {
     const result = resultOf(ask)
+    if (result instanceof Uint8Array) bytes = result.length
     reportSpace()
     if (!(result instanceof Uint8Array)) say({ _tag: "Done", id, result })
     else say({ _tag: "Page", id, page: result.buffer, length: result.length }, [result.buffer])
@@ -138,5 +145,6 @@ parentPort?.on("message", ({ ask, id }: ToWriter) => {
     claimSpaceWhenQuiet()
     if (opened?.sync === false) checkpointWalSoon()
   }
-  limitHeap?.()
+  if (limitHeap !== undefined) limitHeap()
+  else if (bytes >= bulkBytes) limitHeapInBulk()
 })

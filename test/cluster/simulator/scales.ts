@@ -32,6 +32,7 @@ const batches = {
 /** With the scale "pages", a queue of five messages is long, and few pages fit into the budgets of a node. */
 const pages = {
   "cluster/sessions/Arrivals.ts": { pagesAtOnce: 2 },
+  "broker/session/move/PageBudget.ts": { garbageBytes: Infinity },
   "broker/session/move/SessionReadout.ts": { pageSize: 4 },
   "broker/session/move/Staging.ts": { shortDonorBytes: 3_000 },
   "broker/session/move/Transfers.ts": { readoutBytes: 30_000 }

@@ -58,7 +58,7 @@ export class Transfers {
   private readonly registry: TransferringRegistry
   /** The sessions that have left the registry, for another node or for a merge on this one. */
   private readonly departing = new Map<string, ReadonlyArray<Session>>()
-  private readonly budget = new PageBudget(readoutBytes)
+  private lazyBudget: PageBudget | undefined
   private readonly stagingHost: StagingHost = {
     inTurn: (run) => this.registry.inTurn(run),
     isRegistered: (session) => this.living(session.clientId) === session,
@@ -76,6 +76,11 @@ export class Transfers {
 
   constructor(registry: TransferringRegistry) {
     this.registry = registry
+  }
+
+  /** The registry makes this part before it has its services. */
+  private get budget(): PageBudget {
+    return this.lazyBudget ??= new PageBudget(readoutBytes, this.registry.services.memory.collector)
   }
 
   *all(): Iterable<Session> {
