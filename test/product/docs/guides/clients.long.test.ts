@@ -86,6 +86,13 @@ it("a delayed message arrives, and a cancelled one is gone", canRunGuides, async
   assert.notInclude(await guide.shell("emqttd ctl delayed list"), "/set")
 })
 
+it("Node-RED gets a user, and another client ID gets copies", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/node-red.md")
+  await guide.run()
+  const copies = await guide.shell("emqttd ctl config get router.copy_per_subscription")
+  assert.deepStrictEqual(JSON.parse(copies), ["nodered*", "flows"])
+})
+
 it("a missing device is found, and a stolen one is gone", canRunGuides, async () => {
   const guide = new Guide("docs/guides/devices.md")
   assert.include(await guide.run(), "Delete 1 retained message")
