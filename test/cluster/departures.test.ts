@@ -38,6 +38,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     session: 3,
     hasUnread: false,
     lingers: () => {},
+    passedOn: () => {},
     seal: () => said.push("seal"),
     read: (reply) => reply([], false),
     mark: () => said.push("mark"),
@@ -65,6 +66,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     gaps: { leaves: () => {}, hasLeft: () => {}, stayed: () => {} },
     backlogs: { comesFrom: () => false },
     isBlocked: () => false,
+    takesPages: () => true,
     onStep: () => {},
     sessions: {
       transfers: { yieldTo: (_, __, reply) => reply(readout) },
@@ -174,6 +176,7 @@ describe("HandOver", () => {
       clientIds: here,
       takers: () => ["b", "c"],
       isHere: (clientId) => here.has(clientId),
+      isBusy: () => false,
       bus: {
         send: (to, _, body) => {
           if (refusing.includes(to)) return false
