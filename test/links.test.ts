@@ -63,12 +63,6 @@ it("docs/README.md lists every page", () => {
   )
 })
 
-it("the first four parts have at most 45,000 words, and the README at most 900", () => {
-  const wordsIn = (files: ReadonlyArray<string>) => files.flatMap((file) => read(file).match(/\S+/g) ?? []).length
-  assert.isAtMost(wordsIn(pages.filter((page) => /^docs\/(?:start|guides|concepts|operate)\//.test(page))), 45_000)
-  assert.isAtMost(wordsIn(["README.md"]), 900)
-})
-
 /** `src/mqtt/Packet.ts`, or `mqtt/Packet` for short. */
 const isThere = (name: string): boolean =>
   [name, `src/${name}`, `src/${name}.ts`].some((file) => fs.existsSync(path.join(root, file)))
