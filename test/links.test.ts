@@ -1,4 +1,4 @@
-// The checks of the manual's Markdown: links and anchors, the paths that the code names, the list of pages, the length.
+// The checks of the manual's Markdown: links and anchors, the paths that the code names, and the list of pages.
 // test/manage/web/manual.long.test.ts checks the built site.
 import { assert, it } from "@effect/vitest"
 import * as fs from "node:fs"
