@@ -195,6 +195,20 @@ export const pageScenarios = {
     assert.equal(c.broker.counters.sessions_moved_in_total, 1)
     assert.deepEqual([numbers(), lossesOn(b)], [Array.from({ length: queueLength }, (_, at) => at + 1), []])
   },
+  "[MQTT5-4.6.0-6] a long donor on the new node lets no message overtake the late ones": async (stage: Stage) => {
+    const { a, b, world } = stage
+    const { assertComplete, client, fill, publish } = await begin(stage)
+    await fill()
+    // The copy on a lingers with its long queue, because it waits for a barrier.
+    stage.c.broker.clusteredNode.takeover.passBarrier = () => {}
+    await stage.visit(client, b, 4_000)
+    delete stage.c.broker.clusteredNode.takeover.passBarrier
+    a.broker.clusteredNode.takeover.departures.askAgain = () => {}
+    slowDown(stage, 30)
+    client.connect("a")
+    for (let count = 0; count < 60; count++, await world.advance(3)) publish(1)
+    await assertComplete()
+  },
   "a move that misses its barrier is counted": async (stage: Stage) => {
     const { a, b, c } = stage
     const { client } = await begin(stage)

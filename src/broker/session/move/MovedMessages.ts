@@ -394,6 +394,14 @@ export class MovedMessages {
     this.session.wake()
   }
 
+  /** The staged messages are next, so the older ones in the inbox go first. */
+  emptyInbox(): void {
+    const { inbox, outgoing } = this.session
+    this.dropSecondCopies()
+    this.letInboxFlow()
+    inbox.deliverTo(outgoing)
+  }
+
   /** The last staged messages merge. New ones wait in the inbox. */
   holdInbox(): void {
     this.isInboxFlowing = false
@@ -523,18 +531,23 @@ export class MovedMessages {
    * got from there.
    */
   release(): void {
-    const { came, session } = this
+    const { session } = this
     if (session.isFinished || this.defers(() => this.release())) return
     this.awaitsNode = this.refusesAll = false
     if (this.staging?.advance() === true) return
     this.staging = null
+    this.dropSecondCopies()
+    this.stopHolding()
+    this.giveBack()
+    session.wake()
+  }
+
+  private dropSecondCopies(): void {
+    const { came, session } = this
     if (came !== null && !session.move.isLeaving) {
       session.inbox.placeBehind(session.durable, (message) => came.take(message))
     }
     this.came = null
-    this.stopHolding()
-    this.giveBack()
-    session.wake()
   }
 
   /** A move from another node releases the session when it ends. */

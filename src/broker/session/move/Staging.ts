@@ -83,7 +83,9 @@ export class Staging implements StagedMessages, Timed {
     donor.durable = new DurableState(journal, journal.nextSession(), 0)
     donor.save()
     this.donors.push(donor)
-    session.move.messages.letInboxFlow()
+    // Messages that another move holds back are older than the staged ones, and have to wait as long.
+    const { inbox, move: { messages } } = session
+    if (!messages.holdsInbox || inbox.messageCount === 0) messages.letInboxFlow()
   }
 
   add(message: Message, route: Route, id: MessageId | undefined): boolean {
@@ -112,6 +114,7 @@ export class Staging implements StagedMessages, Timed {
     const { move: { messages }, services: { scheduler, wheel } } = this.session
     if (this.merging?.isFinished === false || (messages.isOwed && scheduler.now < this.deadline)) return true
     const donor = this.merging = this.donors.shift() ?? null
+    if (donor !== null && donor === this.target) messages.emptyInbox()
     if (donor === null) wheel.cancel(this.timer)
     else this.host.inTurn(() => this.merge(donor))
     return donor !== null
