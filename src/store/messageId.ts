@@ -21,7 +21,7 @@ export const setMessageId = (message: Message, id: MessageId | undefined): void 
 
 export const recordedId = (recorded: RecordedWithId | undefined): MessageId | undefined => recorded?.id
 
-/** A name identifies one delivery (MovedMessages.ts). With it, a later delivery would count as a duplicate. */
+/** A name identifies one delivery (deliveryIds.ts). With it, a later delivery would count as a duplicate. */
 export const forgetName = (message: Message): void => {
   if (recordedId(message.recorded)?.node.startsWith("/") === true) setMessageId(message, undefined)
 }

@@ -1,7 +1,7 @@
 // Which messages count as one that came by two ways.
 import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../../src/mqtt/Message.ts"
-import { SameMessages } from "../../../src/broker/session/move/MovedMessages.ts"
+import { SameMessages } from "../../../src/broker/session/move/SameMessages.ts"
 
 const message = (payload: string, now: number, publisher = "p") =>
   Message.make({

@@ -5,15 +5,13 @@
 // The session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries. For a long
 // queue they wait on disk instead (Staging.ts).
-import { getOrInsert, sumOf } from "../../../base/std/collections.ts"
-import { headerLength } from "../../../mqtt/FrameReader.ts"
+import { sumOf } from "../../../base/std/collections.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { deliveryPageBytes, DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
-import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../../store/messageId.ts"
+import { messageIdIn, recordedId, setMessageId } from "../../../store/messageId.ts"
 import { messageOf } from "../../../store/storedMessage.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
-import { isShared } from "../../router/Subscription.ts"
 import { moveIncomplete, sessionLost } from "../alerts.ts"
 import { costOf } from "../outgoing/MemoryHolder.ts"
 import { reportDrops, unwantedEnd } from "../reportDrops.ts"
@@ -21,7 +19,9 @@ import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
 import { CopiesOfPage, RoutedCopies } from "./Copies.ts"
 import { type DedupState, DedupWindow } from "./DedupWindow.ts"
+import { arrivalOf, idOfRow, keyOf, mayHaveName, nameOfExchange, newName, renamed } from "./deliveryIds.ts"
 import type { SessionState } from "./RemoteSessions.ts"
+import { SameMessages } from "./SameMessages.ts"
 import {
   hasDebts,
   isSameSession,
@@ -656,83 +656,4 @@ export class MovedMessages {
     const { clientId, durable } = this.session
     if (durable !== null) this.taken?.save(this.services.journal, clientId, durable.number)
   }
-}
-
-const keyOf = (id: MessageId): string => withId("", id)
-
-/** The id under which a window records that an owed message has arrived. No node's name begins with a plus. */
-const arrivalOf = (id: MessageId, { node, session }: TakenRange): MessageId => ({
-  ...id,
-  node: `+${node}/${session}/${id.node}`
-})
-
-/**
- * Deliveries of shared subscriptions have no id, because the session may also get the message for another
- * subscription.
- */
-const idOfRow = ({ stored, topicFilter }: StoredDelivery): MessageId | undefined =>
-  isShared(topicFilter) || hasName(stored) ? undefined : messageIdIn(stored.publisher)
-
-/** The name of an exchange has the form of a message id. No node's name begins with a slash. */
-const hasName = ({ publisher }: StoredDelivery["stored"]): boolean => publisher.includes("\0/")
-
-/** A row has the same name after a restart. The store can use its numbers again then, so the name also has a time. */
-const newName = (node: string, { message, sequence, session, stored }: StoredDelivery): MessageId => ({
-  node: `/${node}/${session}/${message}`,
-  epoch: stored.receivedAt,
-  sequence
-})
-
-const mayHaveName = ({ qos, state, topicFilter }: StoredDelivery): boolean =>
-  state === DeliveryState.AwaitingPubrec || (state === DeliveryState.Queued && qos === 2 && isShared(topicFilter))
-
-const nameOfExchange = (row: StoredDelivery): MessageId | undefined =>
-  mayHaveName(row) && hasName(row.stored) ? messageIdIn(row.stored.publisher) : undefined
-
-const renamed = (row: StoredDelivery, name: MessageId | undefined): StoredDelivery => {
-  const publisher = withoutId(row.stored.publisher)
-  return { ...row, stored: { ...row.stored, publisher: name === undefined ? publisher : withId(publisher, name) } }
-}
-
-// --- messages without an id ------------------------------------------------------------------------------------------
-// These messages may reach a session twice: once from the router, and once with the session from another node.
-// Each message that was added is found once.
-
-/** A message that arrives in two ways may have two times of receipt. They differ by at most this time, in ms. */
-const apartMillis = 2_000
-
-/**
- * Messages that may arrive a second time. Two messages are the same only if their client sent the same bytes (with the
- * packet identifier, without DUP) at about the same time. Equal payloads are not enough, because a sensor says "on"
- * again and again.
- */
-export class SameMessages {
-  private readonly times = new Map<string, Array<number>>()
-
-  add(message: Message): void {
-    getOrInsert(this.times, bytesOf(message), () => []).push(message.receivedAt)
-  }
-
-  /** Returns true if the message was found, and removes one entry for it. */
-  take(message: Message): boolean {
-    const times = this.times.get(bytesOf(message)) ?? []
-    const apart = times.map((time) => Math.abs(time - message.receivedAt))
-    const nearest = apart.indexOf(Math.min(...apart))
-    if (nearest < 0 || (apart[nearest] ?? 0) > apartMillis) return false
-    times.splice(nearest, 1)
-    return true
-  }
-}
-
-const bytesOf = (message: Message): string => {
-  const { payload, properties, publisher, qos, topic } = message
-  const sent = [publisher, qos, identifierOf(message), topic, properties]
-  return `${JSON.stringify(sent)}${payload.toString("latin1")}`
-}
-
-/** The packet identifier that the publisher chose; 0 for QoS 0. */
-const identifierOf = ({ buffer, end, qos, start }: Message): number => {
-  if (qos === 0) return 0
-  const topic = start + headerLength(end - start)
-  return buffer.readUInt16BE(topic + 2 + buffer.readUInt16BE(topic))
 }
