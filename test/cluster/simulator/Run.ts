@@ -172,7 +172,10 @@ export class Run {
       }
       return delivering.size > 0 ? `the messages for ${name} are not delivered` : undefined
     })
-    const machine = world.pick(running)
+    // A node forgets a dead member for which it keeps nothing.
+    const knowing = running.filter(({ broker }) => broker.clusteredNode.membership.whyNotRemovable(name) === undefined)
+    if (knowing.length === 0 && running.every(({ broker }) => !broker.clusteredNode.membership.status(name))) return
+    const machine = world.pick(knowing.length > 0 ? knowing : running)
     machine.run(removeMember(machine.broker.clusteredNode, name), () => {})
     await world.advance(10_000)
     await this.rest()
