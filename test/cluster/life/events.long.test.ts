@@ -91,9 +91,8 @@ const stories: ReadonlyArray<Story> = [{
     "A node crashes, and is back within 30 s": ({ b, life }) => restart(life, b, "SIGKILL"),
     "A node freezes, and continues within 30 s": ({ a, b, life }) =>
       life.briefly("member_down", async () => {
-        const before = a.count("cluster: member is dead")
         b.signal("SIGSTOP")
-        await eventually("b counts as dead", () => a.count("cluster: member is dead") > before, patience)
+        await eventually("a has given the link up", () => !a.hasLinkTo(b), patience)
         b.signal("SIGCONT")
         await life.linked()
       })
