@@ -64,7 +64,9 @@ const localNode = async (...flags: ReadonlyArray<string>) => {
 for (const workers of isReleaseCheck ? [1, 2] : [1]) {
   it(`keeps sessions and messages through the restart and the join, with ${workers} processes each`, async () => {
     const flags = workers > 1 ? ["--workers", `${workers}`] : []
-    const [first, second] = [await localNode(...flags), await localNode(...flags)]
+    const httpPort = await freePort()
+    const http = ["--set", "http.enabled=true", "--set", `http.port=${httpPort}`]
+    const [first, second] = [await localNode(...flags, ...http), await localNode(...flags)]
     const inviter = await first.start()
     const clientIds = ["a", "b", "c", "d"]
     for (const clientId of clientIds) {
@@ -101,6 +103,14 @@ for (const workers of isReleaseCheck ? [1, 2] : [1]) {
     assert.notInclude((await first.ctl("cluster", "invite")).stderr, "reconnect")
     const backup = path.join(first.cwd, "backup")
     assert.equal((await first.ctl("cluster", "backup", backup)).code, 0)
+    const remote = path.join(first.cwd, "remote")
+    const [key] = /backup:\S+/.exec((await first.ctl("keys", "add", "backup", "--role", "administrator")).stdout)
+    await runInProcess(["ctl", "cluster", "backup", remote, "--url", `http://127.0.0.1:${httpPort}`, "--key", key])
+    const secret = fs.readFileSync(path.join(first.cwd, "data/membership/secret"), "utf8").trim()
+    const withSecret = (folder: string) =>
+      fs.readdirSync(folder).filter((name) => name.endsWith(".sqlite"))
+        .map((name) => fs.readFileSync(path.join(folder, name)).includes(secret))
+    assert.deepEqual([withSecret(backup), withSecret(remote)], [[true, true], [false, false]])
     assert.deepEqual([(await stop(joiner)).code, (await stop(inviter)).code], [0, 0])
 
     // Both machines are lost, and the backup has to bring the cluster back.
