@@ -72,7 +72,7 @@ export const sessionLost: AlertKind = {
 export const moveIncomplete: AlertKind = {
   name: "move_incomplete",
   severity: "error",
-  title: "A part of a queue was lost while it moved between nodes",
+  title: "A part of a queue was lost while its session moved",
   advice: "These messages were older than those that the client gets now. Publish them again if it needs them. Then " +
     "acknowledge this alert.",
   manual: "docs/reference/cluster.md#long-queues",

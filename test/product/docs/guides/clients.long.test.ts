@@ -57,7 +57,10 @@ authorization { no_match = deny, sources = [{ type = file, path = "data/authz/ac
   })
   await oldBroker(guide, "old.conf", "plant/valve", "stop_old_broker")
   const output = await guide.run()
-  assert.include(output, "no client can connect: users are not converted; write authentication.links")
+  assert.include(
+    output,
+    "no client can connect: users and a second HTTP service are not converted; write authentication.links"
+  )
   assert.include(output, "plant/valve kept")
   await expect(guide.shell("emqttd pub -t plant/a -m 1")).rejects.toThrow("ends with 5")
   assert.include(await guide.shell("emqttd pub -V 5 -q 1 -u ann -P PASSWORD -t a -m 1 || true"), "not authorized")

@@ -135,7 +135,7 @@ export const brokerKeys = new KeyTable([
   protecting(
     ["authentication"],
     "authentication authentication.*",
-    "only one HTTP authenticator is converted, and no users; write authentication.links"
+    "users and a second HTTP service are not converted; write authentication.links"
   ),
   protecting(
     ["authentication"],
