@@ -110,6 +110,7 @@ describe(".ci/run", () => {
       })
     try {
       program("micromamba", 'echo "$@" >&2')
+      program("npm", 'echo "$@" >&2; while [ "$1" != --prefix ]; do shift; done; mkdir -p "$2"')
       // The last argument names the folder. Keycloak comes as an archive with a script.
       program(
         "mvn",
@@ -121,6 +122,7 @@ describe(".ci/run", () => {
       )
       const { status, stderr } = install()
       assert.includeMembers(stderr.split(/\s/), ["mysql-server", "rabbitmq-server", "valkey-server", "docker-compose"])
+      assert.match(stderr, /zigbee2mqtt@[^]*node-red@/)
       assert.strictEqual(status, 0)
       program("micromamba", "exit 1")
       assert.strictEqual(install().status, 1)
