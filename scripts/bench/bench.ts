@@ -164,9 +164,7 @@ const progress = (scenario: Scenario, result: Result): string =>
 const measureAll = async (): Promise<string> => {
   const only = (process.env["ONLY"] ?? "").split(",").filter((id) => id !== "")
   const ids = only.length > 0 ? only : rowsOf[target]
-  const chosen = chosenBrokers().filter((broker) =>
-    target !== "bench WHAT=fleet" || takesPart(scenarioNamed("fleet"), broker)
-  )
+  const chosen = chosenBrokers().filter((broker) => ids.some((id) => takesPart(scenarioNamed(id), broker)))
   buildLoadGenerator()
   const startedAt = new Date()
   const load = os.loadavg()[0] ?? 0

@@ -134,10 +134,16 @@ const startBroker = (executable: string, data: string, httpPort: number, logFile
     more: ["[http]", `port = ${httpPort}`, "max_connections = 32"]
   }).catch((cause) => Promise.reject(new Error(`the broker did not start: see ${logFile}`, { cause })))
 
+/** Prints how often the broker has logged each warning and error, and its first line. They explain lost connections. */
+const printWarnings = (lines: ReadonlyArray<string>): void => {
+  const byMessage = Map.groupBy(lines, (line) => / level=(?:warning|error|fatal) msg=("[^"]*"|\S+)/.exec(line)?.[1])
+  for (const [message, found] of byMessage) if (message !== undefined) console.error(`${found.length} × ${found[0]}`)
+}
+
 /** Prints the refusals by worker and reason. `attempts` is the number of failures that the generators have counted. */
-const printRefusals = (logFile: string, attempts: number): void => {
+const printRefusals = (lines: ReadonlyArray<string>, attempts: number): void => {
   const counts = new Map<string, number>()
-  for (const line of fs.readFileSync(logFile, "utf8").split("\n")) {
+  for (const line of lines) {
     const reason = /"connection refused".* reason=("[^"]*"|\S+)/.exec(line) ??
       /("connection closed: too many[^"]*")/.exec(line)
     if (reason !== null) increment(counts, `worker ${/ worker=(\d+)/.exec(line)?.[1] ?? 1}: ${reason[1]}`)
@@ -228,7 +234,9 @@ const measure = async (executable: string) => {
     clearInterval(guard)
     await killBroker()
     for (const { child } of fleet) child.kill()
-    printRefusals(logFile, failedAttempts)
+    const lines = fs.readFileSync(logFile, "utf8").split("\n")
+    printWarnings(lines)
+    printRefusals(lines, failedAttempts)
     fs.rmSync(data, { recursive: true, force: true })
   }
 }
