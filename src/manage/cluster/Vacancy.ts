@@ -1,6 +1,7 @@
 // A vacancy is the place of a member whose store was adopted. Its recovery broker leaves the cluster in good order, so
 // only this record shows that the cluster has lost a node. All nodes share it.
 // Invariant: a vacancy ends only if its node returns, a new node replaces it, or an operator removes it.
+// The record of a filled vacancy stays, so that the same node does not fill one that is recorded later.
 import { Schema } from "effect"
 import { ascending } from "../../base/std/collections.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
@@ -17,7 +18,8 @@ const Vacancy = Schema.Struct({
   since: Schema.Finite,
   was_stopped: Schema.Boolean,
   /** The members that do not replace it: those that it has known, and those that have replaced another one since. */
-  known: Schema.Array(Schema.String)
+  known: Schema.Array(Schema.String),
+  filled_by: Schema.optionalKey(Schema.String)
 })
 export type Vacancy = typeof Vacancy.Type
 
@@ -36,26 +38,51 @@ export const vacancyKind: RecordKind<Vacancy> = {
   export: "silent"
 }
 
+/** The oldest comes first. */
+export const openVacancies = (vacancies: NamedRecords<Vacancy>): ReadonlyArray<Vacancy> =>
+  [...vacancies.all()].filter(({ filled_by }) => filled_by === undefined)
+    .sort((one, other) => one.since - other.since || ascending(one.name, other.name))
+
+export const isVacant = (vacancies: NamedRecords<Vacancy>, name: string): boolean =>
+  vacancies.hasKey(name) && vacancies.find(name)?.filled_by === undefined
+
+/** After a failed adoption, the first record stays. `isMember` is false for a node that has left. */
+export const addVacancy = (
+  vacancies: NamedRecords<Vacancy>,
+  vacancy: Vacancy,
+  isMember: (name: string) => boolean
+): void => {
+  if (isVacant(vacancies, vacancy.name)) return
+  const others = [...vacancies.all()]
+  // These nodes have a place of their own, which they have filled or will fill when they return.
+  const placed = others.flatMap(({ filled_by, name }) => filled_by === undefined ? name : [filled_by].filter(isMember))
+  for (const { filled_by, name } of others) {
+    if (filled_by !== undefined && (vacancies.isFull || !isMember(filled_by))) vacancies.remove(name)
+  }
+  if (!vacancies.isFull) vacancies.put({ ...vacancy, known: [...new Set([...vacancy.known, ...placed])] })
+}
+
 type Node = Pick<PreparedNode, "introductions" | "links" | "membership">
 
 /** Ends the vacancies that are filled. Each node comes to the same result, so none has to lead. */
 export const fillVacancies = (vacancies: NamedRecords<Vacancy>, { introductions, links, membership }: Node): void => {
-  if (vacancies.size === 0) return
+  if (openVacancies(vacancies).length === 0) return
   const { machines } = membership
   const running = [links.self, ...[...links.peers.values()].filter(({ name }) => introductions.isOwnProcess(name))]
     .filter(({ epoch, name }) => vacancies.find(name)?.epoch !== epoch)
     .map(({ name }) => name)
     .sort()
-  const open = () =>
-    [...vacancies.all()].sort((one, other) => one.since - other.since || ascending(one.name, other.name))
-  for (const { machine, name } of open()) {
-    if (running.some((one) => one === name || machines.machineOf(one) === machine)) vacancies.remove(name)
+  for (const vacancy of openVacancies(vacancies)) {
+    const returned = running.find((one) => one === vacancy.name || machines.machineOf(one) === vacancy.machine)
+    if (returned !== undefined) vacancies.put({ ...vacancy, filled_by: returned })
   }
   for (const name of running) {
-    const replaceable = open().filter(({ known }) => !known.some((one) => machines.areSame(one, name)))
+    const replaceable = openVacancies(vacancies).filter(({ known }) =>
+      !known.some((one) => machines.areSame(one, name))
+    )
     const filled = replaceable.filter(({ machine }) => machine === replaceable[0]?.machine)
     // Other nodes have to learn this first. Otherwise they would let the new node fill a second vacancy.
     for (const one of replaceable) if (!filled.includes(one)) vacancies.put({ ...one, known: [...one.known, name] })
-    for (const one of filled) vacancies.remove(one.name)
+    for (const one of filled) vacancies.put({ ...one, filled_by: name })
   }
 }

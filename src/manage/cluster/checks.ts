@@ -14,7 +14,7 @@ import { thisNode } from "../../metrics/Alerts.ts"
 import { readOtherNodes, readStoredMember } from "../../store/workers/storedMember.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
-import { fillVacancies, vacancyKind } from "./Vacancy.ts"
+import { fillVacancies, openVacancies, vacancyKind } from "./Vacancy.ts"
 
 const dayMillis = 86_400_000
 
@@ -62,7 +62,7 @@ const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
     }
     const vacancies = node.builtIn.records.of(vacancyKind)
     if (clusteredNode.state === "member") fillVacancies(vacancies, clusteredNode)
-    for (const { name, since, was_stopped } of clusteredNode.state === "left" ? [] : vacancies.all()) {
+    for (const { name, since, was_stopped } of clusteredNode.state === "left" ? [] : openVacancies(vacancies)) {
       if (reported.has(name)) continue
       reported.add(name)
       yield {

@@ -33,7 +33,7 @@ import {
 } from "./api.ts"
 import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
-import { vacancyKind } from "./Vacancy.ts"
+import { isVacant, openVacancies, vacancyKind } from "./Vacancy.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "services">
 
@@ -259,7 +259,7 @@ export const removeMembers = Effect.fnUntraced(function* (
   name: string,
   { deliver = false, dry_run = false }: Removal
 ): Effect.fn.Return<MembersRemoved, Refused> {
-  const vacant = Array.from(node.builtIn.records.of(vacancyKind).all(), (one) => one.name)
+  const vacant = openVacancies(node.builtIn.records.of(vacancyKind)).map((one) => one.name)
   const named = membersCalled([...new Set([...clusteredNode.otherNodes.members(), ...vacant])], name)
   const members = named.filter((member) => !isAdopted(node, clusteredNode, member))
   yield* requireDead(clusteredNode, members)
@@ -308,7 +308,7 @@ const outcomesOfStores = (
 
 /** True if only the vacancy of the member is left. */
 const isAdopted = ({ builtIn }: Parts<"builtIn">, { membership, routes }: ClusteredNode, name: string): boolean =>
-  builtIn.records.of(vacancyKind).hasKey(name) && membership.status(name) === undefined && !routes.others().has(name)
+  isVacant(builtIn.records.of(vacancyKind), name) && membership.status(name) === undefined && !routes.others().has(name)
 
 const removeWithVacancy = Effect.fnUntraced(
   function* (node: Parts<"builtIn">, clusteredNode: ClusteredNode, name: string) {

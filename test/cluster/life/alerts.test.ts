@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { onTestFinished } from "vitest"
 import { Machines } from "../../../src/cluster/membership/Machines.ts"
-import { fillVacancies, vacancyKind } from "../../../src/manage/cluster/Vacancy.ts"
+import { addVacancy, fillVacancies, openVacancies, vacancyKind } from "../../../src/manage/cluster/Vacancy.ts"
 import { NamedRecords } from "../../../src/store/ReplicatedRecords.ts"
 import { eventually } from "../../support/eventually.ts"
 import { TestClient } from "../../support/TestClient.ts"
@@ -40,8 +40,12 @@ it("a client that has got in at another node is not locked out", async () => {
 
 describe("a vacancy", () => {
   /** The node a sees these processes, each with the epoch 2. Returns the vacancies that stay. */
-  const openWith = (lost: ReadonlyArray<string>, running: ReadonlyArray<string>, { epoch = 1, isOwn = true } = {}) => {
-    const vacancies = new NamedRecords({ putRecord: () => 0, deleteRecord: () => 0 }, vacancyKind, () => 100)
+  const openWith = (
+    lost: ReadonlyArray<string>,
+    running: ReadonlyArray<string>,
+    { epoch = 1, isMember = true, isOwn = true, later = [], limit = 100 } = {}
+  ) => {
+    const vacancies = new NamedRecords({ putRecord: () => 0, deleteRecord: () => 0 }, vacancyKind, () => limit)
     const machines = new Machines("a")
     for (const [since, name] of lost.entries()) {
       const known = ["a", "b", ...lost.filter((other) => other !== name)]
@@ -53,8 +57,12 @@ describe("a vacancy", () => {
       membership: { machines }
     }
     fillVacancies(vacancies, node)
+    for (const name of later) {
+      const vacancy = { name, epoch, machine: name, since: 9, was_stopped: false, known: ["a", "b"] }
+      addVacancy(vacancies, vacancy, () => isMember)
+    }
     fillVacancies(vacancies, node)
-    return Array.from(vacancies.all(), ({ name }) => name)
+    return openVacancies(vacancies).map(({ name }) => name)
   }
 
   it("stays while only the other members run", () => assert.deepStrictEqual(openWith(["c"], ["b"]), ["c"]))
@@ -63,6 +71,14 @@ describe("a vacancy", () => {
   it("stays for the link of the lost process", () =>
     assert.deepStrictEqual(openWith(["c"], ["c"], { epoch: 2 }), ["c"]))
   it("needs a new node of its own", () => assert.deepStrictEqual(openWith(["c", "d"], ["e"]), ["d"]))
+  it.each(["c", "e"])("is not filled by the node %s, which has filled an earlier one", (name) => {
+    assert.deepStrictEqual(openWith(["c"], [name], { later: ["d"] }), ["d"])
+    assert.deepStrictEqual(openWith(["c"], [name], { later: ["d"], limit: 1 }), ["d"])
+  })
+  it("is filled by such a node if that has left the cluster in between", () =>
+    assert.deepStrictEqual(openWith(["c"], ["e"], { later: ["d"], isMember: false }), []))
+  it("begins again when a replaced node is lost again", () =>
+    assert.deepStrictEqual(openWith(["c"], ["e"], { later: ["c"] }), ["c"]))
   it("counts the workers of a node as one", () => {
     assert.deepStrictEqual(openWith(["c-1@x", "c-2@x", "d"], ["e-1@y", "e-2@y"]), ["d"])
   })

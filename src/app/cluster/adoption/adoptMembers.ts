@@ -5,7 +5,7 @@ import { Effect, type Scope } from "effect"
 import { until } from "../../../base/otp/until.ts"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
-import { vacancyKind } from "../../../manage/cluster/Vacancy.ts"
+import { addVacancy, vacancyKind } from "../../../manage/cluster/Vacancy.ts"
 import { goodNews } from "../../../metrics/generalAlerts.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { readOtherMembers } from "../../../store/workers/storedMember.ts"
@@ -76,25 +76,23 @@ export const adoptMembers = Effect.fnUntraced(function* (
   }
 })
 
-/** A member that has left or was removed is not missed. After a failed attempt, the first record stays. */
+/** A member that has left or was removed is not missed. */
 const noteVacancy = Effect.fnUntraced(
   function* (host: Broker, { membership }: ClusteredNode, name: string, { details, engine }: AdoptedStore) {
     const { clock } = host.services.scheduler
-    const vacancies = host.builtIn.records.of(vacancyKind)
     const known = yield* readOtherMembers(engine)
     const member = membership.table.get(name)
-    if (member?.status === "left" || vacancies.hasKey(name) || vacancies.isFull) return
+    if (member?.status === "left") return
     // The store writes its members lazily. A node that ran before this one began is no replacement either.
     const earlier = [...membership.table.members.values()].filter(({ epoch }) => epoch <= details.replacedEpoch)
-    // Another adopted member fills its own vacancy when it returns, and not this one as well.
-    const adopted = [...vacancies.all()]
-    vacancies.put({
+    const vacancy = {
       name,
       epoch: details.replacedEpoch,
       machine: membership.machines.machineOf(name),
       since: clock.toSystemTime(member?.since ?? clock.now()),
       was_stopped: membership.hasStopped(name),
-      known: [...new Set([...known, ...[...earlier, ...adopted].map((one) => one.name)])]
-    })
+      known: [...known, ...earlier.map((one) => one.name)]
+    }
+    addVacancy(host.builtIn.records.of(vacancyKind), vacancy, (one) => membership.status(one) !== undefined)
   }
 )
