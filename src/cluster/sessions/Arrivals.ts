@@ -85,6 +85,11 @@ export class Arrivals {
     )
   }
 
+  /** The moves that a CONNECT has ordered before this time, and of which no part has arrived. */
+  unansweredSince(time: number): ReadonlyArray<MoveName> {
+    return [...this.moves.all].filter(({ head, orderedAt = Infinity }) => head === null && orderedAt < time)
+  }
+
   // --- events ------------------------------------------------------------------------------------------------------
 
   /** A claim waits for the session of the node `from`. That session may have begun to arrive. */

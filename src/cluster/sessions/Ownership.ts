@@ -27,7 +27,7 @@ export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListe
   /** A node that leaves the cluster offers a session. This node claims it, although no client waits for it. */
   claimOffered(clientId: string, from: string): void
   /** True while an order has to wait, because the session may be about to begin or to arrive here. */
-  blocks(clientId: string): boolean
+  blocks(clientId: string, wanted: Wanted): boolean
   /** Returns the next event for the order (step.ts). */
   decideOrder(order: Order): "blocked" | "overruled" | "ready"
   /** The peer keeps its session, because it has a later connection or another user. */

@@ -31,6 +31,8 @@ const roundTrip = requestKind<void, void>("round trip", {
   frames: shortFrames(FrameKind.Barrier, FrameKind.BarrierPassed),
   limitMillis: Infinity
 })
+/** A holder that has not responded to an order within this time may be waiting for a donor on this node, in ms. */
+const holderMillis = 500
 const nobody: ReadonlySet<string> = new Set()
 
 export interface TakeoverOptions extends MoveNeeds {
@@ -95,7 +97,7 @@ export class Takeover implements BusPart {
       ...shared,
       absent: () => this.hasHandedOver ? nobody : options.reconciler.absences.absent,
       isBlocked: (clientId, wanted) =>
-        this.ownership.blocks(clientId) || this.mustResync(clientId) ||
+        this.ownership.blocks(clientId, wanted) || this.mustResync(clientId) ||
         (wanted !== Wanted.End && options.sessions.transfers.isStaging(clientId)) ||
         (wanted === Wanted.State && isPinned(options, clientId))
     })
@@ -325,8 +327,21 @@ export class Takeover implements BusPart {
     this.takeWaiting()
     this.departures.tick(now)
     this.arrivals.tick(now)
+    this.donateToHolders(now)
     // A node that left before its backlog has arrived would lose it.
     if (!this.options.backlogs.isArriving) this.leaving?.tick(now)
+  }
+
+  /**
+   * A session does not leave its holder while a donor owes it a part of its queue. But the ownerships send no donor
+   * during a claim. So if the client has returned to the donor's node, both nodes would wait for each other.
+   */
+  private donateToHolders(now: number): void {
+    const { arrivals, departures, options: { sessions, slowdown } } = this
+    for (const { clientId, peer, token } of arrivals.unansweredSince(now - holderMillis * slowdown)) {
+      if (sessions.get(clientId)?.move.isOutdated !== true || departures.knows(clientId)) continue
+      departures.order({ clientId, token, to: peer, wanted: Wanted.Merge })
+    }
   }
 
   // --- a node leaves -----------------------------------------------------------------------------------------------

@@ -104,6 +104,46 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   },
   "the sender of a long queue crashes at each page": crashAtEachPage("sender"),
   "the receiver of a long queue crashes at each page": crashAtEachPage("receiver"),
+  "[MQTT5-4.6.0-6] a client returns to the sender of a long queue while the receiver restarts": async (stage) => {
+    const { a, b } = stage
+    const { assertComplete, client, fill, publish } = await begin(stage)
+    await fill()
+    client.connect("b")
+    await untilPage(stage, b, 2)
+    stage.waitAfterCrash(true)
+    b.kill()
+    await stage.world.advance(100)
+    publish(4)
+    client.leave("close")
+    const leave = stayOn(stage, client, a)
+    await stage.world.advance(100)
+    b.start()
+    await until(stage, () => client.isConnected, 100, 25_000)
+    await assertComplete()
+    await stage.world.advance(70_000)
+    await assertComplete()
+    leave()
+  },
+  "a client returns to the sender of a long queue after new messages have stopped waiting for it": async (stage) => {
+    const { a, b, network, world } = stage
+    const { client, fill, numbers } = await begin(stage)
+    await fill()
+    client.connect("b")
+    await untilPage(stage, b, 2)
+    stage.waitAfterCrash(true)
+    const heal = network.cut([["a", "b"], ["b", "a"]])
+    await world.advance(80_000)
+    assert.ok(numbers().length < queueLength)
+    client.leave("close")
+    // The session arrives on a before the donor leaves it.
+    a.broker.clusteredNode.takeover.departures.order = () => {}
+    stayOn(stage, client, a)
+    await world.advance(100)
+    heal()
+    await until(stage, () => new Set(numbers()).size === queueLength, 100, 25_000)
+    await world.advance(70_000)
+    assert.deepEqual(stage.machines.flatMap(lossesOn), [])
+  },
   "a client that retries during a long move joins it, or waits for its end": async (stage) => {
     const { a, b, c } = stage
     const { assertComplete, client, fill } = await begin(stage)

@@ -118,6 +118,10 @@ export class MovedMessages {
     return this.taken !== null && this.taken.debts.length > 0
   }
 
+  get isOwedByThisNode(): boolean {
+    return this.taken?.debts.some(({ node }) => node === this.services.settings.node.name) === true
+  }
+
   /**
    * Returns true if the session must skip this message of the router, because it gets or got the message on another
    * node, or has staged it.

@@ -178,7 +178,8 @@ export class Transfers {
     registry.remote?.changed?.(clientId)
     if (present === undefined) return
     const staging = stagingOf(session)
-    if (staging === undefined) return this.mergeAtHome(present)
+    // If this node owes a part of the queue, its donor has that part, and must not wait for it.
+    if (staging === undefined || session.move.messages.isOwedByThisNode) return this.mergeAtHome(present)
     // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] The copy of a refused move has messages that are newer than the arriving queue.
     this.add(present)
     staging.putFirst(present)

@@ -183,8 +183,10 @@ export class DatabaseOwnership implements Ownership {
 
   // --- moves -------------------------------------------------------------------------------------------------------
 
-  blocks(clientId: string): boolean {
-    return this.takeover.arrivals.has(clientId)
+  /** A donor may leave while a claim waits, because the owner may be waiting for it. */
+  blocks(clientId: string, wanted: Wanted): boolean {
+    const { arrivals } = this.takeover
+    return wanted === Wanted.Merge ? arrivals.hasBegun(clientId) : arrivals.has(clientId)
   }
 
   decideOrder(order: Order): ReturnType<Ownership["decideOrder"]> {
