@@ -36,8 +36,11 @@ const memoryInfo = (name: string): number =>
 /** Linux counts the inodes of open sockets as reclaimable. For a million clients on loopback they take 2 GB. */
 const availableBytes = (): number => memoryInfo("MemAvailable") - memoryInfo("SReclaimable")
 
-/** Two generators may still be adding clients, and each client needs some memory for its message. */
-const hasMemoryFor = (held: number): boolean => availableBytes() > 1e9 + held * 1_400
+/**
+ * Two generators may still be adding clients, and the heaps of the workers grow by up to 3 KB for each client's message.
+ * Without that memory, the kernel scans the inodes of all sockets for something to free, which stalls workers for minutes.
+ */
+const hasMemoryFor = (held: number): boolean => availableBytes() > 1e9 + held * 3_000
 /** Below this the run ends at once, before the kernel ends some process. */
 const leastBytes = 250e6
 
