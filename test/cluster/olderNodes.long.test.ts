@@ -237,6 +237,8 @@ describe("a cluster that has had a member of 0.3.0", () => {
     })
     assert.isFalse(await isServed(a))
     await removeC("b")
+    // Until gossip brings the removal, sessions on a wait for the return of c.
+    await a.logged("cluster: member has left", "node=c@t")
     await findsSession()
   })
 })
