@@ -118,7 +118,9 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const leave = stayOn(stage, client, a)
     await stage.world.advance(100)
     b.start()
-    await until(stage, () => client.isConnected, 100, 25_000)
+    await until(stage, () => b.broker !== undefined, 100, 20_000)
+    // The donor does not wait for the time-out of the claim.
+    await until(stage, () => client.isConnected, 100, 5_000)
     await assertComplete()
     await stage.world.advance(70_000)
     await assertComplete()
