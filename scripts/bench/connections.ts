@@ -38,7 +38,7 @@ const availableBytes = (): number => memoryInfo("MemAvailable") - memoryInfo("SR
 
 /**
  * Two generators may still be adding clients, and the heaps of the workers grow by up to 3 KB for each client's message.
- * Without that memory, the kernel scans the inodes of all sockets for something to free, which stalls workers for minutes.
+ * Without that memory, the kernel scans the inodes of all sockets for something to free, and workers stall.
  */
 const hasMemoryFor = (held: number): boolean => availableBytes() > 1e9 + held * 3_000
 /** Below this the run ends at once, before the kernel ends some process. */

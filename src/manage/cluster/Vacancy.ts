@@ -19,6 +19,7 @@ const Vacancy = Schema.Struct({
   was_stopped: Schema.Boolean,
   /** The members that do not replace it: those that it has known, and those that have replaced another one since. */
   known: Schema.Array(Schema.String),
+  /** The node that has returned or replaced it. Without one, the vacancy is open. */
   filled_by: Schema.optionalKey(Schema.String)
 })
 export type Vacancy = typeof Vacancy.Type
@@ -53,13 +54,13 @@ export const addVacancy = (
   isMember: (name: string) => boolean
 ): void => {
   if (isVacant(vacancies, vacancy.name)) return
-  const others = [...vacancies.all()]
-  // These nodes have a place of their own, which they have filled or will fill when they return.
-  const placed = others.flatMap(({ filled_by, name }) => filled_by === undefined ? name : [filled_by].filter(isMember))
-  for (const { filled_by, name } of others) {
+  const known = new Set(vacancy.known)
+  for (const { filled_by, name } of [...vacancies.all()]) {
+    // A node that has filled another vacancy, or will fill its own when it returns, is no replacement.
+    if (filled_by === undefined || isMember(filled_by)) known.add(filled_by ?? name)
     if (filled_by !== undefined && (vacancies.isFull || !isMember(filled_by))) vacancies.remove(name)
   }
-  if (!vacancies.isFull) vacancies.put({ ...vacancy, known: [...new Set([...vacancy.known, ...placed])] })
+  if (!vacancies.isFull) vacancies.put({ ...vacancy, known: [...known] })
 }
 
 type Node = Pick<PreparedNode, "introductions" | "links" | "membership">

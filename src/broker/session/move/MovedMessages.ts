@@ -118,6 +118,7 @@ export class MovedMessages {
     return this.taken !== null && this.taken.debts.length > 0
   }
 
+  /** True if the session has returned to a node that still has a part of its queue. */
   get isOwedByThisNode(): boolean {
     return this.taken?.debts.some(({ node }) => node === this.services.settings.node.name) === true
   }
