@@ -21,6 +21,7 @@ const withProcess = async <A>(
     return await use(process)
   } finally {
     process.kill()
+    await process.ended
   }
 }
 

@@ -125,6 +125,8 @@ describe.skipIf(isMissing)("emqttd copy retained", () => {
       assert.strictEqual(String((await retainedOn(port, "home/lamp", 1)).get("home/lamp")?.payload), "on")
     } finally {
       emqttd.kill()
+      // The next test uses the same data directory, and must not reach the socket of this process.
+      await emqttd.ended
     }
   })
 
