@@ -151,14 +151,21 @@ const requestsOf = (
   return [...new Map(all.map((one) => [JSON.stringify(one), one])).values()]
 }
 
+const dependsOnTime = /^(?:at|until|since|time|.*_at|.*_since|.*_per_second|interval_millis|online_share)$/
+
 /** The operator's service reads the tenant's topics, so its `messages_out` grows. */
-const isVolatile = /^(?:at|until|since|time|.*_at|.*_per_second|interval_millis|messages_out|stored_bytes)$/
+const growingUsage = /^(?:messages_out|stored_bytes)$/
+
+/** Ids and cursors contain timestamps. */
+const steadyField = (name: string, value: unknown): unknown => {
+  if (dependsOnTime.test(name) || growingUsage.test(name)) return undefined
+  return typeof value === "string" ? value.replace(/\d{13,}/g, "") : value
+}
 
 /** The response without times and rates. Of an export, only the number of lines counts. */
 const steady = (text: string): string =>
   text.startsWith("{") && !text.includes("\n")
-    ? JSON.stringify(JSON.parse(text, (name, value) => isVolatile.test(name) ? undefined : value))
-      .replace(/\d{13,}/g, "")
+    ? JSON.stringify(JSON.parse(text, steadyField))
     : `${text.split("\n").length} lines`
 
 const operatorLists = [
