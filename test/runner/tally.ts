@@ -8,11 +8,16 @@ import { measuredTimes, recordedTimes, saveTimes, timesReport } from "./times.ts
 interface Problem {
   readonly message: string
   readonly stack?: string | undefined
+  /** The value that failed an assertion. The message abbreviates it, as in `[ Array(1) ]`. */
+  readonly actual?: string | undefined
 }
 
-/** Describes a failure in one line: where it happened, the start of its message, and the calls in the tests. */
+const excerpt = (text = ""): string => String(text).replace(/\s+/g, " ").slice(0, 400)
+
+/** Describes a failure in one line: where it happened, its message and actual value, and the calls in the tests. */
 const describe = (location: string, problem: Problem | undefined): string => {
-  const message = (problem?.message ?? "").replace(/\s+/g, " ").slice(0, 400)
+  const actual = excerpt(problem?.actual)
+  const message = excerpt(problem?.message) + (actual === "" ? "" : ` (actual: ${actual})`)
   const calls = problem?.stack?.match(/\btest\/[\w/.-]+:\d+/g)?.slice(0, 3) ?? []
   return [`${location}: ${message}`, ...calls].join(" at ")
 }
