@@ -9,6 +9,7 @@ import * as path from "node:path"
 import { formatPasswordHash } from "../../src/access/authentication/passwords/PasswordHash.ts"
 import { hashPassword } from "../../src/access/authentication/passwords/verifyPassword.ts"
 import { makeUser } from "../../src/access/users/makeUser.ts"
+import { recheckClients } from "../../src/app/access/recheckClients.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { InputError } from "../../src/base/std/InputError.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
@@ -274,13 +275,25 @@ describe("who is connected and would not be let in any more", () => {
     ...settings,
     access: { ...settings.access, anonymous: access }
   })
+  const revoking = (whenRevoked: string) => (settings: Settings): Settings => ({
+    ...anonymous("nowhere")(settings),
+    authentication: { ...settings.authentication, whenRevoked }
+  })
+
+  it("is counted and logged once if two checks find it in one turn", async () => {
+    const broker = await start(all)
+    const client = await broker.connect(5)
+    await reload(broker, all, revoking("keep"))
+    const { counters, settings } = broker.broker.services
+    const check = () => Effect.runPromise(recheckClients(broker.broker, revoking("disconnect")(settings)))
+    await Promise.all([check(), check()])
+    await client.expectRefused(0x87)
+    assert.strictEqual(counters.connections_revoked_total, 1)
+    assert.lengthOf(broker.lines.filter((line) => line.includes("client disconnected: not allowed any more")), 1)
+  })
 
   it('is sent away, 0x87, one line each; with when_revoked = "keep" it stays', async () => {
     const broker = await start(all)
-    const revoking = (whenRevoked: string) => (settings: Settings): Settings => ({
-      ...anonymous("nowhere")(settings),
-      authentication: { ...settings.authentication, whenRevoked }
-    })
     const [five, four] = [await broker.connect(5, { clientId: "five" }), await broker.connect(4)]
     await reload(broker, all, revoking("keep"))
     await settle(five, four)

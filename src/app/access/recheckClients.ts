@@ -136,6 +136,8 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
         will.lostCredential = lost
         hasLostWills = true
       }
+      // Checks can overlap: a reload that changes a listener's trust starts two.
+      if (connection.hasPendingClose) return
       services.counters.connections_revoked_total++
       services.log.warning("client disconnected: not allowed any more", {
         client_id: sessionId,

@@ -177,6 +177,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.events.length > 0 && this.events.some(({ _tag }) => _tag === "Subscribed")
   }
 
+  /** The connection was told to close, and does so in its next turn. */
+  get hasPendingClose(): boolean {
+    return this.events.some(({ _tag }) => _tag === "Close")
+  }
+
   /** Part of `ClientConnection`. */
   get holdsPackets(): boolean {
     return this.isHeld
