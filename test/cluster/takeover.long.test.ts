@@ -49,6 +49,12 @@ class Nodes {
     return () => Promise.all(heals.toReversed().map((heal) => heal()))
   }
 
+  /** Only the time orders the connections of nodes without a link. So this waits until the next one is the later one. */
+  untilLater(name: Name, than: Name): Promise<void> {
+    const { token } = this.of(than).broker.sessions.get("s").move
+    return this.until(() => this.of(name).broker.clusteredNode.tokens.next() > token)
+  }
+
   until(condition: () => boolean): Promise<void> {
     return until(String(condition), condition)
   }
@@ -159,6 +165,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     const publisher = await nodes.of("a").connect(5, { clientId: "p" })
     for (let i = 0; i < 10; i++) await publisher.publish("q", `${i}`, { qos: i < 5 ? 1 : 2 })
     const heal = await nodes.split("ab", "ac")
+    await nodes.untilLater("b", "a")
     const again = await nodes.of("b").durable(5, "s")
     expect(again.connack.sessionPresent).toBe(false)
     await publisher.publish("q", "10", { qos: 2 })
@@ -177,6 +184,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
       await client.disconnect()
       const publisher = await nodes.of(name).connect(5, { clientId: `p-${name}` })
       for (let i = 0; i < 5; i++) await publisher.publish("q", `${name}${i}`, { qos: i % 2 === 0 ? 1 : 2 })
+      await nodes.untilLater("c", name)
     }
     const again = await nodes.of("c").durable(5, "s")
     expect(again.connack.sessionPresent).toBe(false)
@@ -195,9 +203,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
   it("the session with the later connection stays when two sessions meet", async () => {
     const heal = await nodes.split("ab", "ac", "bc")
     for (const name of ["b", "c"] as const) await (await nodes.of(name).durable(5, "s")).disconnect()
-    // The nodes have no link, so only the time orders their connections.
-    const { token } = nodes.of("c").broker.sessions.get("s").move
-    await nodes.until(() => nodes.of("b").broker.clusteredNode.tokens.next() > token)
+    await nodes.untilLater("b", "c")
     const client = await nodes.of("b").durable(5, "s")
     expect(client.connack.sessionPresent).toBe(true)
     await heal()
@@ -348,6 +354,7 @@ describe.each(["sqlite", "none"] as const)('authentication.takeover = "same_user
     const publisher = await nodes.of("a").connect(5, { clientId: "p" })
     for (let i = 0; i < 10; i++) await publisher.publish("q", "for ann", { qos: 1 })
     const heal = await nodes.split("ab", "ac")
+    await nodes.untilLater("b", "a")
     const eve = await nodes.of("b").durable(5, "s", { username: "eve" })
     expect(eve.connack.sessionPresent).toBe(false)
     await heal()
