@@ -12,6 +12,7 @@ import { formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { type BrokerOptions, createBroker, type LogLine } from "../../src/library/index.ts"
 import { sourceProgram } from "../support/brokerCommand.ts"
+import { connectErrorOf } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { connect, failureOf, Seen, start, temporaryFolder } from "./withBroker.ts"
 
@@ -106,7 +107,7 @@ describe("close", () => {
     assert.strictEqual((await failureOf(broker.publish("t", ""))).code, "closed")
     assert.throws(() => broker.subscribe("t", () => {}), "closed")
     assert.deepStrictEqual(broker.errors.all, [])
-    assert.strictEqual((await failureOf(connect(broker.url))).code as string, "ECONNREFUSED")
+    assert.strictEqual(await connectErrorOf(() => failureOf(connect(broker.url))), "ECONNREFUSED")
   })
 
   it("does not wait for timers that the host program's test has replaced", async () => {

@@ -44,6 +44,14 @@ const isRefused = (port: number): Promise<boolean> =>
  */
 const isUnused = async (port: number): Promise<boolean> => await canListen(port) && await isRefused(port)
 
+/** Returns the error code of `attempt`. Repeats it if such a copy has taken the connection, and reset it at the `exec`. */
+export const connectErrorOf = async (attempt: () => Promise<{ readonly code?: string }>) => {
+  for (;;) {
+    const { code } = await attempt()
+    if (code !== "ECONNRESET") return code
+  }
+}
+
 /** Returns the first of `count` consecutive free ports. */
 export const freePort = async (count = 1): Promise<number> => {
   for (;;) {

@@ -14,6 +14,7 @@ import { tcpNode } from "../../../src/base/platform/TcpNode.ts"
 import { makeTls } from "../../../src/base/platform/Tls.ts"
 import { needs, onlyIf } from "../../support/applicable.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
+import { connectErrorOf } from "../../support/freePort.ts"
 
 const clients = 300
 
@@ -90,8 +91,8 @@ describe.each(Object.entries(transports))(
       fillBacklog(port)
       await stopped.promise
       await nextTurn()
-      const [error] = await once(connect(port, "127.0.0.1"), "error")
-      assert.strictEqual(error.code, "ECONNREFUSED")
+      const attempt = async () => (await once(connect(port, "127.0.0.1"), "error"))[0]
+      assert.strictEqual(await connectErrorOf(attempt), "ECONNREFUSED")
     })
   }
 )
