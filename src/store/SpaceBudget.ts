@@ -6,10 +6,10 @@ import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { goodNews } from "../metrics/generalAlerts.ts"
 import { storeFull } from "./alerts.ts"
-import type { Engine } from "./Engine.ts"
+import type { Engine, RecordRow } from "./Engine.ts"
 import type { Journal } from "./Journal.ts"
 import { headroomOf, highWatermarkOf } from "./Space.ts"
-import type { SpaceUser } from "./StoredState.ts"
+import { budgetKind, type SpaceUser } from "./StoredState.ts"
 
 /** History and queues each keep this part of the limit, so that a flood of other data cannot erase them. */
 const keptPart = 1 / 4
@@ -19,6 +19,7 @@ const recoveryPart = 0.4
 const slackPart = 0.25
 /** Refusals are near if less than this part of the headroom is left. */
 const warningPart = 0.8
+const largestLimitKey = "largest"
 
 export interface SpaceBudgetParts {
   /** `store.max_size`; 0 = no limit. */
@@ -39,6 +40,8 @@ export class SpaceBudget {
   private readonly ended = new Map<number, number>()
   /** 0 while the disk has been full since the start. */
   private largestLimit = 0
+  /** The largest limit in the store's record. 0 if there is none. */
+  private storedLimit = 0
 
   constructor(parts: SpaceBudgetParts) {
     this.parts = parts
@@ -81,6 +84,15 @@ export class SpaceBudget {
     return isNear ? `The store is ${Math.round(100 * usedBytes / limitBytes)} % full.` : undefined
   }
 
+  /** Takes the record of the last run, before the first check. Returns false if it is undecodable. */
+  restore({ value }: RecordRow): boolean {
+    const limit = Number(Buffer.from(value).toString())
+    if (!Number.isFinite(limit) || limit <= 0) return false
+    this.storedLimit = limit
+    this.largestLimit = Math.min(limit, this.parts.maxBytes || Infinity)
+    return true
+  }
+
   /** Call it when the journal has the deletion. Nothing else then gives way for its space. */
   willFree(bytes: number): void {
     if (bytes > 0) increment(this.ended, this.parts.journal.batchOfEndings, bytes)
@@ -96,6 +108,7 @@ export class SpaceBudget {
     journal.maxWriteBytes = maxWriteBytes
     journal.isReserveLow = isReserveLow
     if (usedBytes < limitBytes || !this.isLimitedByDisk) this.largestLimit = Math.max(this.largestLimit, limitBytes)
+    this.storeLargestLimit()
     const excess = usedBytes - highWatermarkOf(limitBytes)
     const mayFree = excess >= 0 && committed >= this.freeingBatch
     if (mayFree) { for (const user of this.users) user.dropExpired?.(excess - this.endedBytes) }
@@ -119,6 +132,20 @@ export class SpaceBudget {
 
   private get headroomBytes(): number {
     return headroomOf(this.limitBytes)
+  }
+
+  /**
+   * A restart must not end the protection of short queues. So the store has the largest limit while the present one may
+   * not protect them all. The record ends at half of that size, so that a store near it does not write it again and again.
+   */
+  private storeLargestLimit(): void {
+    const { largestLimit, limitBytes, parts: { journal }, storedLimit, usedBytes } = this
+    const isNeeded = this.isLimitedByDisk && usedBytes > keptPart * limitBytes / (storedLimit > 0 ? 2 : 1)
+    const limit = isNeeded ? largestLimit : 0
+    if (limit === storedLimit) return
+    this.storedLimit = limit
+    if (limit === 0) journal.deleteRecordLazily(budgetKind, largestLimitKey)
+    else journal.putRecordLazily(budgetKind, largestLimitKey, Buffer.from(`${limit}`))
   }
 
   private free(bytes: number): void {

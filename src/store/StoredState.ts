@@ -24,6 +24,9 @@ export const stateKinds = [
 /** The records of manage/overview/Curves.ts. They only describe the node, so no hand-over moves them. */
 export const curveKind = "curve"
 
+/** The record of SpaceBudget.ts. It only describes the disk of this store. */
+export const budgetKind = "disk_budget"
+
 /** The records of features/alerts/StoredAlerts.ts. They move with a hand-over, but do not prevent a leave. */
 export const alertRecordKind = "alert"
 

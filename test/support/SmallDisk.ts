@@ -40,10 +40,12 @@ export class SmallDisk {
     this.filling ??= setInterval(() => this.fill(), 2)
   }
 
-  free(): void {
+  /** Gives back these bytes, or all. */
+  free(bytes?: number): void {
     clearInterval(this.filling)
     this.filling = undefined
-    fs.rmSync(this.filler, { force: true })
+    if (bytes === undefined) fs.rmSync(this.filler, { force: true })
+    else fs.truncateSync(this.filler, fs.statSync(this.filler).size - bytes)
   }
 
   remove(): void {

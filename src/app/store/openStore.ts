@@ -9,12 +9,14 @@ import type { LogSink } from "../../metrics/EventLog.ts"
 import { goodNews, lostByFailure, raisedBeside } from "../../metrics/generalAlerts.ts"
 import { storeFailing, storeRescued, storeTrouble } from "../../store/alerts.ts"
 import { aliveAt, markingAlive } from "../../store/aliveFile.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
 import { Journal } from "../../store/Journal.ts"
 import { Losses } from "../../store/Losses.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { SpaceBudget } from "../../store/SpaceBudget.ts"
+import { budgetKind } from "../../store/StoredState.ts"
 import { reading, StoreReads } from "../../store/StoreReads.ts"
 import { describePart, type Part, writing } from "../../store/StoreWriter.ts"
 import type { Foundation } from "../start/makeFoundation.ts"
@@ -47,17 +49,13 @@ export const openStore = Effect.fn("openStore")(function* (
   const engine = isVolatile ? undefined : yield* given ?? openNodeEngine(settings, notice)
   const reads = new StoreReads()
   const journal = makeJournal(foundation, engine, reads)
-  const budget = new SpaceBudget({ maxBytes, engine, journal, counters, log })
-  if (engine !== undefined) budget.check(journal.committed)
   const alive = engine === undefined ? 0 : yield* aliveAt(settings.node.dataDir)
-  return {
-    engine,
-    journal,
-    budget,
-    reads,
-    clock: yield* restoreClock(clock, journal, engine, alive),
-    losses: yield* Losses.load(engine, journal, log)
-  }
+  const storedClock = yield* restoreClock(clock, journal, engine, alive)
+  const losses = yield* Losses.load(engine, journal, log)
+  const budget = new SpaceBudget({ maxBytes, engine, journal, counters, log })
+  yield* eachRecord(engine, budgetKind, (row) => budget.restore(row) || losses.reportUndecodable(row))
+  if (engine !== undefined) budget.check(journal.committed)
+  return { engine, journal, budget, reads, clock: storedClock, losses }
 })
 
 const fieldsOf = ({ description: store }: Engine, { kind, message: reason }: StoreFailure) => ({ store, kind, reason })

@@ -4,6 +4,7 @@ import { eachRecord, eachRetained, eachSession } from "../eachRecord.ts"
 import { type Engine, growingChanges, type StoreFailure, type StoreReader } from "../Engine.ts"
 import {
   alertRecordKind,
+  budgetKind,
   curveKind,
   deviceRecordKind,
   notificationLogKind,
@@ -19,6 +20,7 @@ const aboutTheNode = [
   watchStateKind,
   watchedTopicsKind,
   curveKind,
+  budgetKind,
   usageStoreKind,
   notificationLogKind,
   alertRecordKind,

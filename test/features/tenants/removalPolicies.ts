@@ -64,6 +64,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "usage_store",
     "usage_gap",
     "curve",
+    "disk_budget",
     "store_loss",
     "store_loss_accepted",
     "store lease",

@@ -89,6 +89,35 @@ describe("a small disk", onlyIf(canMount), () => {
     expect(node.broker.counters.store_failures_total).toBe(0)
   })
 
+  it("a short queue stays protected over a restart, until it is small for the disk that is left", async () => {
+    const disk = diskOf(20)
+    const node = await start(() => disk.directory, {}, 0)
+    const payloads = Array.from({ length: 200 }, (_, at) => `${at}`.padEnd(10_000))
+    const before = await publishMany(await node.connect(5), "q", payloads)
+    disk.fill()
+    const after = await publishUntilRefused(await node.connect(5), "q")
+    disk.free(1.75 * mebibyte)
+    const { protectedBytes } = node.broker.services.budget
+    await node.restart()
+    const later = await publishUntilRefused(await node.connect(5), "q")
+    expect(later.length).toBeGreaterThan(0)
+    expect(node.broker.services.budget.protectedBytes).toBe(protectedBytes)
+    await receiveAll(await node.durable(5, "sleeper"), [...before, ...after, ...later])
+    await eventually("the store has shrunk", () => node.broker.services.budget.usedBytes < 200_000)
+    await node.restart()
+    expect(node.broker.services.budget.protectedBytes).toBeLessThan(protectedBytes / 2)
+  })
+
+  it("a lower store.max_size ends that protection", async () => {
+    const disk = diskOf(20)
+    const store = { maxBytes: 0 }
+    const node = await start(() => disk.directory, store, 0)
+    await publishMany(await node.connect(5), "q", Array.from({ length: 600 }, () => "x".repeat(10_000)))
+    store.maxBytes = 8 * mebibyte
+    await node.restart()
+    expect(node.broker.services.budget.protectedBytes).toBe(2 * mebibyte)
+  })
+
   it("a flood of new sessions leaves half of the reserve to the existing ones", async () => {
     const disk = diskOf(10)
     const node = await start(() => disk.directory)
