@@ -1,6 +1,6 @@
 // Opens the sockets on which a listener accepts clients. Used by Listeners.ts and by the HTTP listeners.
 // On success the listener's address is open. On failure nothing is open.
-import { Effect, Exit, Scope } from "effect"
+import { Effect, Exit, Schedule, Scope } from "effect"
 import type { Preface, TcpHandlers, TcpListenOptions } from "../../base/platform/Tcp.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -10,6 +10,13 @@ import { ListenerFailed, type Transport } from "./transport.ts"
 
 const everyIpv4 = "0.0.0.0"
 const localhostIpv6 = "::1"
+
+/**
+ * The ports that this process has closed. If another thread starts a program, the child has a copy of each socket until
+ * its `exec`. So such a port can be in use for a moment longer, and `bind` waits up to half a second for it.
+ */
+const closedPorts = new Set<number>()
+const whileCopied = { times: 50, schedule: Schedule.spaced(10) }
 
 export interface Accepting<S> extends TcpHandlers<S>, Pick<TcpListenOptions, "afterQueuedWork"> {
   /** Called when a connection was closed because it has no valid PROXY header. */
@@ -44,16 +51,21 @@ export const bind = Effect.fnUntraced(function* <S>(
     reusePort,
     afterQueuedWork: listener.afterQueuedWork
   }
-  const bound = yield* Scope.provide(transport.tcp.listen(options, listener), boundScope).pipe(
+  const wasOwn = closedPorts.has(port)
+  const listen = (on: TcpListenOptions) =>
+    Scope.provide(transport.tcp.listen(on, listener), boundScope).pipe(
+      Effect.retry({ ...whileCopied, while: ({ reason }) => wasOwn && reason === "AddressInUse" })
+    )
+  const bound = yield* listen(options).pipe(
     Effect.mapError((failure) => new ListenerFailed({ listener: name, detail: failure.message, exitCode: 69 })),
     Effect.onError(() => Scope.close(boundScope, Exit.void))
   )
+  closedPorts.delete(bound.port)
+  yield* Scope.addFinalizer(boundScope, Effect.sync(() => closedPorts.add(bound.port)))
   if (address !== everyIpv4) return { bound, boundScope }
   // On most machines "localhost" means ::1 first, and some clients try no other address.
-  const second = yield* Scope.provide(
-    transport.tcp.listen({ ...options, address: localhostIpv6, port: bound.port }, listener),
-    boundScope
-  ).pipe(Effect.catch(({ message, reason }) =>
+  const onIpv6 = listen({ ...options, address: localhostIpv6, port: bound.port })
+  const second = yield* onIpv6.pipe(Effect.catch(({ message, reason }) =>
     Effect.sync(() => {
       const fields = { listener: name, reason: message }
       if (reason === "AddressInUse") {
