@@ -1,6 +1,6 @@
 // The listeners of the HTTP API, `[http]` and `[http_listeners]`. They open before the store is read, so that health
 // checks are served during a long recovery. Other requests get status 503 until `serve` is called.
-// A failed change leaves a listener as it was.
+// A failed change leaves a listener as it was. If its former settings fail too, the listener is closed.
 import { Effect, Exit, Latch, Scope, Semaphore } from "effect"
 import { clientsLockedOut } from "../../access/alerts.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
@@ -175,9 +175,9 @@ export class HttpListeners {
       }
       this.opened.delete(next.name)
       yield* closeGently(former)
-      yield* Effect.catch(
+      yield* Effect.tapError(
         this.begin(next, settings),
-        (failure) => Effect.andThen(Effect.ignore(this.begin(former.settings, settings)), Effect.fail(failure))
+        (failure) => Effect.mapError(this.begin(former.settings, settings), (undo) => failure.withFailedUndo(undo))
       )
       this.logOpened(next.name)
     }

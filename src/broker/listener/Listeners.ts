@@ -1,7 +1,7 @@
 // Manages all listeners of the node by name: starts, stops and changes them at run time. Used by the app at the start
 // and on a reload, and by the admin API.
 // Invariant: only one change runs at a time. A change of one listener does not affect clients of another, and a failed
-// change leaves the listener as it was.
+// change leaves the listener as it was. If its former address cannot be opened again, the listener is closed.
 import { Effect, Exit, Latch, Scope, Semaphore } from "effect"
 import { nextQuietBeat } from "../../base/otp/beats.ts"
 import { type CrashReport, Supervisor } from "../../base/otp/Supervisor.ts"
@@ -335,10 +335,10 @@ export class Listeners {
       if (!sameAddress(former, settings)) {
         const transport = yield* this.transportFor(settings)
         yield* Scope.close(running.boundScope, Exit.void)
-        const reopenFormer = () =>
-          Effect.match(this.bind(running.transport, listener, former), {
-            onFailure: () => this.running.delete(settings.name),
-            onSuccess: (back) => Object.assign(running, back)
+        const reopenFormer = (failure: ListenerFailed) =>
+          Effect.matchEffect(this.bind(running.transport, listener, former), {
+            onFailure: (undo) => Effect.andThen(this.end(settings.name), Effect.fail(failure.withFailedUndo(undo))),
+            onSuccess: (back) => Effect.sync(() => Object.assign(running, back))
           })
         const again = Effect.tapError(this.bind(transport, listener, settings), reopenFormer)
         Object.assign(running, yield* again, { transport })

@@ -31,6 +31,12 @@ export class ListenerFailed extends Data.TaggedError("ListenerFailed")<{
   override get message() {
     return `listener ${this.listener}: ${this.detail}`
   }
+
+  /** The failure of a change that could not be undone. */
+  withFailedUndo(undo: ListenerFailed): ListenerFailed {
+    const detail = `${this.detail}. The listener is closed, because its former settings failed too: ${undo.detail}`
+    return new ListenerFailed({ listener: this.listener, detail, exitCode: this.exitCode })
+  }
 }
 
 export interface Transport {

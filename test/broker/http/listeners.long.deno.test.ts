@@ -143,6 +143,18 @@ describe("a listener of the API", () => {
         assert.deepStrictEqual(listed(), ["http", "http_listeners.third"])
       })
   )
+
+  it("is reported as closed if a reload can open neither its new nor its old address", () =>
+    withFolder((folder) => {
+      const http_listeners = [listener("second", { address: `unix:${join(folder, "http.sock")}` })]
+      return withBroker((settings) => ({ ...settings, http_listeners }), async (broker, settings) => {
+        rmSync(folder, { recursive: true })
+        const next = { ...settings, http_listeners: [listener("second", { port: httpPort(broker) })] }
+        const { faults } = await Effect.runPromise(broker.broker.reload(next))
+        assert.match(faults.join(), /in use\. The listener is closed, .* former settings failed too: .*http\.sock/)
+        assert.deepStrictEqual(broker.broker.httpAddresses.map(({ setting }) => setting), ["http"])
+      })
+    }))
 })
 
 describe("a port that is in use", () => {

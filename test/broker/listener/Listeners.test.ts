@@ -155,6 +155,19 @@ describe("a reload", () => {
     assert.include(inner.lines, `settings read again {"not_changed":"a"}`)
   })
 
+  it("closes a listener and its clients if the old address is gone too, and says so", async () => {
+    const early = await client("a", "early")
+    await reload([listener("a", { address: `unix:${join(folder, "mqtt.sock")}` }), listener("b")])
+    rmSync(folder, { recursive: true })
+    const reloaded = reload([listener("a", { port: portOf("b") }), listener("b")])
+    await early.expectRefused(0x98)
+    await reloaded
+    assert.strictEqual(status("a")?.status, "stopped")
+    assert.match(inner.lines.join("\n"), /in use\. The listener is closed, .* former settings failed too: .*mqtt\.sock/)
+    await reload([listener("a"), listener("b")])
+    await (await client("a", "again")).ping()
+  })
+
   it("tries a failed listener again, but a stopped one stays stopped until its settings change", async () => {
     const other = createServer()
     const path = join(folder, "taken.sock")
