@@ -182,7 +182,14 @@ const operatorLists = [
   "tenants"
 ]
 
+/** Usage has a row for each UTC day, so two views differ if midnight lies between them. */
+const awayFromMidnight = async () => {
+  const left = 86_400_000 - Date.now() % 86_400_000
+  if (left < 120_000) await new Promise((resolve) => setTimeout(resolve, left + 1000))
+}
+
 export const prepareWalk = async (site: Site) => {
+  await awayFromMidnight()
   const document: ApiDocument = await (await fetch(`${site.url}/openapi.json`)).json()
   const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({ method, path, operation }))
