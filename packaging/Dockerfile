@@ -14,7 +14,7 @@ RUN make build
 
 FROM docker.io/library/debian:bookworm-slim AS runtime
 
-ARG VERSION=0.5.0
+ARG VERSION=0.6.0
 
 LABEL org.opencontainers.image.title="emqttd" \
       org.opencontainers.image.description="MQTT broker, versions 3.1, 3.1.1 and 5" \

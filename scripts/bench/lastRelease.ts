@@ -6,8 +6,8 @@ import * as path from "node:path"
 import { cacheFolder } from "../../test/support/serverProcess.ts"
 import { projectRoot } from "./brokers.ts"
 
-/** 0.4.0. Set it to the new commit after each release. */
-export const lastReleaseCommit = "963614f6"
+/** 0.5.0. Set it to the new commit after each release. */
+export const lastReleaseCommit = "46495d01"
 /** The release before it. A cluster refuses its nodes. */
 const olderReleaseCommit = "c9556edf"
 

@@ -6,6 +6,7 @@ import type { Settings } from "../../config/Settings.ts"
 import type { SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
 import type { Alerting } from "../../metrics/AlertKind.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
+import type { UpgradeStep } from "../upgrade/UpgradeStep.ts"
 import type { Extension } from "./Extension.ts"
 import type { LoginMethod } from "./LoginMethod.ts"
 import type { Management } from "./Management.ts"
@@ -24,6 +25,8 @@ export interface Feature {
   readonly alerts?: Readonly<Record<string, Alerting>>
   /** Its settings that an older node would ignore, and thereby give somebody a right. */
   readonly restrictions?: ReadonlyArray<Restriction>
+  /** Its changed defaults that can lock out the clients of an existing installation. */
+  readonly upgradeSteps?: () => Promise<ReadonlyArray<UpgradeStep>>
   readonly login?: LoginMethod
   /** Checks the settings of the file before the start touches the store. An error ends the start. */
   readonly checkStart?: (

@@ -1,5 +1,5 @@
 name: emqttd
-version: "0.5.0"
+version: "0.6.0"
 slug: emqttd
 description: MQTT broker with a crash-safe store and a dashboard
 url: https://github.com/emqttd/emqttd
