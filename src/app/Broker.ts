@@ -14,6 +14,7 @@ import { makeRunningNode, type RunningNode } from "./start/makeRunningNode.ts"
 import { openListeners, openManagement, startMonitor } from "./start/openListeners.ts"
 import { addStoredSettings, openNode } from "./start/openNode.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
+import { followUpgrade, noteInstallation } from "./upgrade/followUpgrade.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
@@ -46,6 +47,7 @@ export const Broker = {
   start: Effect.fn("Broker.start")(
     function* (given: LoadedSettings | Settings, openEngine?: OpenEngine, options: StartOptions = {}) {
       const opened = yield* openNode("settings" in given ? given : withoutSources(given), openEngine)
+      const upgradeSteps = opened.isRecovery ? [] : yield* noteInstallation(opened.node)
       const extensions = new Extensions(allExtensions, opened.isRecovery)
       yield* extensions.enter("store", opened.node)
 
@@ -65,6 +67,7 @@ export const Broker = {
       yield* openListeners(joined, broker)
       yield* extensions.enter("listening", broker)
 
+      followUpgrade(broker, upgradeSteps)
       if (!made.isRecovery) yield* startMonitor(broker)
       yield* extensions.enter("ready", broker)
 

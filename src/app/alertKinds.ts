@@ -9,6 +9,7 @@ import * as ofStreams from "../broker/stream/alerts.ts"
 import * as ofCluster from "../cluster/alerts.ts"
 import * as ofSettings from "../manage/config/alerts.ts"
 import * as ofNode from "../manage/node/alerts.ts"
+import * as ofUpgrades from "../manage/upgrade/alerts.ts"
 import { type Alerting, type AlertKind, isAlertKind } from "../metrics/AlertKind.ts"
 import * as general from "../metrics/generalAlerts.ts"
 import * as ofStore from "../store/alerts.ts"
@@ -25,6 +26,7 @@ const parts: ReadonlyArray<Readonly<Record<string, Alerting>>> = [
   ofCluster,
   ...features.map(({ alerts = {} }) => alerts),
   ofSettings,
+  ofUpgrades,
   ofNode,
   general
 ]

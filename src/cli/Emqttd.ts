@@ -158,7 +158,7 @@ const check = Command.make("check", {}, () =>
     yield* check(loaded)
   })).pipe(
     Command.withDescription(
-      "Check the settings without starting the broker. Exit code 0 if they are valid; else 78, with each error and its line."
+      "Check the settings without starting the broker. Exit code 0 if they are valid; else 78, with each error and its line. It is 78 too while a changed default of an upgrade waits for your decision."
     ),
     Command.withShortDescription("Check the settings without starting the broker"),
     Command.withExamples([{ command: "emqttd check --config /etc/emqttd/emqttd.toml" }])
@@ -216,11 +216,9 @@ const ctlWith = (subcommands: ReadonlyArray<CtlCommand>, ofFeatures: ReadonlyArr
     Effect.map(base, ({ config, data }) => config !== undefined || data !== undefined),
     ofFeatures.find(({ findLogin }) => findLogin !== undefined)?.findLogin
   )
-const init = initCommand(
-  Effect.flatMap(
-    base,
-    (flags) => Effect.map(assignmentsOf(flags), (assignments) => ({ config: flags.config, assignments }))
-  )
+const initFlags = Effect.flatMap(
+  base,
+  (flags) => Effect.map(assignmentsOf(flags), (assignments) => ({ config: flags.config, assignments }))
 )
 const host: CommandHost = { settings: Effect.flatMap(base, settings), allSettings, catalog }
 
@@ -307,7 +305,7 @@ const emqttdWith = (ofCtl: ReadonlyArray<CtlCommand>, ofFeatures: ReadonlyArray<
     ]),
     Command.withSubcommands([
       ...inOrder<PlacedCommand>([
-        placed(10, init),
+        placed(10, initCommand(initFlags, ofFeatures.flatMap(({ initStep }) => initStep ?? []))),
         placed(20, check),
         placed(30, config),
         placed(40, acl),

@@ -5,6 +5,7 @@ import { Console, Effect } from "effect"
 import { missingGrants } from "../app/access/missingGrants.ts"
 import { loadKeysFile } from "../app/http/loadKeysFile.ts"
 import { spaceWarnings } from "../app/store/spaceWarnings.ts"
+import { checkUpgrade } from "../app/upgrade/checkUpgrade.ts"
 import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 import { tlsFindings } from "../broker/listener/certificates/tlsFindings.ts"
 import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
@@ -45,6 +46,7 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
     )
   ]
   if (errors.length > 0) return yield* exitWith(ExitCode.Configuration, errors)
+  yield* checkUpgrade(loaded)
   const ofFeatures = yield* checkFeatures(settings, ({ advice }) => advice?.(settings, loaded.originOf))
   const ofFiles = [
     ...yield* fileWarnings(settings),

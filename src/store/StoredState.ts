@@ -27,6 +27,9 @@ export const curveKind = "curve"
 /** The record of SpaceBudget.ts. It only describes the disk of this store. */
 export const budgetKind = "disk_budget"
 
+/** The record of app/upgrade/UpgradeRecord.ts. It only describes the node. */
+export const upgradeKind = "upgrade"
+
 /** The records of features/alerts/StoredAlerts.ts. They move with a hand-over, but do not prevent a leave. */
 export const alertRecordKind = "alert"
 

@@ -50,10 +50,7 @@ const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, Pa
   })
 
 /** For a secret that exists already, so it is asked for only once. */
-export const askPassphrase = (file: string) =>
-  process.stdin.isTTY === true ? readLine(`Passphrase of ${file}: `, true) : readLine("", false)
-
-export const askToken = () => process.stdin.isTTY === true ? readLine("Token: ", true) : readLine("", false)
+export const askOnce = (label: string) => readLine(`${label}: `, process.stdin.isTTY === true)
 
 /** With `mayBeEmpty`, an empty answer is not asked for a second time. */
 export const askPassword = Effect.fnUntraced(function* (user: string, mayBeEmpty = false) {

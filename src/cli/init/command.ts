@@ -6,9 +6,13 @@ import { Command } from "effect/cli"
 import { type ExitWith, failIfInterrupted } from "../../base/terminal/Exit.ts"
 import { choiceFlag, switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import { keyTypes } from "../../config/sections/acme.ts"
+import type { InitStep } from "../../manage/feature/Commands.ts"
 import type { SharedFlags } from "./newFiles.ts"
 
-export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>
+export const initCommand = <R>(
+  shared: Effect.Effect<SharedFlags, ExitWith, R>,
+  steps: ReadonlyArray<() => Promise<InitStep>>
+) =>
   Command.make("init", {
     user: textFlag("user", "NAME", "Name the first user, and ask for nothing but its password"),
     generate: switchFlag("generate", "Make a random password for the first user, and print it once"),
@@ -38,10 +42,10 @@ export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) 
   }, (flags) =>
     Effect.gen(function* () {
       const { init } = yield* Effect.promise(() => import("./init.ts"))
-      yield* failIfInterrupted(init(flags, yield* shared))
+      yield* failIfInterrupted(init(flags, yield* shared, yield* Effect.forEach(steps, Effect.promise)))
     })).pipe(
       Command.withDescription(
-        "Set up a broker with a first user, an account for the dashboard and TLS. The command writes a short settings file and the certificate that clients have to trust, and stores the rest, also --port and --set. " +
+        "Set up a broker with a first user, an account for the dashboard, TLS and a channel for alerts. The command writes a short settings file and the certificate that clients have to trust, and stores the rest, also --port and --set. " +
           "It overwrites nothing. Without --generate, it asks for the password, or reads the first line of standard input."
       ),
       Command.withShortDescription("Set up a broker with a first user and TLS"),

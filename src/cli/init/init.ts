@@ -10,9 +10,10 @@ import { newNameError } from "../../access/users/nameError.ts"
 import { storedUser, userKind } from "../../access/users/User.ts"
 import { catalog } from "../../app/settings/catalog.ts"
 import { storeSettings } from "../../app/settings/storedOnDisk.ts"
+import { readStepNames, upgradeRecord } from "../../app/upgrade/UpgradeRecord.ts"
 import { hints, installationOf } from "../../base/platform/installation.ts"
 import { hasPerson } from "../../base/terminal/askLine.ts"
-import { askPassword } from "../../base/terminal/askPassword.ts"
+import { askOnce, askPassword } from "../../base/terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
@@ -30,13 +31,14 @@ import type { Settings } from "../../config/Settings.ts"
 import { shownValue } from "../../config/stored/shownValues.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { planForAccessRules, planForUsers } from "../../manage/activation/plans.ts"
+import type { InitStep } from "../../manage/feature/Commands.ts"
 import { type AcmeFlags, acmeRow, acmeSteps, acmeValues } from "./acmeValues.ts"
 import { askOrEnd, badUsage } from "./askOrEnd.ts"
 import { type AccountFlags, accountFlagsError, firstAccount } from "./firstAccount.ts"
 import { createFile, createUploadFile, prepareSettingsFile, type SharedFlags } from "./newFiles.ts"
 import { openIdleStore } from "./openIdleStore.ts"
 import { shareDataDirectory, shareFile } from "./shareWithService.ts"
-import { hostsIn, tryValues, type Values } from "./values.ts"
+import { hostsIn, tryValues, type Values, withValues } from "./values.ts"
 
 /** As defaults of the broker, these could lock out clients at an upgrade. */
 const forNewBrokers: Values = { "connection.refuse_control_characters": true }
@@ -62,20 +64,21 @@ const prepareTls = Effect.fnUntraced(
   }
 )
 
-const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags) {
+const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags, steps: ReadonlyArray<InitStep>) {
   yield* checkFlags(flags)
-  const { base, file, given, isNew, startFlags } = yield* prepareSettingsFile(shared)
-  const acme = yield* acmeValues(flags, base, given)
+  const { base, file, given: ofFlags, isNew, startFlags } = yield* prepareSettingsFile(shared)
+  const acme = yield* acmeValues(flags, base, ofFlags)
   if (isNew) yield* shareFile(file, base.settings.node.dataDir)
   yield* shareDataDirectory(file, base.settings.node.dataDir)
   const { accountNames, engine, ruleCount, uploads, userNames } = yield* openIdleStore(base)
-  const hasTls = "listeners.tls.certificate" in given || base.settings.listeners.some(({ type }) => type === "tls")
+  const hasTls = "listeners.tls.certificate" in ofFlags || base.settings.listeners.some(({ type }) => type === "tls")
   const { hosts, password, user } = yield* getAnswers({ ...flags, noTls: flags.noTls || hasTls || acme !== undefined })
   if (userNames.includes(user)) {
     return yield* exitWith(ExitCode.Refused, [`emqttd: there is a user ${plain(user)} already. Choose another name.`])
   }
 
   const account = yield* firstAccount(flags, accountNames, flags.user === undefined && base.settings.http.enabled)
+  const given = flags.user === undefined ? yield* askFeatures(steps, base, ofFlags) : ofFlags
 
   const tls = hosts.length === 0 ? undefined : yield* prepareTls(base, uploads, hosts, flags.keyType ?? "ecdsa")
   const { settings, stored } = yield* tryValues(base, { ...acme, ...given, ...tls?.set })
@@ -92,7 +95,8 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
     records: [
       { kind: userKind.name, key: user, value: firstUser },
       ...account === undefined ? [] : [{ kind: accountKind.name, key: account.name, value: storedAccount(account) }],
-      ...tls?.uploads.map(uploadRecord) ?? []
+      ...tls?.uploads.map(uploadRecord) ?? [],
+      ...(yield* readStepNames(engine)) === undefined ? [upgradeRecord([])] : []
     ]
   })
 
@@ -111,14 +115,15 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
     account: account?.name,
     certificate: tls,
     isAcme: acme !== undefined,
+    rowsOfFeatures: steps.map(({ row }) => row(settings)),
     consequences,
     blocked,
     startFlags
   })
 })
 
-export const init = (flags: InitFlags, shared: SharedFlags) =>
-  Effect.scoped(setUp(flags, shared)).pipe(
+export const init = (flags: InitFlags, shared: SharedFlags, steps: ReadonlyArray<InitStep>) =>
+  Effect.scoped(setUp(flags, shared, steps)).pipe(
     Effect.flatMap(Console.log),
     Effect.catchTag("SettingsInvalid", ({ errors }) =>
       exitWith(
@@ -194,6 +199,18 @@ const getAnswers = Effect.fnUntraced(function* (flags: InitFlags) {
   return { user, password, hosts: flags.user === undefined ? yield* askHosts : ownHosts() }
 })
 
+/** Returns `given` with the answers. */
+const askFeatures = Effect.fnUntraced(function* (steps: ReadonlyArray<InitStep>, base: LoadedSettings, given: Values) {
+  let all = given
+  const settingsWith = (values: Values) => Result.map(withValues(base, { ...all, ...values }), (one) => one.settings)
+  const askSecret = (label: string) => Effect.catch(askOnce(label), ({ message }) => badUsage(message))
+  for (const { ask } of steps) {
+    const { settings } = Result.getOrElse(withValues(base, all), () => base)
+    all = { ...all, ...yield* ask({ ask: askOrEnd, askSecret, settingsWith }, settings) }
+  }
+  return all
+})
+
 interface Outcome {
   readonly file: string
   readonly isNewFile: boolean
@@ -204,6 +221,7 @@ interface Outcome {
   readonly account: string | undefined
   readonly certificate: Effect.Success<ReturnType<typeof prepareTls>> | undefined
   readonly isAcme: boolean
+  readonly rowsOfFeatures: ReadonlyArray<ReadonlyArray<string>>
   readonly consequences: ReadonlyArray<string>
   /** The keys that could not be stored, because their location `origin` sets them. `value` is in TOML. */
   readonly blocked: ReadonlyArray<{ readonly key: string; readonly origin: string; readonly value: string }>
@@ -232,7 +250,8 @@ const reportOf = (outcome: Outcome): string => {
       ...outcome.generated === undefined ? [] : [["password", `${outcome.generated} (copy it now: it is shown once)`]],
       ...outcome.account === undefined ? [] : [["account", `${outcome.account} (logs in to the dashboard)`]],
       ...outcome.isAcme ? [acmeRow(outcome.settings)] : certificateRows(outcome),
-      ["listeners", ports.join(", ")]
+      ["listeners", ports.join(", ")],
+      ...outcome.rowsOfFeatures
     ]),
     "",
     ...hostWarnings(outcome.certificate?.hosts ?? []).map((warning) => `Warning: ${warning}`),

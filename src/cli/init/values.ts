@@ -11,13 +11,17 @@ import { errorLine, valuesInEffect, withStored } from "../../config/stored/withS
 export type Values = Readonly<Record<string, Schema.Json>>
 
 /** Returns the settings that the broker would have with these stored values. */
-export const tryValues = (base: LoadedSettings, set: Values) =>
+export const withValues = (base: LoadedSettings, set: Values) =>
   Result.gen(function* () {
     const { values } = yield* changeValues(catalog, new Map(), { set })
     return { settings: (yield* withStored(base, values)).settings, stored: valuesInEffect(base, values) }
-  }).pipe(
-    Effect.fromResult,
-    Effect.catch((errors) => exitWith(ExitCode.Usage, errors.map((error) => `emqttd: ${plain(errorLine(error))}`)))
+  }).pipe(Result.mapError((errors) => errors.map(errorLine)))
+
+/** Like `withValues`, but an error ends the command. */
+export const tryValues = (base: LoadedSettings, set: Values) =>
+  Effect.catch(
+    Effect.fromResult(withValues(base, set)),
+    (errors) => exitWith(ExitCode.Usage, errors.map((error) => `emqttd: ${plain(error)}`))
   )
 
 export const hostsIn = (list: string) => readHosts(list.split(/[\s,]+/).filter((host) => host !== ""))

@@ -27,6 +27,7 @@ export const management: Management = {
   resources,
   forms: () => ({ channels: Record.map(channelForms, ({ needed }) => needed) }),
   commands: async () => ({
-    ctl: [(await import("./ctl.ts")).alertsCommand, (await import("./channels/ctl.ts")).channelsCommand]
+    ctl: [(await import("./ctl.ts")).alertsCommand, (await import("./channels/ctl.ts")).channelsCommand],
+    initStep: async () => (await import("./channels/initStep.ts")).initStep
   })
 }

@@ -17,6 +17,8 @@ export const listenerLines = (listeners: ReadonlyArray<ListenerStatus>): Readonl
     ])
   ])
 
+export const noChannelAdvice = "none, so nobody is told about alerts. Add one: emqttd ctl channels add"
+
 const healthRows = (health: Status["health"]): ReadonlyArray<ReadonlyArray<string>> => {
   const { causes = [], ok, reasons } = health
   return [
@@ -41,6 +43,7 @@ export const statusLines = (status: Status): ReadonlyArray<string> => {
       ["event loop", `${status.event_loop_lag_ms} ms late`],
       ["store", store.failure === "" ? (store.full === true ? "full" : "ok") : `cannot write: ${store.failure}`],
       ...backup === undefined ? [] : [["last backup", backupText(backup, spanText)]],
+      ...status.channels === 0 ? [["channels", noChannelAdvice]] : [],
       ["overload", overload.length === 0 ? "none" : "the broker refuses new clients:"],
       ...overload.map(({ refused, setting, since }) => [
         "",

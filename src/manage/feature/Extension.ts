@@ -9,7 +9,7 @@ import type { Family } from "../../metrics/Family.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import type { HandOvers, NodeState, Receivers } from "../../store/StoredState.ts"
 import type { SettingsChange } from "../config/LiveSettings.ts"
-import type { LastBackup } from "../node/backupText.ts"
+import type { Status } from "../node/api.ts"
 import type { Sample } from "../overview/Curves.ts"
 import type { Sweeping } from "../removal/Sweeping.ts"
 import type { ClusterParts, CoreParts, NodeParts, PartName, StoreParts } from "../server/NodeParts.ts"
@@ -90,8 +90,8 @@ export interface Hooks {
   readsAlerts?(subject: string): boolean
   /** Runs for each scrape, so its cost must not grow with the clients. */
   metrics?(): ReadonlyArray<Family>
-  /** For the status of the node. */
-  lastBackup?(): LastBackup | undefined
+  /** Its fields in the status of the node. */
+  status?(settings: Settings): Pick<Status, "backup" | "channels">
   /** The figures for the curves of the overview. */
   samples?(): ReadonlyArray<Sample>
   /** Reads what `metrics` cannot wait for, such as the ages of stored messages. */

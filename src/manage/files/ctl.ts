@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { readFile } from "node:fs/promises"
 import { basename } from "node:path"
 import { decodeKey } from "../../base/platform/decodeText.ts"
-import { askPassphrase } from "../../base/terminal/askPassword.ts"
+import { askOnce } from "../../base/terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
 import { namedArgument } from "../../base/terminal/flags.ts"
@@ -42,7 +42,7 @@ const add = Command.make("add", {
     const pem = decodeKey(bytes)
     // Without a passphrase, the broker's error has the command that converts the file.
     const passphrase = Result.isFailure(pem) && pem.failure.isLocked && file !== standardStream
-      ? yield* Effect.orElseSucceed(askPassphrase(plain(file)), () => "")
+      ? yield* Effect.orElseSucceed(askOnce(`Passphrase of ${plain(file)}`), () => "")
       : ""
     const content = bytes.toString("base64")
     const payload = { name: basename(file), content, encoding: "base64", ...passphrase && { passphrase } } as const

@@ -60,6 +60,8 @@ export const Status = Schema.Struct({
   store: Schema.Struct({ failure: Schema.String, full: Schema.optional(Schema.Boolean), pending_bytes: Schema.Finite }),
   /** The last scheduled backup. Missing unless the node has a schedule, or has lost it. */
   backup: Schema.optionalKey(LastBackup),
+  /** The number of channels for alerts. */
+  channels: Schema.optionalKey(Schema.Int),
   listeners: Schema.Array(ListenerStatus)
 })
 

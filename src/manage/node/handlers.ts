@@ -11,6 +11,7 @@ type Needs = Parts<
   | "auditLog"
   | "builtIn"
   | "catchUp"
+  | "currentSettings"
   | "engine"
   | "extensions"
   | "isClosing"

@@ -13,6 +13,7 @@ import { partsDown } from "./checks.ts"
 type Needs = Parts<
   | "builtIn"
   | "catchUp"
+  | "currentSettings"
   | "extensions"
   | "isClosing"
   | "listeners"
@@ -38,7 +39,10 @@ export const nodeStatus = (node: Needs): Status => {
   const reasons = healthProblems(node)
   node.monitor.round()
   const { state, ...ofAlerts } = alertHealth(node)
-  const [backup] = node.extensions.hooks.flatMap((hooks) => hooks.lastBackup?.() ?? [])
+  const ofFeatures = node.extensions.hooks.reduce(
+    (all, hooks) => ({ ...all, ...hooks.status?.(node.currentSettings) }),
+    {}
+  )
   return {
     version: packageJson.version,
     node: settings.node.name,
@@ -62,7 +66,7 @@ export const nodeStatus = (node: Needs): Status => {
       full: journal.isOverQuota,
       pending_bytes: journal.pendingBytes
     },
-    ...backup && { backup },
+    ...ofFeatures,
     listeners: listListeners(node)
   }
 }

@@ -18,6 +18,7 @@ type Needs = Parts<
   | "builtIn"
   | "catchUp"
   | "clusteredNode"
+  | "currentSettings"
   | "engine"
   | "extensions"
   | "isClosing"

@@ -1,7 +1,7 @@
 // `emqttd ctl token`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { askToken } from "../../base/terminal/askPassword.ts"
+import { askOnce } from "../../base/terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { textFlag } from "../../base/terminal/flags.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
@@ -39,7 +39,10 @@ const test = Command.make(
   },
   Effect.fnUntraced(function* (flags) {
     yield* nodeClient
-    const token = yield* Effect.catch(askToken(), () => wrongUsage("paste the token, or send it to standard input"))
+    const token = yield* Effect.catch(
+      askOnce("Token"),
+      () => wrongUsage("paste the token, or send it to standard input")
+    )
     const tested = yield* ask((api) => api.trials.token({ payload: { ...flags, token } }))
     yield* print(tested, testLines)
     if (!tested.ok) return yield* exitWith(ExitCode.Refused, [])

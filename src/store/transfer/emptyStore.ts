@@ -8,6 +8,7 @@ import {
   curveKind,
   deviceRecordKind,
   notificationLogKind,
+  upgradeKind,
   usageStoreKind,
   watchedTopicsKind,
   watchStateKind
@@ -21,6 +22,7 @@ const aboutTheNode = [
   watchedTopicsKind,
   curveKind,
   budgetKind,
+  upgradeKind,
   usageStoreKind,
   notificationLogKind,
   alertRecordKind,

@@ -74,6 +74,7 @@ it.skipIf(terminalMissing !== undefined)("the first steps of the README work as 
       await terminal.givePassword("short")
       await terminal.shows("at least 8 characters")
       await terminal.givePassword("for the dashboard")
+      await terminal.answer("Type of the channel", "")
       await terminal.shows("admin (logs in to the dashboard)")
     } else if (comment.includes("asks for a password")) await terminal.givePassword("PASSWORD")
     assert.strictEqual(await terminal.exitCode, 0, `${command}\n${terminal.text}`)

@@ -1,11 +1,9 @@
 // Sends a test notification to a channel, and describes the steps.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import type { Settings } from "../../../config/Settings.ts"
-import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { DryRunStep, SinkDryRun } from "../../../manage/trials/api.ts"
 import type { ChannelSettings } from "../settings/channels.ts"
-import type { ChannelFailed } from "./Channel.ts"
+import type { ChannelFailed, ChannelHost } from "./Channel.ts"
 import { openChannel } from "./types/openChannel.ts"
 
 const failedStep = (step: string) => ({ message, response }: ChannelFailed): DryRunStep => ({
@@ -15,15 +13,14 @@ const failedStep = (step: string) => ({ message, response }: ChannelFailed): Dry
 })
 
 export const tryChannel = Effect.fnUntraced(function* (
-  node: Parts<"services">,
-  currentSettings: Settings,
+  node: string,
+  host: ChannelHost,
   channel: ChannelSettings
 ): Effect.fn.Return<SinkDryRun> {
   const steps: Array<DryRunStep> = []
   const id = randomBytes(8).toString("hex")
-  const test = { id, node: nodeName(node), began: [], ended: [], active: [], notices: [], isTest: true }
+  const test = { id, node, began: [], ended: [], active: [], notices: [], isTest: true }
   const all = Effect.gen(function* () {
-    const host = { currentSettings, services: node.services }
     const { send } = yield* Effect.mapError(openChannel(channel, host), failedStep("settings"))
     steps.push({ step: "settings", ok: true, text: "the channel has the settings that it needs" })
     yield* Effect.mapError(send(test), failedStep("send"))

@@ -39,14 +39,14 @@ export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
   monitor.add({ services, status }, checks)
   yield* addHooks({
     metrics: () => backupGauges(status()),
-    lastBackup: () => {
+    status: () => {
       const found = status()
-      if (found === undefined) return undefined
+      if (found === undefined) return {}
       const { failure, isScheduled, lastAt } = found
       const now = clock.toSystemTime(clock.now())
+      const state = !isScheduled ? "unscheduled" : failure === undefined ? "ok" : "failing"
       return {
-        state: !isScheduled ? "unscheduled" : failure === undefined ? "ok" : "failing",
-        age_seconds: lastAt === undefined ? null : Math.max(0, Math.floor((now - lastAt) / 1000))
+        backup: { state, age_seconds: lastAt === undefined ? null : Math.max(0, Math.floor((now - lastAt) / 1000)) }
       }
     }
   })

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { dialLimitsOf } from "../../../../config/guard/dialLimitsOf.ts"
 import { invalid } from "../../../../manage/config/draftChange.ts"
 import { type Handlers, logChange, orNotFound } from "../../../../manage/server/Handlers.ts"
-import type { Parts } from "../../../../manage/server/NodeParts.ts"
+import { nodeName, type Parts } from "../../../../manage/server/NodeParts.ts"
 import type { ChannelDraft } from "../../../../manage/trials/api.ts"
 import { bounded, hasChange, settingsOf } from "../../../../manage/trials/dryRun.ts"
 import { NotifierService } from "../NotifierService.ts"
@@ -24,8 +24,11 @@ export const dryRunChannel = Effect.fnUntraced(function* (node: Needs, draft: Ch
   const unknown = unknownKinds(node.currentSettings, [channel])
   if (unknown.length > 0) return yield* invalid(unknown)
   yield* logChange(node, "channel tested", { channel: channel.name })
-  if (hasChange(draft)) return yield* tryChannel(node, settings, { ...channel, dialLimits: dialLimitsOf(settings) })
-  const tested = yield* tryChannel(node, settings, channel)
+  const host = { currentSettings: settings, services: node.services }
+  if (hasChange(draft)) {
+    return yield* tryChannel(nodeName(node), host, { ...channel, dialLimits: dialLimitsOf(settings) })
+  }
+  const tested = yield* tryChannel(nodeName(node), host, channel)
   if (tested.ok) node.extensions.get(NotifierService)?.retryNow(channel.name)
   return tested
 }, (dryRun, node) => bounded(node, dryRun))
