@@ -82,20 +82,7 @@ export const checks: ReadonlyArray<AlertCheck<Needs>> = [
 ]
 
 /** The settings that this release has added. Tests add their own. */
-export const newKeys: Array<RegExp> = [
-  /^receipts\./,
-  /^router\.copy_per_subscription$/,
-  /^(?!auth_jwt\.|jwt_issuers\.).*[._]allowed_tenants$/,
-  /^alerts\.(?:broker_name|time_zone)$/,
-  /^auth_http\.response_format$/,
-  /^tenants\.allowed_for_/,
-  /^kafka_sources\.[^.]+\.(?:max_age|start_wait)$/,
-  /^watches\.[^.]+\.severity$/,
-  /^channels\.[^.]+\.(?:body|helo_name|server_name|topic_id)$/,
-  /^watches\..*\.(?:preset|time_field|o(?:n|ff)line_payload)$/,
-  /^(?:tenant_)?quotas\.byte_rate$/,
-  /^tenants\.max_record_bytes$/
-]
+export const newKeys: Array<RegExp> = []
 
 /**
  * Finds the stored keys that members of an earlier release do not know. Such a member applies no revision that has one.

@@ -10,5 +10,5 @@ export const seeAsPreviousRelease = async ({ clusteredNode }: Broker, member: st
   const { details, known } = clusteredNode.introductions
   await eventually("the introduction", () => details.get(member)?.settings.size > 0)
   const get = known.get.bind(known)
-  known.get = (name) => name === member ? { version: "0.4.0", description: "" } : get(name)
+  known.get = (name) => name === member ? { version: "0.5.0", description: "" } : get(name)
 }
