@@ -1,6 +1,7 @@
-// With database ownership, a node that starts lets nobody in until it has the replicated records: stored settings, users,
-// access rules, keys and bans. It needs those of one member that has caught up, or else those of all members.
-// A node whose store has never caught up waits without a time-out. Any other waits only for its linked peers.
+// A node that starts lets nobody in until it has the replicated records of its linked peers: stored settings, users,
+// access rules, keys and bans. This wait has a time-out.
+// With database ownership, it needs the records of one member that has caught up, or else those of all members. There,
+// a node whose store has never caught up waits without a time-out.
 // With any ownership, a node lets nobody in while it cannot join because its cluster has too old a release.
 import { Effect } from "effect"
 import { clientsLockedOut } from "../../access/alerts.ts"
@@ -25,7 +26,7 @@ const retryMillis = 100
 /** The start itself waits this long for running members. */
 const startMillis = 5_000
 
-type Host = Pick<NodeParts, "nodeSettings" | "services" | "settingsPeers">
+type Host = Pick<NodeParts, "nodeSettings" | "services">
 
 export class CatchUp {
   private isWaiting: boolean
@@ -52,9 +53,11 @@ export class CatchUp {
   /** Waits for a moment, and then goes on in the background, because an adoption begins only after the start. */
   readonly run = Effect.fnUntraced({ self: this }, function* (this: CatchUp, host: Host) {
     const { lease, node, store: { engine, journal } } = this
-    yield* host.settingsPeers.catchUp
+    if (node === undefined) return
     // A recovery broker has no clients, and it never counts as a member that has caught up.
-    if (node === undefined || engine === undefined || lease === undefined || this.isRecoveryBroker(lease.name)) return
+    if (engine === undefined || lease === undefined || this.isRecoveryBroker(lease.name)) {
+      return yield* catchUpWithLinked(node, host)
+    }
     const { log } = host.services
     const { peers } = node.links
     const isNew = node.guard?.isOutsider === true || (yield* engine.readRecords(caughtUpKind, "", 1)).length === 0
@@ -70,7 +73,10 @@ export class CatchUp {
       if (isNew) journal.putRecord(caughtUpKind, "records", new Uint8Array(1))
     })
     const open = Effect.sync(() => void (this.isWaiting = false))
-    if (!isNew) return yield* Effect.andThen(Effect.timeoutOption(fetch, startMillis), open)
+    if (!isNew) {
+      yield* Effect.timeoutOption(fetch, startMillis)
+      return yield* Effect.andThen(host.nodeSettings.applyLatest({ isStarting: true }), open)
+    }
     yield* Effect.forkScoped(Effect.andThen(fetch, open))
     const isDown = (name: string) => ["disconnected", "released"].includes(lease.watch.row(name)?.holder ?? "")
     const needsAdoption = () => this.others(node).length > 0 && this.others(node).every(isDown)
@@ -98,25 +104,45 @@ export class CatchUp {
     node: ClusteredNode,
     others: ReadonlyArray<string>
   ): Effect.Effect<boolean> {
-    const { links: { peers }, requests } = node
-    const ask = (peer: string, compares = false) => Effect.promise(() => requests.ask(progress, peer, { compares }))
-    const fetchFrom = Effect.fnUntraced(function* (peer: string) {
-      const link = peers.get(peer)
-      let result = yield* ask(peer, true)
-      while ("response" in result) {
-        result = yield* ask(peer)
-        if ("response" in result && result.response.hasSentAll) return peers.get(peer) === link
-        yield* Effect.sleep(retryMillis)
-      }
-      return false
-    })
+    const { peers } = node.links
     return Effect.gen({ self: this }, function* () {
       for (const peer of [...peers.keys()].filter((name) => !this.isRecoveryBroker(name))) {
-        const result = yield* ask(peer)
-        if ("response" in result && result.response.hasCaughtUp && (yield* fetchFrom(peer))) return true
+        const result = yield* askProgress(node, peer)
+        if ("response" in result && result.response.hasCaughtUp && (yield* fetchFrom(node, peer))) return true
       }
-      return others.every((name) => peers.has(name)) &&
-        (yield* Effect.forEach(others, fetchFrom, { concurrency: "unbounded" })).every(Boolean)
+      return others.every((name) => peers.has(name)) && (yield* fetchFromAll(node, others))
     })
   }
 }
+
+const askProgress = ({ requests }: ClusteredNode, peer: string, compares = false) =>
+  Effect.promise(() => requests.ask(progress, peer, { compares }))
+
+/** Waits until the peer has sent all records that are newer there. Returns false if the link has failed. */
+const fetchFrom = Effect.fnUntraced(function* (node: ClusteredNode, peer: string) {
+  const { peers } = node.links
+  const link = peers.get(peer)
+  let result = yield* askProgress(node, peer, true)
+  while ("response" in result) {
+    result = yield* askProgress(node, peer)
+    if ("response" in result && result.response.hasSentAll) return peers.get(peer) === link
+    yield* Effect.sleep(retryMillis)
+  }
+  return false
+})
+
+const fetchFromAll = (node: ClusteredNode, peers: ReadonlyArray<string>): Effect.Effect<boolean> =>
+  Effect.map(
+    Effect.forEach(peers, (peer) => fetchFrom(node, peer), { concurrency: "unbounded" }),
+    (results) => results.every(Boolean)
+  )
+
+/** The records come first, because applying a revision opens the listeners. */
+const catchUpWithLinked = Effect.fnUntraced(function* (node: ClusteredNode, { nodeSettings }: Host) {
+  const fetch = () => Effect.timeoutOption(fetchFromAll(node, [...node.links.peers.keys()]), startMillis)
+  const former = nodeSettings.inForce
+  yield* fetch()
+  yield* nodeSettings.applyLatest({ isStarting: true })
+  // The stored settings may raise the limits for users and access rules, so a second pass fetches the rest.
+  if (nodeSettings.inForce !== former) yield* fetch()
+})

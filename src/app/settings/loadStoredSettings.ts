@@ -29,7 +29,7 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
   const state = recordState(store, { [revisionKindName]: loader(revisionOf, (revision) => found.push(revision)) })
   yield* state.restore
   const revisions = new Revisions(catalogOf(settings), store.journal, found.splice(0))
-  if (storedSettingsMode(base) !== "on") return { revisions, state, usable: withoutStored(base) }
+  if (storedSettingsMode(base) !== "on") return { revisions, state, tried: noRevision, usable: withoutStored(base) }
   if (revisions.latest === noRevision && settings.node.worker > 1) {
     const ofNode = yield* latestOfFirstWorker(base)
     if (ofNode !== noRevision) revisions.add(ofNode)
@@ -42,7 +42,9 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
   // The node may have stopped between the arrival of a revision and its merge. NodeSettings.ts stores the merge.
   const latest = (yield* revisions.merged(mergeValidator(base, checkOnNode()))).at(-1) ?? revisions.latest
   const applied = revisions.get((yield* readApplied(settings.node.dataDir)) ?? "")
-  return { revisions, state, usable: yield* usableSettings(base, [latest, applied], checkOnNode(open)) }
+  const usable = yield* usableSettings(base, [latest, applied], checkOnNode(open))
+  // No link is up yet, so `revisions` has only those of the store.
+  return { revisions, state, tried: revisions.latest, usable }
 })
 
 /** The cluster brings a new worker the revisions too, but too late for settings that apply only at a start. */

@@ -7,11 +7,11 @@ import type { TenantKey } from "../../config/tenantNames.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import { tombstoneBytes } from "../../store/RecordShare.ts"
 import type { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-import { FrameKind } from "../Bus.ts"
+import { FrameKind, type Peer } from "../Bus.ts"
 import { millisOf } from "../HybridClock.ts"
 import type { JoinGuard } from "../membership/JoinGuard.ts"
-import { Replica, type ReplicaOptions } from "./Replica.ts"
-import { timestampBytes } from "./Timestamps.ts"
+import { type RefusalCause, Replica, type ReplicaOptions } from "./Replica.ts"
+import { type Timestamp, timestampBytes, winsOver } from "./Timestamps.ts"
 
 /** The kind of the stored timestamps. Each record has one. */
 export const recordTimeKind = "cluster_record"
@@ -27,6 +27,19 @@ export type RecordReplicaOptions =
     /** Undefined if the cluster consists of the workers of one node. They wait for each other. */
     readonly guard: Pick<JoinGuard, "horizon" | "raiseHorizon"> | undefined
   }
+
+/** A kind of record in which this node stays behind its peers. */
+export interface Lag {
+  readonly records: ReplicatedRecords<unknown>
+  readonly cause: RefusalCause
+}
+
+interface Refusal extends Timestamp {
+  readonly cause: RefusalCause
+}
+
+/** Limit of refused changes that are remembered for one kind. Once these are taken, the peers repeat the others. */
+const maxRefusals = 100
 
 const separator = "\u0000"
 const trimMillis = 60_000
@@ -50,6 +63,8 @@ export class RecordReplica extends Replica<Uint8Array> {
   maxPermanent = 100_000
   private readonly values: Map<string, Uint8Array>
   private readonly own: RecordReplicaOptions
+  /** The changes of peers that this node lacks, by the key of their timestamp. */
+  private readonly refusals = new Map<ReplicatedRecords<unknown>, Map<string, Refusal>>()
   private taking = false
   private asOf: number | undefined = undefined
   private trimDueAt = 0
@@ -77,6 +92,21 @@ export class RecordReplica extends Replica<Uint8Array> {
     this.trimDueAt = now + trimMillis
     this.trim()
     this.releaseOld()
+  }
+
+  /** The kinds of which this node refuses changes that its peers have. */
+  get lags(): ReadonlyArray<Lag> {
+    return [...this.refusals].flatMap(([records, byKey]) => {
+      for (const [key, refusal] of byKey) if (!winsOver(refusal, this.timestamps.get(key))) byKey.delete(key)
+      const [first] = byKey.values()
+      return first === undefined ? [] : { records, cause: first.cause }
+    })
+  }
+
+  /** The peer may be gone for good. If another one has the refused changes, it repeats them. */
+  override linkDown(peer: Peer): void {
+    super.linkDown(peer)
+    this.refusals.clear()
   }
 
   /** Called by the journal for every changed record. Null if the record was deleted. */
@@ -108,6 +138,16 @@ export class RecordReplica extends Replica<Uint8Array> {
 
   protected override keepsOld(key: string, time: number): boolean {
     return this.timestamps.isPermanent(key) && time > this.horizon
+  }
+
+  /** A kind that only a later release knows is no lag. Restrictions keep this node out if it needs that kind. */
+  protected override refused(key: string, timestamp: Timestamp, cause: RefusalCause): void {
+    const [kind] = splitKey(key)
+    const records = this.own.kept.get(kind)
+    if (records === undefined) return
+    const byKey = this.refusals.get(records) ?? new Map<string, Refusal>()
+    if (byKey.size < maxRefusals || byKey.has(key)) byKey.set(key, { ...timestamp, cause })
+    this.refusals.set(records, byKey)
   }
 
   private get horizon(): number {
@@ -164,9 +204,12 @@ export class RecordReplica extends Replica<Uint8Array> {
     const records = this.own.kept.get(kind)
     if (records === undefined) return false
     this.taking = true
-    const taken = records.take(ownKey, value)
-    this.taking = false
-    if (taken) this.keep(key, value)
-    return taken
+    try {
+      const taken = records.take(ownKey, value)
+      if (taken) this.keep(key, value)
+      return taken
+    } finally {
+      this.taking = false
+    }
   }
 }

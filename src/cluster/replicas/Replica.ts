@@ -32,6 +32,9 @@ export interface ReplicaOptions<A> extends Pick<ClusterContext, "bus" | "clock" 
   readonly take: (key: string, content: A | null) => boolean
 }
 
+/** "clock": the timestamp is too far ahead. "content": `take` has returned false. */
+export type RefusalCause = "clock" | "content"
+
 /** Limit of changes that wait for the cluster's turn. Digests find the others. */
 const maxFresh = 100_000
 /** Limit of keys that wait for a congested or new peer. Digests find the others later. */
@@ -260,11 +263,18 @@ export class Replica<A> implements BusPart {
   private onChange({ content, key, node, time }: Change<A>): void {
     const { bus, clock, get, take } = this.options
     const forgotten = content === null && time > 0 && this.isOld(time) && !this.keepsOld(key, time)
-    if (!clock.observe(time) || forgotten || !winsOver({ time, node }, this.timestamps.get(key))) return
+    const isCredible = clock.observe(time)
+    if (forgotten || !winsOver({ time, node }, this.timestamps.get(key))) return
+    if (!isCredible) return this.refused(key, { time, node }, "clock")
     // A crash has taken this change from the node's own store. So it is older than every change of this process.
     if (node === bus.self.name && this.backdatedKeys.has(key)) this.changed(key, get(key) ?? null, time + 1)
     else if (take(key, content)) this.set(key, { time, node }, content === null)
+    // A kind may ignore a deletion on purpose.
+    else if (content !== null) this.refused(key, { time, node }, "content")
   }
+
+  /** This node has not taken a newer change of a peer. The peer sends it again after each comparison of digests. */
+  protected refused(_key: string, _timestamp: Timestamp, _cause: RefusalCause): void {}
 
   private set(key: string, timestamp: Timestamp, deleted: boolean): void {
     this.timestamps.set(key, timestamp, deleted)

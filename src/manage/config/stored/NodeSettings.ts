@@ -42,6 +42,14 @@ interface Attempt {
   readonly wasUndone: boolean
 }
 
+/** The stored settings as the start has found them. */
+interface StoredAtStart {
+  readonly revisions: Revisions
+  readonly usable: UsableSettings
+  /** The revision from which `usable` results. Other nodes may have sent later ones since then. */
+  readonly tried: Revision
+}
+
 export const nothingForeseen: Foreseen = { effects: [], closes: [], disconnects: 0, need_restart: [] }
 
 /** A missing file may appear, and a port may become free. In ms. */
@@ -72,10 +80,7 @@ export class NodeSettings {
   private readonly wakeUps = Effect.runSync(Queue.sliding<void>(1))
   private attempt: Attempt
 
-  constructor(
-    host: SettingsHost,
-    { revisions, usable }: { readonly revisions: Revisions; readonly usable: UsableSettings }
-  ) {
+  constructor(host: SettingsHost, { revisions, tried, usable }: StoredAtStart) {
     this.host = host
     this.revisions = revisions
     this.inForce = usable
@@ -83,7 +88,7 @@ export class NodeSettings {
     this.isNew = usable.revision === noRevision
     this.mode = storedSettingsMode(usable.base)
     const errors = usable.errors.map(errorLine)
-    this.attempt = { revision: revisions.latest, foreseen: nothingForeseen, errors, wasUndone: false }
+    this.attempt = { revision: tried, foreseen: nothingForeseen, errors, wasUndone: false }
     revisions.onAdded.listen(this.wake)
     host.builtIn.uploads.follow(this.wake)
   }
@@ -137,7 +142,7 @@ export class NodeSettings {
       if (this.errors.length > 0) this.logErrors()
       if (this.mode === "off") return
       yield* this.noteApplied
-      if (this.revisions.unmerged.length > 0) this.wake()
+      if (!this.hasTriedLatest || this.revisions.unmerged.length > 0) this.wake()
       yield* Effect.forkScoped(Effect.forever(Effect.andThen(next, this.applyLatest())))
     })
   }

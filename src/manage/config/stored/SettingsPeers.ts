@@ -26,7 +26,7 @@ const SettingsRequest = Schema.Union([
 type SettingsRequest = typeof SettingsRequest.Type
 
 interface Responses {
-  /** The id of the latest revision. */
+  /** The id of the latest revision. A node of 0.5.0 asks for it at its start. */
   readonly latest: string
   readonly state: NodeRevision
   readonly preview: NodeOutcome
@@ -51,8 +51,6 @@ interface Claim {
 const claimMillis = 15_000
 /** A node waits this long before it responds that it has not tried a revision. The asking node waits two seconds. */
 const outcomeMillis = 1_500
-/** A node that starts waits this long for the revisions of the others. */
-const catchUpMillis = 2_000
 
 export class SettingsPeers {
   private readonly own: NodeSettings
@@ -74,25 +72,6 @@ export class SettingsPeers {
         ? Response.json(await Effect.runPromise(this.respond(question)))
         : Response.json({ message: "its release does not know this request" }, { status: 400 })
     }
-  }
-
-  /** Runs before the listeners open. So a node that is new or was away does not let clients in by outdated settings. */
-  get catchUp(): Effect.Effect<void> {
-    const { cluster, own } = this
-    if (cluster === undefined || own.mode !== "on") return Effect.void
-    const peers = [...cluster.links.peers.keys()]
-    return Effect.forEach(peers, (node) => this.awaitLatest(node), { concurrency: "unbounded" }).pipe(
-      Effect.timeoutOption(catchUpMillis),
-      Effect.andThen(own.applyLatest({ isStarting: true }))
-    )
-  }
-
-  /** Waits until this node has the latest revision of a peer, if that responds. */
-  private awaitLatest(node: string): Effect.Effect<void> {
-    return Effect.flatMap(
-      this.ask(node, { asks: "latest" }),
-      (reply) => "response" in reply ? until(() => this.own.revisions.get(reply.response) !== undefined) : Effect.void
-    )
   }
 
   /** Runs `make` if no other revision with this number exists or is being made. Returns undefined otherwise. */
