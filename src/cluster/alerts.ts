@@ -37,6 +37,17 @@ export const memberAlone: AlertKind = {
   concern: "member"
 }
 
+export const memberBehind: AlertKind = {
+  name: "member_behind",
+  severity: "error",
+  title: "A member does not take the changes of its cluster",
+  advice: "Remove the cause that the message names. The node then catches up by itself.",
+  manual: "docs/operate/cluster.md#when-something-is-wrong",
+  ends: "check",
+  delayMillis: 60_000,
+  concern: "member"
+}
+
 export const linkRefused: AlertKind = {
   name: "link_refused",
   severity: "warning",

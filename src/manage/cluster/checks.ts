@@ -6,6 +6,7 @@ import {
   clusterTrouble,
   linkRefused,
   memberAlone,
+  memberBehind,
   memberDataLost,
   memberDown,
   memberStopped
@@ -108,6 +109,22 @@ const ofRestore = (others?: ReadonlyArray<string>): AlertCheck<Parts<"clusteredN
   }, Effect.catchTag("StoreFailure", () => Effect.succeed([])))
 })
 
+const ofRecords: AlertCheck<Parts<"clusteredNode" | "services">> = {
+  kinds: [memberBehind],
+  *find(node) {
+    for (const { cause, records: { isFull, kind: { title }, limit } } of node.clusteredNode?.records.lags ?? []) {
+      const reason = cause === "clock"
+        ? "Their timestamps are more than a day ahead of its clock. Correct the clocks."
+        : isFull
+        ? `It has reached its limit of ${limit}. Raise the limit, or delete some.`
+        : "It cannot read or store them. Check its log, and upgrade it if the others have a later release."
+      const message =
+        `It refuses changes of ${title} that other members have, so it may let other clients in. ${reason}`
+      yield { kind: memberBehind, subject: `${title} on ${nodeName(node)}`, message }
+    }
+  }
+}
+
 const ofClocks: AlertCheck<Parts<"clusteredNode" | "services">> = {
   kinds: [clocksDiffer],
   *find(node) {
@@ -159,4 +176,4 @@ const ofBounds = (reported: Map<string, number>): AlertCheck<Parts<"services">> 
 
 export const makeChecks = (): ReadonlyArray<
   AlertCheck<Parts<"builtIn" | "clusteredNode" | "engine" | "services">>
-> => [ofMembers, ofRestore(), ofClocks, ofBounds(new Map())]
+> => [ofMembers, ofRestore(), ofRecords, ofClocks, ofBounds(new Map())]

@@ -14,9 +14,10 @@ type Needs = Parts<"clusteredNode" | "currentSettings" | "extensions" | "nodeSet
 function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): Iterable<Finding> {
   const { errors, inForce, mode, revisions } = node.nodeSettings
   const { latest } = revisions
-  if (errors.length > 0) {
+  if (errors.length > 0 || (mode === "on" && inForce.revision.id !== latest.id)) {
     const instead = mode === "on" ? ` ${insteadOfLatest(inForce)}` : ""
-    const message = `It has not applied revision ${latest.number}: ${errors.slice(0, 3).join("; ")}.${instead}`
+    const reasons = errors.slice(0, 3).join("; ") || "the attempt has not ended. If this lasts, restart the node"
+    const message = `It has not applied revision ${latest.number}: ${reasons}.${instead}`
     yield { kind: settingsNotApplied, subject: thisNode, message }
   }
   const kind = settingsDiffer

@@ -3,7 +3,14 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
-import { clocksDiffer, linkRefused, memberAlone, memberDown, memberStopped } from "../../../../src/cluster/alerts.ts"
+import {
+  clocksDiffer,
+  linkRefused,
+  memberAlone,
+  memberBehind,
+  memberDown,
+  memberStopped
+} from "../../../../src/cluster/alerts.ts"
 import { settingsDiffer } from "../../../../src/manage/config/alerts.ts"
 import { watchIncomplete } from "../../../../src/features/devices/watches/alerts.ts"
 import { awaitBatch } from "../../../../src/store/whenCommitted.ts"
@@ -105,6 +112,20 @@ export const causes: ReadonlyArray<Cause> = [{
       await pass(60 * 60_000)
     }
     return { subject: "b@t", message: /^The link is refused: .*prepare-join/, end }
+  }
+}, {
+  kind: memberBehind,
+  cause: async (scene) => {
+    const member = newCluster()
+    const behind = await scene.start((settings) => {
+      const { cluster, node } = member("a")(settings).settings
+      return { ...settings, cluster, node, auth_users: { ...settings.auth_users, maxUsers: 1 } }
+    })
+    const other = await scene.startOther(member("b", "a"))
+    await linked(behind)
+    await adminCall(other, "POST", "/api/v1/users/generate", { names: ["ann", "bob"] })
+    const end = () => adminCall(other, "DELETE", "/api/v1/users/bob")
+    return { subject: "users on a@t", message: /^It refuses changes of users .* its limit of 1\./, end }
   }
 }, {
   kind: clocksDiffer,
