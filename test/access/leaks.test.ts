@@ -108,11 +108,12 @@ it("a restore first says what the backup brings back, and a dry run changes noth
   await node.end()
   const preview = await store("restore", "--dry-run")
   assert.deepStrictEqual(preview.split("\n").slice(1, -2), [
+    "  revoked certificates (1): meter",
+    "The backup brings back:",
     "  removed tenants (1): acme",
     "  removed users (1): acme/pump",
     "  former secrets or rights of users (1): ann",
-    "  removed API keys (1): viewer-key",
-    "  revoked certificates (1): meter"
+    "  removed API keys (1): viewer-key"
   ])
   assert.include(await store("restore"), `${preview}${data}/store.sqlite: restored`)
   assert.include(await store("restore", "--dry-run"), "brings back no tenant")

@@ -28,6 +28,13 @@ export const markerName = (credential: string, declaredBy: TenantKey | undefined
 
 export const tenantOfMarker = (name: string): TenantKey | undefined => name.split(" ", 1).find(isTenantKey)
 
+/** The reverse of `markerName`. `kind` is a word such as "user". */
+export const credentialOfMarker = (marker: string) => {
+  const declaredBy = tenantOfMarker(marker)
+  const [kind = "", ...words] = marker.split(" ").slice(declaredBy === undefined ? 0 : 1)
+  return { declaredBy, kind, name: words.join(" ") }
+}
+
 export const leakKind: RecordKind<Leak> = {
   name: "leak",
   title: "markers of leaked credentials",

@@ -44,6 +44,8 @@ const maxRefusals = 100
 const separator = "\u0000"
 const trimMillis = 60_000
 
+export const timestampKeyOf = ({ key, kind }: Pick<RecordRow, "key" | "kind">): string => `${kind}${separator}${key}`
+
 /** Splits the key of a timestamp into the kind and the key of its record. */
 export const splitKey = (key: string): readonly [kind: string, key: string] => {
   const end = key.indexOf(separator)
@@ -51,9 +53,9 @@ export const splitKey = (key: string): readonly [kind: string, key: string] => {
 }
 
 /** The record of a timestamp that loses against all others, also those that this function has made before `time`. */
-export const losingTimestampOf = ({ key, kind }: RecordRow, time: number): RecordRow => ({
+export const losingTimestampOf = (record: RecordRow, time: number): RecordRow => ({
   kind: recordTimeKind,
-  key: `${kind}${separator}${key}`,
+  key: timestampKeyOf(record),
   // Among equal timestamps the greater name wins, and a space sorts before the name of any node.
   value: Buffer.concat([Buffer.alloc(timestampBytes), Buffer.from(` ${Number.MAX_SAFE_INTEGER - time}`)])
 })

@@ -1,21 +1,17 @@
 // Compares the access records of a backup with those of the store that it replaces, and says which rights would return.
 import { Effect } from "effect"
-import * as fs from "node:fs"
 import { isDeepStrictEqual } from "node:util"
 import { accountKind } from "../../../access/accounts/Account.ts"
 import { shownBan } from "../../../access/bans/Ban.ts"
 import { banKind } from "../../../access/bans/Bans.ts"
-import { clientCertificateKind } from "../../../access/certificates/ClientCertificates.ts"
-import { rotationsIn } from "../../../access/certificates/rotations.ts"
 import { keyKind } from "../../../access/keys/ApiKeys.ts"
-import { leakKind } from "../../../access/leaks/Leaks.ts"
 import { ruleKind } from "../../../access/rules/RuleDatabase.ts"
 import { tenantKind } from "../../../access/tenants/Tenant.ts"
-import { uploadKind } from "../../../access/uploads/Upload.ts"
 import { userKind } from "../../../access/users/User.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
+import type { StoreFailure } from "../../../store/Engine.ts"
 import type { RecordKind } from "../../../store/RecordKind.ts"
-import { openSqliteReader } from "../../../store/sqlite/openReader.ts"
+import type { Kept, Stores } from "./keptRevocations.ts"
 
 /** A record in the backup and in the present store. */
 interface Difference<A> {
@@ -31,11 +27,7 @@ const line = (title: string, names: ReadonlyArray<string | false | undefined>): 
   return all.length === 0 ? [] : [`  ${title} (${all.length}): ${shown}${all.length > shownNames ? ", ..." : ""}`]
 }
 
-const compare = Effect.fnUntraced(function* (backupFile: string, presentFile: string) {
-  // SQLite creates these files for a reader, and only a writer would remove them.
-  const created = ["-wal", "-shm"].map((ending) => presentFile + ending).filter((file) => !fs.existsSync(file))
-  yield* Effect.addFinalizer(() => Effect.sync(() => created.forEach((file) => fs.rmSync(file, { force: true }))))
-  const [present, backup] = [yield* openSqliteReader(presentFile), yield* openSqliteReader(backupFile)]
+const compare = Effect.fnUntraced(function* ({ backup, present }: Stores) {
   const differences = Effect.fnUntraced(function* <A>({ codec, name }: RecordKind<A>) {
     const rest = new Map<string, A | undefined>()
     const found: Array<Difference<A>> = []
@@ -56,8 +48,6 @@ const compare = Effect.fnUntraced(function* (backupFile: string, presentFile: st
       ...line(`former secrets or rights of ${kind.title}`, all.map(({ now, old }) => now && old?.name))
     ])
   const tenants = (yield* differences(tenantKind)).filter(({ old }) => old?.isRemoved !== true)
-  const certificates = yield* added(clientCertificateKind)
-  const rotations = rotationsIn(yield* added(uploadKind))
   const bans = yield* added(banKind)
   const rules = yield* differences(ruleKind)
   return [
@@ -66,26 +56,24 @@ const compare = Effect.fnUntraced(function* (backupFile: string, presentFile: st
     ...yield* logins(userKind),
     ...yield* logins(keyKind),
     ...yield* logins(accountKind),
-    ...line("revoked certificates", certificates.map(({ name, revoked_at }) => revoked_at !== null && name)),
-    ...line("distrusted CAs", rotations.map(({ from, stage }) => stage === "distrusted" && from.id)),
-    ...line("any messages of leaked credentials", (yield* differences(leakKind)).map(({ now }) => now?.name)),
     ...line("banned clients", bans.map((ban) => ban.by !== "flapping" && `${ban.kind} ${shownBan(ban).value}`)),
     ...rules.length === 0 ? [] : [`  former access rules (${rules.length} differ)`]
   ]
-}, Effect.scoped)
+})
 
-/** The caller holds the store's lock. Never fails, because a restore also replaces a damaged or missing store. */
-export const describeReturns = (backupFile: string, presentFile: string): Effect.Effect<ReadonlyArray<string>> =>
-  Effect.match(compare(backupFile, presentFile), {
-    onSuccess: (lines) =>
+export const describeReturns = (stores: Stores): Effect.Effect<ReadonlyArray<string>, StoreFailure> =>
+  Effect.map(
+    compare(stores),
+    (lines) =>
       lines.length === 0 ? ["The backup brings back no tenant or credential that the present store has removed."] : [
         "The backup brings back:",
         ...lines,
         "If the present store is that of a new installation, it has never had these. Then remove nothing. " +
         "Otherwise repeat these changes after the restore, before clients can connect."
-      ],
-    onFailure: ({ message }) => [
-      `The backup cannot be compared with the present store (${message}).`,
-      "It brings back all tenants, passwords, keys and certificates that were removed or revoked after it was made."
-    ]
-  })
+      ]
+  )
+
+export const describeKept = (all: ReadonlyArray<Kept>): ReadonlyArray<string> => {
+  const lines = all.flatMap(({ names, title }) => line(title, names))
+  return lines.length === 0 ? [] : ["These stay as they are in the present store:", ...lines]
+}

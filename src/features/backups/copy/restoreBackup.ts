@@ -1,8 +1,8 @@
 // Puts the stores of a backup in place of those of a node. The next start takes over the stores for which the node has
 // no worker.
 // Invariants: no store is replaced before all new ones are complete. Each replaced store is kept. No broker opens the
-// stores of an interrupted restore.
-import { Console, Effect } from "effect"
+// stores of an interrupted restore. No credential returns that a readable present store knows as stolen.
+import { Clock, Console, Effect, Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { uploadKind, uploadOf } from "../../../access/uploads/Upload.ts"
@@ -15,10 +15,11 @@ import {
 } from "../../../base/platform/dataFiles.ts"
 import { newDatabase } from "../../../base/platform/sqlite.ts"
 import { uploadsFolder } from "../../../config/guard/filesFolder.ts"
+import { nodeNameOf } from "../../../config/nodeAddresses.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { LogSink } from "../../../metrics/EventLog.ts"
 import { eachRecord, eachSession } from "../../../store/eachRecord.ts"
-import { growingChanges } from "../../../store/Engine.ts"
+import { type Changes, growingChanges, noChanges } from "../../../store/Engine.ts"
 import { attempt, openSqliteReader } from "../../../store/sqlite/openReader.ts"
 import { isRescueOf } from "../../../store/sqlite/Rescue.ts"
 import { requireStore } from "../../../store/sqlite/schema.ts"
@@ -28,7 +29,8 @@ import { peerStoreKind, readStoredMember, storedMemberRecord } from "../../../st
 import { possibleStores, workerStore } from "../../../store/workers/WorkerStore.ts"
 import { findStores } from "../../../store/workers/workerStores.ts"
 import { type Backup, dropBackupTable, openBackup, removeDatabase } from "./backupFile.ts"
-import { describeReturns } from "./describeReturns.ts"
+import { describeKept, describeReturns } from "./describeReturns.ts"
+import { keptRevocations } from "./keptRevocations.ts"
 
 export interface RestoredStore {
   readonly file: string
@@ -54,10 +56,10 @@ export const restoreBackup = Effect.fnUntraced(
     }))
     for (const { file } of stores) yield* lock(file)
     for (const { file, isInBackup, worker } of stores) if (isInBackup) yield* prepare(backup, worker, file, log)
-    // All workers have the same access records.
-    const [first] = stores
-    if (first && !(yield* review(yield* describeReturns(preparedFor(first.file), first.file)))) return []
-    if (first) yield* writeUploads(preparedFor(first.file), uploadsFolder(settings.node))
+    const prepared = stores.filter(({ isInBackup }) => isInBackup).map(({ file }) => preparedFor(file))
+    const [first] = prepared
+    if (first === undefined || !(yield* review(yield* keepRevocations(settings, stores, prepared, log)))) return []
+    yield* writeUploads(first, uploadsFolder(settings.node))
     for (const { file } of stores) yield* attempt(file, () => markRestore(file))
     const restored = yield* Effect.forEach(stores, (store) => attempt(store.file, () => replace(store, suffix)))
     // An interrupted restore of another backup may have marked more stores.
@@ -68,6 +70,60 @@ export const restoreBackup = Effect.fnUntraced(
   },
   Effect.scoped
 )
+
+/** The caller holds the lock of the present store. */
+const openBoth = Effect.fnUntraced(function* (backupFile: string, presentFile: string) {
+  // SQLite creates these files for a reader, and only a writer would remove them.
+  const created = ["-wal", "-shm"].map((ending) => presentFile + ending).filter((file) => !fs.existsSync(file))
+  yield* Effect.addFinalizer(() => Effect.sync(() => created.forEach((file) => fs.rmSync(file, { force: true }))))
+  return { present: yield* openSqliteReader(presentFile), backup: yield* openSqliteReader(backupFile) }
+})
+
+/**
+ * Writes the revocations into the prepared stores, and returns the lines for the review. All workers have the same access
+ * records, so one readable store is enough. A restore also replaces damaged or missing stores.
+ */
+const keepRevocations = Effect.fnUntraced(function* (
+  settings: Settings,
+  stores: ReadonlyArray<{ readonly file: string }>,
+  prepared: ReadonlyArray<string>,
+  log: LogSink
+) {
+  const made = { node: nodeNameOf(settings), time: yield* Clock.currentTimeMillis }
+  const [first = ""] = prepared
+  const errors: Array<string> = []
+  for (const { file } of stores) {
+    const kept = yield* Effect.result(Effect.scoped(Effect.gen(function* () {
+      const both = yield* openBoth(first, file)
+      return { ...yield* keptRevocations(both, made), damaged: both.present.damaged }
+    })))
+    if (Result.isFailure(kept)) {
+      errors.push(kept.failure.message)
+      continue
+    }
+    const { all, changes, damaged } = kept.success
+    for (const one of changes.length === 0 ? [] : prepared) yield* commitRecords(one, changes, log)
+    const returns = yield* Effect.scoped(Effect.flatMap(openBoth(first, file), describeReturns)).pipe(
+      Effect.catch(({ message }) =>
+        Effect.succeed([`The backup cannot be compared with the present store (${message}).`])
+      )
+    )
+    const doubt = damaged.size === 0 ? [] : ["The present store has damaged rows, so a revocation may be missing."]
+    return [...describeKept(all), ...returns, ...doubt]
+  }
+  return [
+    `The backup cannot be compared with the present store (${errors[0]}).`,
+    "It brings back all tenants, passwords, keys and certificates that were removed, revoked or leaked after it was made."
+  ]
+})
+
+const commitRecords = Effect.fnUntraced(function* (file: string, records: Changes["records"], log: LogSink) {
+  yield* Effect.scoped(Effect.flatMap(
+    openSqlite({ file, durability: "fsync", log }),
+    (engine) => engine.commit({ ...noChanges, records }, engine.highest.committedAt)
+  ))
+  yield* attempt(file, () => syncFile(file))
+})
 
 /** The broker writes them at its start, but `emqttd check` needs them before. A failure does not stop the restore. */
 const writeUploads = Effect.fnUntraced(
