@@ -48,6 +48,11 @@ const sweepMillis = 10_000
  */
 const tenantsGuard = "tenants"
 
+export const refusalFor = (ban: Ban): { readonly reasonCode: number; readonly reason: string } => ({
+  reasonCode: ReasonCode.Banned,
+  reason: `banned: ${ban.kind} ${shownBan(ban).value}`
+})
+
 export class Bans extends ReplicatedRecords<Ban> {
   readonly list = new BanList()
   readonly onBanned = new Signal<[ban: Ban]>()
@@ -87,7 +92,7 @@ export class Bans extends ReplicatedRecords<Ban> {
     const ban = this.list.find(who, this.parts.now())
     if (ban === undefined) return undefined
     this.parts.counters.connections_banned_total++
-    return { reasonCode: ReasonCode.Banned, reason: `banned: ${ban.kind} ${shownBan(ban).value}` }
+    return refusalFor(ban)
   }
 
   /** Returns false if there is no room for another ban. The log names `author`. */

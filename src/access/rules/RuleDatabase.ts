@@ -9,9 +9,8 @@ import { increment } from "../../base/std/collections.ts"
 import { Signal } from "../../base/std/hooks.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
-import type { Journal } from "../../store/Journal.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
-import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import { type Rule, type RuleFile, usesClaims } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
@@ -92,7 +91,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   private lastNumber = 0
   private lastAddedHere: Rule | undefined
 
-  constructor(journal: Journal, maximum: () => number) {
+  constructor(journal: RecordJournal, maximum: () => number) {
     super(journal, ruleKind, maximum)
   }
 

@@ -4,8 +4,7 @@ import { searchFor } from "../../base/std/text.ts"
 import { Signal } from "../../base/std/hooks.ts"
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { Journal } from "../../store/Journal.ts"
-import { NamedRecords } from "../../store/ReplicatedRecords.ts"
+import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
 import { isGenerated } from "../authentication/passwords/PasswordHash.ts"
 import type { Subject } from "../rules/Rule.ts"
 import { isRestricted, type User, userKind } from "./User.ts"
@@ -23,7 +22,7 @@ export class UserDatabase extends NamedRecords<User> {
   private restricted = 0
 
   /** `maximum` returns the limit of the settings in force. */
-  constructor(journal: Journal, maximum: () => number) {
+  constructor(journal: RecordJournal, maximum: () => number) {
     super(journal, userKind, maximum)
   }
 

@@ -16,6 +16,7 @@ import type { ClientConnection, ConnectionEvent, SessionHandle } from "../sessio
 import { mountedFilter, mountUnsubscribe } from "../session/mountpoint.ts"
 import type { SubscribingHook } from "../session/SessionServices.ts"
 import { hasStreams, withStreamRequests } from "../session/streams/streamRequests.ts"
+import type { StreamDirectory } from "../stream/StreamDirectory.ts"
 import { isStreamFilter, parseStreamFilter } from "../stream/streamFilter.ts"
 import type { ConnectionServices } from "./ConnectionServices.ts"
 import type { Incoming } from "./publish/Incoming.ts"
@@ -216,14 +217,22 @@ const toUnsubscribe = (written: string, client: Requester, { subscriptions }: Se
   return subscriptions?.get(mounted) === undefined ? written : topicFilter
 }
 
+/** All that the rewrite of a filter depends on. */
+interface FilterWriter extends Pick<Requester, "subject"> {
+  readonly services: Pick<ConnectionServices, "settings"> & {
+    readonly streams: StreamDirectory
+    readonly rewriter: Pick<ConnectionServices["rewriter"], "ofFilters">
+  }
+}
+
 /** Returns "" if there is none. */
-const innerFilter = (topicFilter: string, { services: { streams }, subject }: Requester): string => {
+export const innerFilter = (topicFilter: string, { services: { streams }, subject }: FilterWriter): string => {
   const isOfStream = hasStreams(streams, subject.tenant) && isStreamFilter(topicFilter)
   return (isOfStream ? parseStreamFilter(topicFilter) : parseSharedFilter(topicFilter))?.filter ?? ""
 }
 
 /** Invalid filters, and those that are refused by name, stay as they are and are refused later. */
-const newFilter = (topicFilter: string, client: Requester): string | TopicError => {
+export const newFilter = (topicFilter: string, client: FilterWriter): string | TopicError => {
   const { services: { rewriter, settings }, subject } = client
   const inner = innerFilter(topicFilter, client)
   if (!validateTopicFilter(inner) || settings.access.refusedSubscriptions.includes(topicFilter)) return topicFilter

@@ -138,7 +138,7 @@ const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
 /** The filter is refused for another reason, which has its own line in the log. */
 const notAsked: Decision = { allowed: true, file: undefined, line: 0, by: "no access rule" }
 
-const decisionOn = (request: SubscriptionRequest, permissions: Permissions): Decision => {
+export const decisionOn = (request: SubscriptionRequest, permissions: Permissions): Decision => {
   const { denied, qos, replaced, streamError, topicFilter } = request
   if (denied === true || streamError !== undefined) return notAsked
   if (replaced === undefined) return permissions.subscribe(topicFilter, qos)

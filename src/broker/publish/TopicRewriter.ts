@@ -44,35 +44,62 @@ interface Rewrite extends Destination {
   readonly message: Message
 }
 
-interface Rules {
-  readonly ofMessages: RewriteRules
-  readonly ofFilters: RewriteRules
-  readonly limits: MessageLimits
-}
-
 const dollar = 0x24
 
 const notRewritten = (reason: string): TopicError => ({ error: `it cannot be rewritten: ${reason}` })
 
-const rulesOf = (settings: Settings): Rules => ({
-  ofMessages: new RewriteRules(settings.rewrite.rules, "publish"),
-  ofFilters: new RewriteRules(settings.rewrite.rules, "subscribe"),
-  limits: messageLimitsOf(settings)
-})
+/** What one version of the settings does to topics and filters. Pure. */
+export class TopicMapping {
+  readonly ofMessages: RewriteRules
+  readonly ofFilters: RewriteRules
+  readonly delays: boolean
+  private readonly limits: MessageLimits
+
+  constructor(settings: Settings) {
+    this.ofMessages = new RewriteRules(settings.rewrite.rules, "publish")
+    this.ofFilters = new RewriteRules(settings.rewrite.rules, "subscribe")
+    this.delays = settings.delayed.enabled
+    this.limits = messageLimitsOf(settings)
+  }
+
+  /** Takes a topic without its mount point. A rewrite rule sees it without `$delayed/SECONDS/`, and may add that. */
+  destinationOf(topic: string, client: ClientNames, systemTime: number): Destination | TopicError {
+    const written = this.split({ topic, delayMillis: undefined }, systemTime)
+    if ("error" in written) return written
+    const rewritten = this.ofMessages.apply(written.topic, client)
+    if (rewritten === written.topic) return { ...written, replaced: undefined }
+    const real = typeof rewritten === "string" ? this.split({ ...written, topic: rewritten }, systemTime) : rewritten
+    if ("error" in real) return notRewritten(real.error)
+    const error = this.errorOf(real.topic)
+    return error === undefined ? { ...real, replaced: written.topic } : notRewritten(error)
+  }
+
+  private split(given: DelayedTopic, systemTime: number): DelayedTopic | TopicError {
+    return this.delays ? splitDelay(given, systemTime) : given
+  }
+
+  private errorOf(topic: string): string | undefined {
+    const { maxTopicLength, maxTopicLevels, refusesControl } = this.limits
+    if (topic === "") return "the new topic is empty"
+    if (refusesControl && hasControl(topic)) return `the new topic has ${controlCharacter}`
+    if (Buffer.byteLength(topic) > maxTopicLength) return "the new topic is longer than connection.max_topic_length"
+    return levelsOf(topic) > maxTopicLevels ? "the new topic is deeper than connection.max_topic_levels" : undefined
+  }
+}
 
 export class TopicRewriter {
   /** The publishers of the broker call this one. */
   readonly publish: Publish
   readonly direct: Publish
   private readonly parts: TopicRewriterParts
-  private rules: Rules
+  private rules: TopicMapping
   /** Hooks recognise a message that has waited by its identity, so its next attempt needs the same rewrite. */
   private readonly waiting = new WeakMap<Message, Rewrite>()
 
   constructor(parts: TopicRewriterParts, settings: Settings) {
     const direct = this.direct = parts.direct
     this.parts = parts
-    this.rules = rulesOf(settings)
+    this.rules = new TopicMapping(settings)
     // A message with a hook result was read before the reload that now concerns it.
     const publish = (message: Message, source: Source, hookResult?: HookResult): PublishResult =>
       this.concern(message, source) && hookResult === undefined
@@ -88,7 +115,7 @@ export class TopicRewriter {
 
   /** Takes the settings of a reload. They hold from the next packet on. */
   change(settings: Settings): void {
-    this.rules = rulesOf(settings)
+    this.rules = new TopicMapping(settings)
     this.parts.delayed.settings = settings.delayed
   }
 
@@ -98,35 +125,12 @@ export class TopicRewriter {
     if (ofMessages.isEmpty && message.topic.charCodeAt(mountpoint.length) !== dollar) return false
     if (message.publisher === "") return false
     const topic = unmountedTopic(mountpoint, message.topic)
-    return (this.parts.delayed.settings.enabled && topic.startsWith(delayedPrefix)) || ofMessages.cover(topic)
+    return (this.rules.delays && topic.startsWith(delayedPrefix)) || ofMessages.cover(topic)
   }
 
-  /**
-   * Takes a topic without its mount point. A rewrite rule sees it without `$delayed/SECONDS/`, and may add that. The
-   * delay counts from `receivedAt`, so all messages for one Unix time are due at the same moment.
-   */
+  /** The delay counts from `receivedAt`, so all messages for one Unix time are due at the same moment. */
   destinationOf(topic: string, client: ClientNames, receivedAt: number): Destination | TopicError {
-    const written = this.split({ topic, delayMillis: undefined }, receivedAt)
-    if ("error" in written) return written
-    const rewritten = this.rules.ofMessages.apply(written.topic, client)
-    if (rewritten === written.topic) return { ...written, replaced: undefined }
-    const real = typeof rewritten === "string" ? this.split({ ...written, topic: rewritten }, receivedAt) : rewritten
-    if ("error" in real) return notRewritten(real.error)
-    const error = this.errorOf(real.topic)
-    return error === undefined ? { ...real, replaced: written.topic } : notRewritten(error)
-  }
-
-  private split(given: DelayedTopic, receivedAt: number): DelayedTopic | TopicError {
-    const { clock, delayed } = this.parts
-    return delayed.settings.enabled ? splitDelay(given, clock.toSystemTime(receivedAt)) : given
-  }
-
-  private errorOf(topic: string): string | undefined {
-    const { maxTopicLength, maxTopicLevels, refusesControl } = this.rules.limits
-    if (topic === "") return "the new topic is empty"
-    if (refusesControl && hasControl(topic)) return `the new topic has ${controlCharacter}`
-    if (Buffer.byteLength(topic) > maxTopicLength) return "the new topic is longer than connection.max_topic_length"
-    return levelsOf(topic) > maxTopicLevels ? "the new topic is deeper than connection.max_topic_levels" : undefined
+    return this.rules.destinationOf(topic, client, this.parts.clock.toSystemTime(receivedAt))
   }
 
   private lead(written: Message, source: Source): PublishResult {

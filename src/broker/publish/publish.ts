@@ -253,10 +253,12 @@ const stamp = (
 export const isAllowed = (message: Message, { mountpoint, permissions }: Source): boolean =>
   permissions === null || decisionOf(permissions, mountpoint, message).allowed
 
-const decisionOf = (
+export const decisionOf = (
   permissions: NonNullable<Source["permissions"]>,
   mountpoint: string,
-  message: Message
+  message: Pick<Message, "publisher" | "qos" | "retain" | "topic"> & {
+    readonly topicName: { readonly isSystem: boolean }
+  }
 ): Decision => {
   const { qos, retain, topic, topicName } = message
   if (topicName.isSystem) return brokersOwn

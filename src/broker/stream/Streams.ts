@@ -7,12 +7,11 @@ import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { firstWhere } from "../../base/std/SortedMap.ts"
-import type { Settings, StreamSettings } from "../../config/Settings.ts"
-import { type TenantKey, tenantMountpoint, tenantOfTopic } from "../../config/tenantNames.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { type TenantKey, tenantMountpoint } from "../../config/tenantNames.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Ledger } from "../../metrics/ledger/Ledger.ts"
 import type { Owner } from "../../metrics/ledger/Owner.ts"
-import { covers, overlaps } from "../../mqtt/topicRelations.ts"
 import { storeTrouble } from "../../store/alerts.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
@@ -35,9 +34,10 @@ import { Position } from "./reading/Position.ts"
 import { Sources } from "./reading/Sources.ts"
 import { type CursorOptions, StreamCursor } from "./reading/StreamCursor.ts"
 import { Stream, type StreamParts } from "./Stream.ts"
+import { StreamDirectory, type StreamTenants } from "./StreamDirectory.ts"
 import { forever, type Start } from "./streamFilter.ts"
 import { tenantOfStream } from "./tenantStreamNames.ts"
-import { type StreamTenants, TenantStreams } from "./TenantStreams.ts"
+import { TenantStreams } from "./TenantStreams.ts"
 
 export interface StreamsOptions extends Pick<StreamParts, "now" | "onExpired" | "steadyNow"> {
   readonly node: string
@@ -54,9 +54,7 @@ export interface StreamsOptions extends Pick<StreamParts, "now" | "onExpired" | 
   readonly fork: Sources["fork"]
 }
 
-export class Streams {
-  /** The streams of the settings, in their order. */
-  declared: ReadonlyArray<StreamSettings> = []
+export class Streams extends StreamDirectory {
   /** A cluster sets `now` to its own time. */
   readonly parts: StreamParts & { now: () => number }
   readonly local: LocalSource
@@ -74,6 +72,7 @@ export class Streams {
   private mayHaveOrphans = false
 
   constructor(options: StreamsOptions) {
+    super(options.tenants)
     const { engine, fork, journal, log, node, now, onExpired, steadyNow } = options
     const blocks = new BlockStore(journal, engine)
     this.options = options
@@ -162,27 +161,6 @@ export class Streams {
     const tenant = tenantOfStream(name)
     if (tenant !== undefined) return this.ofTenants.streamOf(name, tenant)
     return getOrInsert(this.byName, name, () => new Stream(name, this.parts))
-  }
-
-  /** A tenant reads only its own parts. Others read the whole streams, and the parts of the tenant in their filter. */
-  readableBy(tenant: TenantKey | undefined, filter = ""): ReadonlyArray<StreamSettings> {
-    if (tenant !== undefined) return this.ofTenants.settingsOf(tenant)
-    const named = this.options.tenants.keyOf(tenantOfTopic(filter) ?? "")
-    const whole = this.declared.filter(({ isPerTenant }) => !isPerTenant)
-    return named === undefined ? whole : [...whole, ...this.ofTenants.settingsOf(named)]
-  }
-
-  /** The streams that keep all messages of a topic filter. */
-  covering(filter: string, tenant?: TenantKey): ReadonlyArray<StreamSettings> {
-    return this.readableBy(tenant, filter).filter(({ filters }) => filters.some((wide) => covers(wide, filter)))
-  }
-
-  /** The streams that `$s/` may mean with this topic filter. A reader needs exactly one. */
-  candidatesFor(filter: string, tenant?: TenantKey): ReadonlyArray<StreamSettings> {
-    const [whole] = this.covering(filter, tenant)
-    return whole !== undefined
-      ? [whole]
-      : this.readableBy(tenant, filter).filter(({ filters }) => filters.some((one) => overlaps(one, filter)))
   }
 
   // --- the start, and new settings ---------------------------------------------------------------------------------

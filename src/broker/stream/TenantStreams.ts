@@ -1,19 +1,17 @@
 // Splits each stream with `per_tenant` into one Stream for each tenant, with its own logs and limits. A tenant gets it
 // with its first message or reader. The declared stream stays empty: its log stands for all parts in the cluster.
 // Invariant: the work of a batch or a second depends on the tenants that publish, and not on the quiet ones.
-import type { Tenants } from "../../access/tenants/Tenants.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import type { StreamSettings } from "../../config/Settings.ts"
-import { type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
+import { type TenantKey, tenantOfTopic } from "../../config/tenantNames.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import { hidingTenant } from "../router/hiddenTopics.ts"
 import type { Subscriber } from "../router/Route.ts"
 import type { StreamLog } from "./log/StreamLog.ts"
 import { Stream, type StreamParts } from "./Stream.ts"
+import { streamsOfTenant, type StreamTenants } from "./StreamDirectory.ts"
 import { shownStream, tenantOfStream, tenantStreamName } from "./tenantStreamNames.ts"
-
-export type StreamTenants = Pick<Tenants, "find" | "isCurrent" | "keyOf">
 
 /** So many quiet streams are checked for old messages in a second. Readers get no expired message meanwhile. */
 const sweptPerSecond = 200
@@ -101,15 +99,7 @@ export class TenantStreams {
 
   /** The streams that a tenant can read, with their internal names and full filters. */
   settingsOf(tenant: TenantKey): ReadonlyArray<StreamSettings> {
-    if (!this.tenants.isCurrent(tenant)) return []
-    const name = tenantNameOf(tenant)
-    const quota = this.tenants.find(name)?.quotas.history_bytes || Infinity
-    return this.declared.map((whole) => ({
-      ...whole,
-      name: tenantStreamName(whole.name, tenant),
-      filters: whole.filters.map((filter) => tenantMountpoint(name) + filter),
-      maxBytes: Math.min(whole.maxBytes, quota)
-    }))
+    return streamsOfTenant(this.declared, this.tenants, tenant)
   }
 
   /** Like `find`, but it begins the part of a present tenant. So a reader can wait for the first message. */

@@ -8,6 +8,7 @@ import type { StreamRequest, Subscribe, SubscriptionRequest } from "../../../mqt
 import { parseSharedFilter, validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { commonFilter } from "../../../mqtt/topicRelations.ts"
 import type { StreamBookmark, Subscription } from "../../router/Subscription.ts"
+import type { StreamDirectory } from "../../stream/StreamDirectory.ts"
 import { forever, isStreamFilter, parseRange, parseStreamFilter, startForms } from "../../stream/streamFilter.ts"
 import type { Streams } from "../../stream/Streams.ts"
 import { shownStream } from "../../stream/tenantStreamNames.ts"
@@ -34,41 +35,60 @@ export const withStreamRequests = (
   client: Reader,
   packet: Subscribe
 ): Subscribe => {
-  const { mountpoint, subject: { tenant } } = client
-  if (!hasStreams(streams, tenant)) return packet
+  if (!hasStreams(streams, client.subject.tenant)) return packet
   const offset = packet.userProperties.find(([name]) => name === offsetProperty)?.[1]
-  const subscriptions = packet.subscriptions.map((request): SubscriptionRequest => {
-    const written = request.topicFilter
-    if (!isStreamFilter(parseSharedFilter(written)?.filter ?? "")) return request
-    const found = findStream(streams, client, written, offset)
-    const topicFilter = mountedFilter(settings, mountpoint, written)
-    return "error" in found
-      ? { ...request, streamError: found.error }
-      : { ...request, topicFilter: found.filter, stream: { name: found.name, range: found.range, topicFilter } }
-  })
-  return { ...packet, subscriptions }
+  const known = { settings, streams, now: streams.parts.now() }
+  return { ...packet, subscriptions: packet.subscriptions.map((one) => withStreamRequest(known, client, one, offset)) }
+}
+
+interface KnownStreams extends Pick<SessionServices, "settings"> {
+  readonly streams: StreamDirectory
+  /** In ms since 1970. */
+  readonly now: number
+}
+
+export const withStreamRequest = (
+  known: KnownStreams,
+  client: Reader,
+  request: SubscriptionRequest,
+  offset?: string
+): SubscriptionRequest => {
+  const written = request.topicFilter
+  if (!hasStreams(known.streams, client.subject.tenant) || !isStreamFilter(parseSharedFilter(written)?.filter ?? "")) {
+    return request
+  }
+  const found = findStream(known, client, written, offset)
+  const topicFilter = mountedFilter(known.settings, client.mountpoint, written)
+  return "error" in found
+    ? { ...request, streamError: found.error }
+    : { ...request, topicFilter: found.filter, stream: { name: found.name, range: found.range, topicFilter } }
 }
 
 type Found = (Pick<StreamRequest, "name" | "range"> & { readonly filter: string }) | { readonly error: string }
 
 /** A tenant cannot tell whether the operator has streams of its own. */
-export const hasStreams = (streams: Streams, tenant: TenantKey | undefined): boolean =>
-  streams.declared.length > 0 && (tenant === undefined || streams.ofTenants.declared.length > 0)
+export const hasStreams = ({ declared }: StreamDirectory, tenant: TenantKey | undefined): boolean =>
+  declared.length > 0 && (tenant === undefined || declared.some(({ isPerTenant }) => isPerTenant))
 
-const findStream = (streams: Streams, reader: Reader, written: string, offset: string | undefined): Found => {
+const findStream = (
+  { now, streams }: KnownStreams,
+  reader: Reader,
+  written: string,
+  offset: string | undefined
+): Found => {
   const { mountpoint, subject: { tenant } } = reader
   const parsed = isStreamFilter(written) ? parseStreamFilter(written) : undefined
   const { filter, name, range = offset ?? "latest" } = parsed ?? {}
   if (parsed === undefined || (filter !== undefined && parseSharedFilter(filter)?.filter !== filter)) {
     return { error: "the filter is empty, or has $share/, $queue/ or $local/, which cannot read a stream" }
   }
-  if (parseRange(range, streams.parts.now()) === undefined) {
+  if (parseRange(range, now) === undefined) {
     return { error: `"${range}" is no start or range. A start is ${startForms}` }
   }
   if (filter !== undefined && !validateTopicFilter(filter)) return { error: "the inner filter is not valid" }
   if (name !== undefined) {
     const named = streams.readableBy(tenant, mountpoint + (filter ?? "")).find((one) => shownStream(one.name) === name)
-    if (named === undefined && streams.ofTenants.declared.some((one) => one.name === name)) {
+    if (named === undefined && streams.declared.some((one) => one.isPerTenant && one.name === name)) {
       return { error: `the stream "${name}" needs a filter within one tenant, such as tenants/NAME/#` }
     }
     if (named === undefined) return { error: `there is no stream "${name}"` }
