@@ -223,7 +223,7 @@ const initFlags = Effect.flatMap(
 const host: CommandHost = { settings: Effect.flatMap(base, settings), allSettings, catalog }
 
 const aclTest = Command.make("test", {
-  client: textFlag("client", "ID", "Use this client id (default: none)"),
+  client: textFlag("client", "ID", "Use this client id (default: the one that the user is bound to, or client)"),
   user: textFlag("user", "NAME", "Use this user name (default: none, an anonymous client)"),
   address: textFlag("address", "IP", "Let the client connect from this address (default 127.0.0.1)"),
   listener: textFlag("listener", "NAME", "Let the client use this listener (default tcp)"),
@@ -247,10 +247,9 @@ const aclTest = Command.make("test", {
     const { aclTest } = yield* Effect.promise(() => import("./aclTest.ts"))
     return yield* aclTest(loaded, {
       ...question,
-      client: question.client ?? "",
       address: question.address ?? "127.0.0.1",
       listener: question.listener ?? "tcp",
-      qos: Number(question.qos)
+      qos: Number(question.qos) as 0 | 1 | 2
     }).pipe(Effect.catchTag("QuestionInvalid", ({ error }) => badUsage([error])))
   })).pipe(
     Command.withDescription(

@@ -1,31 +1,35 @@
-// `emqttd acl test`: evaluates the configured access rules for one request, as the broker would, and prints the rule
-// that decides. The running broker is not asked; built-in rules are read from its store.
-import { Console, Data, Effect } from "effect"
-import * as fs from "node:fs"
+// `emqttd acl test`: decides one request as the broker would, and prints the access rule or the other reason that
+// decides. The running broker is not asked. Built-in access rules, users, tenants and bans are read from its store.
+import { Clock, Console, Data, Effect } from "effect"
+import { BanList } from "../access/bans/BanList.ts"
+import { banKind } from "../access/bans/Bans.ts"
 import { AddressRange } from "../access/rules/AddressRange.ts"
+import type { Authorization } from "../access/rules/Authorization.ts"
 import { tokenOfPairs } from "../access/rules/claimPairs.ts"
-import { withClaims } from "../access/rules/clientClaims.ts"
-import { decideAccess } from "../access/rules/decideAccess.ts"
 import { makeRulesReaderAlone } from "../access/rules/makeRulesReader.ts"
-import { Permissions } from "../access/rules/Permissions.ts"
-import type { Action } from "../access/rules/Rule.ts"
-import { type KeptRule, keptRuleOf, ruleFileOf, ruleKind } from "../access/rules/RuleDatabase.ts"
-import { RuleTexts } from "../access/rules/RuleTexts.ts"
+import { RuleDatabase } from "../access/rules/RuleDatabase.ts"
+import { ClientCas } from "../access/tenants/ClientCas.ts"
+import { fenceOf } from "../access/tenants/sourceGrants.ts"
+import { TenantGate } from "../access/tenants/TenantGate.ts"
+import { Tenants } from "../access/tenants/Tenants.ts"
+import { UserDatabase } from "../access/users/UserDatabase.ts"
+import { openIfStored } from "../app/settings/storedOnDisk.ts"
 import { InputError } from "../base/std/InputError.ts"
 import { ExitCode, exitWith, orExit } from "../base/terminal/Exit.ts"
 import { plain } from "../base/terminal/render.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
-import { isTenantName, parseName, tenantKey, tenantNameError } from "../config/tenantNames.ts"
+import { isTenantName, tenantNameError } from "../config/tenantNames.ts"
+import { type AccessRequest, type AccessState, decideAccess, subjectOf } from "../manage/accessRules/decideAccess.ts"
+import { EventLog } from "../metrics/EventLog.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import { storeFailure } from "../store/Engine.ts"
-import { storeFile } from "../store/openEngine.ts"
-import { memberStore } from "../store/workers/WorkerStore.ts"
-import { keepsNothing, openReader } from "../store/workers/workerStores.ts"
+import type { RecordJournal } from "../store/ReplicatedRecords.ts"
+import { loader } from "../store/StoredState.ts"
 
-export interface AccessQuery {
-  readonly client: string
+export interface AccessQuery extends AccessRequest {
+  readonly client: string | undefined
   readonly user: string | undefined
   readonly tenant?: string | undefined
   readonly address: string
@@ -33,10 +37,6 @@ export interface AccessQuery {
   readonly certificateName: string | undefined
   /** Each is NAME=VALUE. */
   readonly claim: ReadonlyArray<string>
-  readonly qos: number
-  readonly retain: boolean
-  readonly action: Action
-  readonly topic: string
 }
 
 /** No client could send this request, for example because the topic is invalid. */
@@ -65,46 +65,51 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
   const authorization = yield* readRules(settings).pipe(
     Effect.catchTag("RulesInvalid", ({ exitCode, errors }) => exitWith(exitCode, errors))
   )
-  const kept = yield* orExit(readBuiltInRules(settings))
-  const { tenant, user } = question
-  const subject = withClaims({
-    clientId: question.client,
-    userName: user && parseName(user, tenant || undefined).full,
-    tenant: tenant === undefined ? undefined : tenantKey(tenant, 1),
-    address: question.address,
-    listener: question.listener,
-    certificateName: question.certificateName,
-    superuser: false
-  }, claims)
-  const permissions = new Permissions({ authorization: authorization.replacing(ruleFileOf(kept)) }, subject, 0)
-  const { allowed, by } = yield* decideAccess(permissions, question)
-  yield* Console.log(`${allowed ? "allow" : "deny"}: ${by}`)
-  const texts = new RuleTexts()
-  for (const rule of kept) texts.add(rule)
-  const text = texts.explain(by)
+  const { state, stored } = yield* orExit(readState(settings, authorization))
+  const { client: clientId, tenant: tenantName, user: userName } = question
+  const subject = subjectOf(state, { ...question, clientId, userName, tenantName, claims })
+  // Without a store, only the files are tested.
+  const isUnknown = tenantName !== undefined && stored.exists && state.tenants.recordOf(tenantName) === undefined
+  const { allowed, by } = isUnknown && !settings.tenants.createsAtLogin
+    ? { allowed: false, by: `there is no tenant ${tenantName}` }
+    : yield* decideAccess(state, subject, question)
+  yield* Console.log(`${allowed ? "allow" : "deny"}: ${plain(by)}`)
+  const text = stored.rules.texts.explain(by)
   // Scripts read the one line of standard output.
   if (text !== undefined) yield* Console.error(plain(text))
   if (!allowed) return yield* exitWith(ExitCode.Denied, [])
 }, Effect.scoped)
 
-/**
- * Returns no access rules if the settings keep nothing on disk, if there is no store yet, or if no source is
- * `built_in`.
- */
-const readBuiltInRules = Effect.fnUntraced(function* (settings: Settings) {
-  const { authorization, node, store } = settings
-  const rules: Array<KeptRule> = []
-  const none = keepsNothing(settings) || (store.engine === "sqlite" && !fs.existsSync(storeFile(node.dataDir))) ||
-    authorization.sources.every(({ type }) => type !== "built_in")
-  if (none) return rules
-  const reader = yield* openReader(yield* memberStore(settings))
-  yield* eachRecord(reader, ruleKind.name, ({ key, value }) => {
-    const rule = keptRuleOf(key, value)
-    if (rule !== undefined) rules.push(rule)
-  })
-  const [damaged] = reader.damaged
-  if (damaged !== undefined) {
-    return yield* Effect.fail(storeFailure("damaged", `${reader.description}: damaged row: ${damaged}`))
+const noJournal: RecordJournal = { putRecord: () => 0, deleteRecord: () => 0 }
+
+/** Loads the records that decide about access, as the start of a node does. */
+const readState = Effect.fnUntraced(function* (settings: Settings, authorization: Authorization) {
+  const rules = new RuleDatabase(noJournal, () => Infinity)
+  const users = new UserDatabase(noJournal, () => Infinity)
+  const tenants = new Tenants(noJournal, () => Infinity)
+  const bans = new BanList()
+  const asksStore = settings.authorization.sources.some(({ type }) => type === "built_in")
+  // The files of a broker can be tested on a machine that does not reach its store.
+  const reader = yield* Effect.catchIf(
+    openIfStored(settings),
+    () => !asksStore,
+    ({ message }) => Effect.as(Console.error(`warning: users, tenants and bans are left out: ${message}`), undefined)
+  )
+  for (const records of [rules, users, tenants]) {
+    yield* eachRecord(reader, records.kind.name, ({ key, value }) => records.load(key, value))
   }
-  return rules
+  yield* eachRecord(reader, banKind.name, loader(banKind.codec.decode, (ban) => bans.put(ban)))
+  const [damaged] = reader?.damaged ?? []
+  if (damaged !== undefined) {
+    return yield* Effect.fail(storeFailure("damaged", `${reader?.description}: damaged row: ${damaged}`))
+  }
+  const systemTime = yield* Clock.currentTimeMillis
+  const now = () => systemTime
+  const log = new EventLog(() => {}, now, 1_000)
+  const cas = new ClientCas(() => [])
+  const tenantGate = new TenantGate({ cas, tenants, users, settings: () => settings, log, systemTime: now })
+  const hasFence = tenants.wereUsed || settings.tenants.createsAtLogin
+  const inForce = { authorization: authorization.replacing(rules.set), ...hasFence && { fence: fenceOf(settings) } }
+  const state: AccessState = { settings, rules: inForce, users, tenants, tenantGate, bans, systemTime }
+  return { state, stored: { rules, exists: reader !== undefined } }
 }, Effect.scoped)

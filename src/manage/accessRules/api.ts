@@ -87,7 +87,7 @@ export const RulesApi = group("rules", {
     declared({
       summary: "Ask whether a client may publish or subscribe",
       description:
-        "Asks all sources of rules, and names the rule that decides. By default the client is called client, has no user name, and comes from 127.0.0.1 to the listener tcp. claims is a JSON object with the claims of its token. Rules that come with a login, as in a JWT, are not known here.",
+        "Asks all sources of rules, and names the rule that decides. Rewrites, $delayed, tenants, bans and disabled users count as for a real client. By default the client is called client, has no user name, and comes from 127.0.0.1 to the listener tcp. claims is a JSON object with the claims of its token. Rules that come with a login, as in a JWT, are not known here.",
       waits: dryRunWait,
       combining: alone
     })

@@ -2,11 +2,8 @@
 import { Effect, Predicate } from "effect"
 import { isIP } from "node:net"
 import { isDeepStrictEqual } from "node:util"
-import { withClaims } from "../../access/rules/clientClaims.ts"
-import { decideAccess } from "../../access/rules/decideAccess.ts"
 import { findCovered } from "../../access/rules/findCovered.ts"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
-import { Permissions } from "../../access/rules/Permissions.ts"
 import { usesClaims } from "../../access/rules/Rule.ts"
 import { builtIn, type RuleTable } from "../../access/rules/RuleDatabase.ts"
 import { bindingRules, claimRules } from "../../access/rules/ruleRestrictions.ts"
@@ -14,8 +11,8 @@ import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { inTimeSlices } from "../../base/otp/inSlices.ts"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { InputError } from "../../base/std/InputError.ts"
-import { parseName } from "../../config/tenantNames.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
+import type { QoS } from "../../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
 import {
@@ -29,6 +26,7 @@ import {
 } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import type { AccessQuestion, KeptRule, NewRule, RuleChange, RulesApi } from "./api.ts"
+import { accessStateOf, decideAccess, subjectOf } from "./decideAccess.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "reloadRules" | "services">
 
@@ -164,13 +162,14 @@ export const changeRules = Effect.fnUntraced(
 
 /** Asks the access rules in force what they would say to a client. Nothing is published or subscribed. */
 const testAccess = Effect.fnUntraced(function* (node: Parts<"builtIn" | "services">, question: AccessQuestion) {
-  const { action, address = "127.0.0.1", client_id: clientId = "client", topic } = question
-  const { tenant: tenantName, user_name: given } = question
-  const tenant = tenantName === undefined ? undefined : node.builtIn.tenants.keyOf(tenantName)
-  if (tenantName !== undefined && tenant === undefined) return yield* new Invalid({ message: "tenant: there is none" })
-  const userName = given && parseName(given, tenantName).full
-  const { listener = "tcp", qos = "0", retain } = question
-  if (isIP(address) === 0) return yield* new Invalid({ message: "address: expected an IP address" })
+  const { action, address, client_id: clientId, listener, qos = "0", retain, topic } = question
+  const { tenant: tenantName, user_name: userName } = question
+  if (tenantName !== undefined && node.builtIn.tenants.find(tenantName) === undefined) {
+    return yield* new Invalid({ message: "tenant: there is none" })
+  }
+  if (address !== undefined && isIP(address) === 0) {
+    return yield* new Invalid({ message: "address: expected an IP address" })
+  }
   if (action === "publish" && !validateTopicName(topic)) {
     return yield* new Invalid({ message: "topic: expected a topic name without wildcards" })
   }
@@ -181,13 +180,14 @@ const testAccess = Effect.fnUntraced(function* (node: Parts<"builtIn" | "service
   if (claims instanceof JsonError || !(claims === undefined || Predicate.isObject(claims))) {
     return yield* new Invalid({ message: "claims: expected a JSON object" })
   }
-  const { auth_users, authentication, listeners } = node.builtIn.settings()
-  const own = listeners.find(({ name }) => name === listener)?.authentication ?? []
-  const superuser = (own.length > 0 ? own : authentication.links).includes("users") &&
-    node.builtIn.users.find(auth_users.key === "client_id" ? clientId : userName ?? "")?.superuser === true
-  const subject = { clientId, userName, tenant, address, listener, certificateName: undefined, superuser }
-  const permissions = new Permissions(node.services.rules, withClaims(subject, claims), 0)
-  const decision = yield* decideAccess(permissions, { action, qos: Number(qos), retain: retain === "true", topic })
+  const state = accessStateOf(node)
+  const subject = subjectOf(state, { clientId, userName, tenantName, address, listener, claims })
+  const decision = yield* decideAccess(state, subject, {
+    action,
+    qos: Number(qos) as QoS,
+    retain: retain === "true",
+    topic
+  })
   const text = node.builtIn.rules.texts.explain(decision.by)
   return { allowed: decision.allowed, by: decision.by, ...text === undefined ? {} : { by_text: text } }
 })

@@ -5,9 +5,7 @@ import { Effect, type Schema } from "effect"
 import { type Allow, type Credentials, deny } from "../../access/authentication/Authenticator.ts"
 import { makeAuthenticator } from "../../access/authenticators/jwt/authenticator.ts"
 import { withToken } from "../../access/rules/clientClaims.ts"
-import { decideAccess } from "../../access/rules/decideAccess.ts"
 import { describeRule } from "../../access/rules/describeRule.ts"
-import { Permissions } from "../../access/rules/Permissions.ts"
 import { concerns, type Rule, type Subject } from "../../access/rules/Rule.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { boundThumbprint, kindOf, readToken } from "../../access/tokens/Token.ts"
@@ -18,6 +16,7 @@ import { Counters } from "../../metrics/Counters.ts"
 import { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
+import { accessStateOf, decideAccess } from "../accessRules/decideAccess.ts"
 import { asksBuiltInRules } from "../accessRules/handlers.ts"
 import { Invalid } from "../errors.ts"
 import type { Parts } from "../server/NodeParts.ts"
@@ -114,12 +113,11 @@ const rulesOf = (node: Parts<"builtIn" | "services">, subject: Subject): Readonl
   return [...own, ...stored].slice(0, maxRules)
 }
 
-const decisionsOf = (node: Parts<"services">, subject: Subject, topic: string) => {
-  const permissions = new Permissions(node.services.rules, subject, 0)
+const decisionsOf = (node: Parts<"builtIn" | "services">, subject: Subject, topic: string) => {
   const actions = validateTopicName(topic) ? ["publish", "subscribe"] as const : ["subscribe"] as const
   return Effect.forEach(actions, (action) =>
     Effect.map(
-      decideAccess(permissions, { action, qos: 0, retain: false, topic }),
+      decideAccess(accessStateOf(node), subject, { action, qos: 0, retain: false, topic }),
       ({ allowed, by }) => ({ action, topic, allowed, by })
     ))
 }
