@@ -89,6 +89,7 @@ const keepRevocations = Effect.fnUntraced(function* (
   prepared: ReadonlyArray<string>,
   log: LogSink
 ) {
+  // oxlint-disable-next-line no-restricted-properties -- No broker runs here.
   const made = { node: nodeNameOf(settings), time: yield* Clock.currentTimeMillis }
   const [first = ""] = prepared
   const errors: Array<string> = []
