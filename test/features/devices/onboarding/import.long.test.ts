@@ -37,7 +37,7 @@ const login = (name: string, password: string, clientId = name) =>
   inner.connect(5, { clientId, username: name, password: Buffer.from(password) })
 
 const mayPublish = async (name: string, topic: string) =>
-  (await adminCall(inner, "GET", `/api/v1/rules/test?action=publish&topic=${topic}&user_name=${name}&client_id=x`)).body
+  (await adminCall(inner, "GET", `/api/v1/rules/test?action=publish&topic=${topic}&user_name=${name}`)).body
     .allowed
 
 it("adds users with their passwords, topics, tags and client ids", async () => {
@@ -88,6 +88,7 @@ it("changes nothing after an error, and an existing user only when asked", async
   assert.deepStrictEqual([users.size, users.find("old")], [1, before])
   await ctl("name,topics\nold,b/#", "--existing", "update")
   assert.deepInclude(users.find("old"), { isDisabled: true, passwordHash: before?.passwordHash })
+  await adminCall(inner, "PATCH", "/api/v1/users/old", { disabled: false })
   assert.deepStrictEqual([await mayPublish("old", "a/1"), await mayPublish("old", "b/1")], [false, true])
 })
 
