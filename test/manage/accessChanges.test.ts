@@ -161,6 +161,22 @@ describe("a user with own topics", () => {
     assert.deepStrictEqual(await numbers(), [1, 6, 5, 2])
   })
 
+  it("is safe from other such users, and ctl says if a new user could forge its messages", async () => {
+    await start()
+    await addRules({ effect: "allow", topics: ["#"] })
+    const data = inner.broker.services.settings.node.dataDir
+    const add = (...words: Array<string>) =>
+      runInProcess(["ctl", "users", "add", ...words, "--generate", "--data", data])
+    assert.notInclude((await add("backend")).stderr, "own topics")
+    for (const name of ["ann", "bob"]) await addUser(name, { own_topics: true })
+    const bob = await login("bob")
+    for (const topic of ["ann", "ann/a", "$delayed/1/ann/a"]) assert.isFalse(await mayPublish(bob, topic), topic)
+    for (const filter of ["ann/#", "+/#", "$share/bob/ann/#"]) assert.isFalse(await maySubscribe(bob, filter), filter)
+    assert.include((await add("plug")).stderr, "plug may also use the own topics of other users, such as ann/#.")
+    assert.notInclude((await add("lamp", "--own-topics")).stderr, "own topics")
+    assert.include((await add("tenants", "--own-topics")).stderr, "would be those of all tenants")
+  })
+
   it("is removed again by ctl if a node of an earlier release has ignored own_topics", async (context) => {
     await start()
     await addRules({ effect: "allow" })

@@ -67,6 +67,21 @@ const confirmOwnTopics = Effect.fnUntraced(function* (name: string) {
   ])
 })
 
+/** Where some users have own topics, a device without the flag is probably a mistake. A back end is not. */
+const noteWideRights = Effect.fnUntraced(function* (name: string) {
+  const { rules } = yield* ask((api) => api.rules.page({ query: {} }))
+  const [other] = rules.flatMap(({ rule: { client, effect, topics, user = client } }) =>
+    effect === "allow" && typeof user === "string" && user !== name && /^%[uc]\/#$/.test(String(topics)) ? user : []
+  )
+  if (other === undefined) return
+  const query = { action: "publish", topic: `${other}/x`, user_name: name, client_id: name } as const
+  if (!(yield* ask((api) => api.rules.test({ query }))).allowed) return
+  printNotice(
+    `${plain(name)} may also use the own topics of other users, such as ${plain(other)}/#. ` +
+      "If it is a device, delete it and add it with --own-topics, or limit it with: emqttd ctl acl add"
+  )
+}, (effect) => Effect.ignore(effect))
+
 const printPasswords = Effect.fnUntraced(function* (response: object, users: ReadonlyArray<UserWithPassword>) {
   yield* print(response, () => users.map(({ name, password }) => `${plain(name)}:${password}`))
   printNotice(`Copy the password${users.length === 1 ? "" : "s"} now. The broker keeps only a hash.`)
@@ -86,12 +101,14 @@ const add = Command.make("add", {
   name: namedArgument("name", nameText),
   generate,
   superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
-  ownTopics: switchFlag("own-topics", "Limit this user to the topics NAME/#, with two access rules"),
+  ownTopics: switchFlag("own-topics", "Limit this user to the topics NAME/#. Users without a limit can use them too"),
   tenant: textFlag("tenant", "TENANT", "Add the user to this tenant. It logs in as TENANT/NAME"),
   enable: enableFlag
 }, ({ enable, generate, name, ownTopics, superuser, tenant }) =>
   Effect.gen(function* () {
     yield* requireTenant(tenant)
+    const noteRights = (added = "") =>
+      ownTopics || superuser || tenant !== undefined ? Effect.void : noteWideRights(added)
     if (generate) {
       if (ownTopics && name === "-") {
         return yield* wrongUsage(`--own-topics takes one name. For many users, add one access rule that allows "%u/#".`)
@@ -99,6 +116,7 @@ const add = Command.make("add", {
       const names = yield* Effect.andThen(nodeClient, readNames(name, nameError))
       if (ownTopics) yield* offerActivation("rules", enable)
       yield* addGenerated({ names, superuser, own_topics: ownTopics, tenant })
+      yield* noteRights(names[0])
       return yield* offerActivation("users", enable, tenant)
     }
     const password = yield* askSecret(name)
@@ -107,6 +125,7 @@ const add = Command.make("add", {
     if (ownTopics && tenant === undefined) yield* confirmOwnTopics(name)
     const added = parseName(name, tenant).full
     yield* print({ added }, () => [`added: ${plain(added)}`])
+    yield* noteRights(name)
     yield* offerActivation("users", enable, tenant)
   })).pipe(
     Command.withDescription(

@@ -2,7 +2,7 @@
 // These outlast a user, because its clients may still be connected, and its wills may still be published.
 import type { KeptRule, RuleTable } from "../../access/rules/RuleDatabase.ts"
 import { InputError } from "../../base/std/InputError.ts"
-import { shortUserName, type TenantKey } from "../../config/tenantNames.ts"
+import { shortUserName, type TenantKey, tenantsRoot } from "../../config/tenantNames.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 import { obstacleToRule } from "../accessRules/handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
@@ -28,6 +28,9 @@ export const limitToOwnTopics = (
   name: string,
   tenant?: TenantKey
 ): ReadonlyArray<number> | InputError => {
+  if (tenant === undefined && `${name}/` === tenantsRoot) {
+    return new InputError(`the own topics of a user "${name}" would be those of all tenants. Choose another name`)
+  }
   if (!fitsPlaceholder(ruleWords(node).key === "user" ? shortUserName(name, tenant) : name)) {
     return new InputError(`a user with own topics needs a name without "/", "+" and "#", and without "$" at its start`)
   }
