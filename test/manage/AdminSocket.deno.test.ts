@@ -79,6 +79,7 @@ describe("the management API", () => {
         ["sessions", 2, 1],
         ["sys", 0, undefined],
         ["rejudging", 0, undefined],
+        ["look-ups", 0, undefined],
         ["listener tcp", 2, 1],
         ["delayed messages", 0, undefined],
         ["admin", 0, undefined]

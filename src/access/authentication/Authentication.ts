@@ -36,6 +36,7 @@ import {
   type Verdict
 } from "./Authenticator.ts"
 import type { FailureGuard } from "./FailureGuard.ts"
+import type { KeptLogin } from "./KeptLogin.ts"
 import { isGenerated } from "./passwords/PasswordHash.ts"
 import { verifyAtOnce } from "./passwords/verifyPassword.ts"
 
@@ -190,6 +191,21 @@ export class Authentication {
     const named = isNamedByAuthenticator(client) ? client : undefined
     return authenticator.keepsTenant?.(named?.tenant && tenantNameOf(named.tenant), client) ??
       authenticator.tenantSource === named?.tenantSource
+  }
+
+  /** Gives the reason why a connected client must go. A failure raises an alert, and gives none. */
+  lookUp(by: string, login: KeptLogin): Effect.Effect<string | undefined> {
+    return Effect.suspend(() => this.successorOf(by)?.lookUp?.(login) ?? Effect.undefined).pipe(
+      Effect.catchDefect((defect) => Effect.fail(authenticatorFailure(`internal error: ${String(defect)}`))),
+      Effect.catch(({ message: reason }) => {
+        this.options.log.warning(
+          "user not looked up again, its client stays",
+          { link: by, reason },
+          authenticatorFailing
+        )
+        return Effect.undefined
+      })
+    )
   }
 
   has(by: string): boolean {
@@ -524,8 +540,10 @@ export const credentialsKey = (credentials: Credentials): string => {
  */
 export const superuserCheck =
   (authentication: AuthenticationInForce, scram: Scram, userKey: () => AuthUsersSettings["key"]) =>
-  ({ address = "", by, certificateName, clientId, listener = "", superuser, tenant, userName }: Subject): boolean => {
-    if (!superuser) return false
+  (
+    { address = "", by, certificateName, clientId, listener = "", login, superuser, tenant, userName }: Subject
+  ): boolean => {
+    if (!superuser || login?.isRevoked === true) return false
     if (by === undefined) return true
     // SCRAM is not an authenticator of the chain. It uses the users of the authenticator "users".
     if (by.startsWith("SCRAM-")) return scram.isSuperuser((userKey() === "client_id" ? clientId : userName) ?? "")

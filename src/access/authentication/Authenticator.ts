@@ -6,6 +6,7 @@ import type { TenantKey } from "../../config/tenantNames.ts"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
 import type { RuleFile, Subject } from "../rules/Rule.ts"
 import type { Claims, Signer } from "../tokens/claims.ts"
+import type { KeptLogin } from "./KeptLogin.ts"
 import type { PasswordHash } from "./passwords/PasswordHash.ts"
 
 /** The claims of a client in its CONNECT, and what the listener knows about it. */
@@ -53,6 +54,8 @@ export interface Allow {
   /** The claims of a verified token. */
   readonly claims?: Claims | undefined
   readonly signer?: Signer | undefined
+  /** Set if `lookUp` of the authenticator can find out whether the login still holds. */
+  readonly login?: KeptLogin | undefined
   /** The connection ends at this time, in ms since 1970. Undefined means never. */
   readonly expiresAt?: number | undefined
 }
@@ -158,6 +161,11 @@ export interface Authenticator {
    * stay with the same rights. It must return at once, without the password. Without this method, all clients stay.
    */
   stillAllows?(who: AdmittedClient): boolean
+  /**
+   * Asks the back end again about a connected client that this type of authenticator has allowed. Gives the reason why
+   * the client must go, or undefined if it may stay.
+   */
+  lookUp?(login: KeptLogin): Effect.Effect<string | undefined, AuthenticatorFailure>
   /** Runs while the authenticator is in force, and not for a dry run. */
   readonly background?: Effect.Effect<void>
 }

@@ -67,6 +67,10 @@ export class Authorization {
     return this.sets.some((set) => set.file === file)
   }
 
+  get databases(): ReadonlyArray<FetchedSource> {
+    return this.sets.filter((set) => set instanceof FetchedSource)
+  }
+
   bindingRulesFor(tenant: Subject["tenant"]): ReadonlyArray<BindingRule> {
     if (tenant === undefined) return noBindingRules
     return this.sets.flatMap((set) => set instanceof RuleSet && !set.binding.isEmpty ? set.binding.for(tenant) : [])

@@ -138,6 +138,11 @@ export class Permissions {
     return this.rules.some((rules) => "wanting" in rules && rules.wanting)
   }
 
+  /** True if a source has failed, so a later source may have decided in its place. */
+  get hasFailed(): boolean {
+    return this.rules.some((rules) => "hasFailed" in rules && rules.hasFailed)
+  }
+
   /** Called when the fetched results have been used. From now on, only cached results are used. */
   settle(): void {
     for (const rules of this.rules) if ("settle" in rules) rules.settle()

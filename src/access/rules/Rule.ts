@@ -1,6 +1,7 @@
 // An access rule as plain data, the same for all file formats. The parsers make rules, RuleSet.ts evaluates them.
 // Every rule has the file and the line that it comes from, so a decision can be traced to it.
 import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
+import type { KeptLogin } from "../authentication/KeptLogin.ts"
 import type { Signer } from "../tokens/claims.ts"
 import type { AddressRange } from "./AddressRange.ts"
 import { claimValues } from "./clientClaims.ts"
@@ -123,6 +124,8 @@ export interface Subject {
   readonly source?: string | undefined
   /** Set if it has logged in with a token. */
   readonly signer?: Signer | undefined
+  /** Set if its user can be looked up again at a back end. */
+  readonly login?: KeptLogin | undefined
   /** The owner, if the other fields do not show it (ledger/Owner.ts). */
   readonly owner?: string | undefined
   /** The claims of its token, as JSON (clientClaims.ts). */

@@ -22,6 +22,7 @@ import { RequestLimits } from "../../manage/server/RequestLimits.ts"
 import { AuditLog } from "../../manage/support/AuditLog.ts"
 import { TrafficWatch } from "../../manage/topicTree/TrafficWatch.ts"
 import type { Counters } from "../../metrics/Counters.ts"
+import { clientLookUps } from "../access/clientLookUps.ts"
 import { clientRecheck, countRevoked, recheckClients } from "../access/recheckClients.ts"
 import type { Joined } from "./joinCluster.ts"
 import { makeListeners } from "./makeListeners.ts"
@@ -53,6 +54,7 @@ export const makeRunningNode = Effect.fnUntraced(
     node.builtIn.clientCas.listedBy = (name) =>
       [...node.listeners.open].find((one) => one.settings.name === name)?.trust?.cas
     core.root.startChild(clientRecheck(node, live))
+    core.root.startChild(clientLookUps(node, live))
     serveStops(node)
     serveWhoGotIn(node)
     const broker: RunningNode = withParts(node, {

@@ -95,6 +95,10 @@ export const authentication = section({
       0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was
       removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients
       whose address their listener no longer allows, and those whose certificate has expired or is no longer trusted.`,
+    recheckMillis: setting("recheck_interval", "Interval of look-ups", duration("1s", "30d", "never"), "5m")`
+      Time between two look-ups of a connected client in a database, LDAP or an HTTP service, {range}, or "never". A
+      client whose user was removed or has a new password is disconnected, and one that the HTTP service denies a
+      subscription loses it. A look-up that fails changes nothing (docs/reference/authentication.md).`,
     timeoutMillis: setting("timeout", "Time limit", duration("100ms", "5m"), "5s")`
       Time limit for the response of one authenticator, {range}. A busy authenticator may first queue a client for half
       of this time, at most 5 s. A client that would wait longer gets CONNACK 0x89 Server busy (3.x: 3) at once.

@@ -83,7 +83,7 @@ export const checks: ReadonlyArray<AlertCheck<Needs>> = [
 ]
 
 /** The settings that this release has added. Tests add their own. */
-export const newKeys: Array<RegExp> = []
+export const newKeys: Array<RegExp> = [/^authentication\.recheck_interval$/]
 
 /**
  * Finds the stored keys that members of an earlier release do not know. Such a member applies no revision that has one.

@@ -136,7 +136,7 @@ fiberHistory("FetchedRules decides only with rules, and keeps them if a fetch fa
   })
   // The line of a decision shows which fetch has brought the rule.
   const clients = ["a", "b", "c", "d"].map(nobodyKnown)
-    .map((subject) => ({ subject, rules: source.for(subject), line: undefined, until: 0, waiters: 0 }))
+    .map((subject) => ({ subject, rules: source.for(subject), line: undefined, until: 0, waiters: 0, renews: false }))
   const respond = ({ resume, subject }, line) => {
     const client = clients.find((one) => one.subject === subject)
     if (random.chance(2)) resume(random.one([Effect.fail({ message: "away" }), Effect.die("a defect")]))
@@ -145,6 +145,7 @@ fiberHistory("FetchedRules decides only with rules, and keeps them if a fetch fa
       const rules = [{ effect: "allow", who: { _tag: "All" }, action: "pubsub", qos: anyQoS, line }]
       resume(Effect.succeed({ file: "db", dialect: "first_match", rules }))
     }
+    client.renews = false
     client.until = now + (client.line === undefined ? 1_000 : 3_000)
   }
   return {
@@ -154,7 +155,9 @@ fiberHistory("FetchedRules decides only with rules, and keeps them if a fetch fa
       yield* othersRun
       const client = random.one(clients)
       const decision = random.chance(2) ? client.rules.publish("t", 0, false) : client.rules.subscribe("t", 0, false)
-      same(decision === awaited, now >= client.until, "whether the decision waits")
+      const isDue = now >= client.until
+      same(decision === awaited, isDue && client.line === undefined, "whether the decision waits")
+      client.renews ||= isDue && client.line !== undefined
       if (decision === awaited) {
         client.waiters++
         client.rules.fetch(() => client.waiters--)
@@ -165,7 +168,7 @@ fiberHistory("FetchedRules decides only with rules, and keeps them if a fetch fa
       }
       yield* othersRun
       same(new Set(requests.map(({ subject }) => subject)).size, requests.length, "the number of clients that fetch")
-      const wanted = clients.filter(({ waiters }) => waiters > 0).length
+      const wanted = clients.filter(({ renews, waiters }) => waiters > 0 || renews).length
       same(requests.length, Math.min(fetches, wanted), "the number of fetches")
     }
   }

@@ -196,6 +196,7 @@ export class ConnectAttempt {
       isBridge: connect.bridge,
       rules: allowed?.rules,
       by: allowed?.by,
+      ...allowed?.login && { login: allowed.login },
       ...socket.peerCertificate && { certificateId: socket.peerCertificate.id },
       ...source !== undefined && { source },
       ...this.tenant && { tenant: this.tenant, tenantSource: this.tenantSource }

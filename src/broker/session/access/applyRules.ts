@@ -106,6 +106,21 @@ export const applyChangedRules = (
   client.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: "a subscription is denied now" })
 }
 
+/** A database or a service may have changed the client's rights without notice. Always calls `done`. */
+export const applyLookedUpRules = (session: CheckedSession, done: () => void, permissions?: Permissions): void => {
+  const { client, services: { rules } } = session
+  if (client === null || session.isLeaving) return done()
+  const asked = permissions?.subject === client.subject ? permissions : new Permissions(rules, client.subject, 0)
+  const resume = () => session.command({ _tag: "Step", run: () => applyLookedUpRules(session, done, asked) })
+  const denied = deniedSubscriptions(client, session.subscriptions, asked, lookedUp, resume)
+  if (denied === undefined) return
+  done()
+  // The authorizer of a wide subscription remembers its results, so it is replaced too.
+  if (denied.length > 0 || (asked.checksMessages && !asked.hasFailed)) applyRules(session, client, denied, asked)
+  if (denied.length === 0 || rules.authorization.whenRevoked === "unsubscribe") return
+  client.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: "a subscription is denied now" })
+}
+
 // --- denied subscriptions --------------------------------------------------------------------------------------------
 // Finds the subscriptions of a session that the access rules deny to its client now. The session calls this in its turn
 // when a client resumes it, and when the access rules have changed while a client is connected. It then removes the
@@ -116,7 +131,9 @@ export const applyChangedRules = (
 const outside: Decision = { allowed: false, file: undefined, line: 0, by: "the mount point of the listener" }
 
 /** The reason for the check, for the log. */
-type Occasion = "the session was resumed" | "the rules have changed" | "the token was renewed"
+type Occasion = "the session was resumed" | "the rules have changed" | "the token was renewed" | typeof lookedUp
+
+const lookedUp = "the access rules were looked up again"
 
 /** Undefined: the subscription stays. */
 type Denied = readonly [topicFilter: string, decision: Decision] | undefined
@@ -176,7 +193,8 @@ const reauthorize = (
 ): Denied => {
   const filter = unmountedFilter(mountpoint, aclFilter(subscription))
   const decision = filter === undefined ? outside : permissions.subscribe(filter, subscription.qos)
-  const stays = decision.allowed || (why !== "the session was resumed" && decision.sourceFailed === true)
+  const stays = decision.allowed || (why !== "the session was resumed" && decision.sourceFailed === true) ||
+    (why === lookedUp && decision !== awaited && permissions.hasFailed)
   return stays ? undefined : [subscription.topicFilter, decision]
 }
 
