@@ -20,6 +20,14 @@ import {
   wrongPassword
 } from "../authentication/Authenticator.ts"
 import type { AuthenticatorFactory, RulesFactory } from "../authentication/AuthenticatorFactory.ts"
+import {
+  fingerprintOf,
+  type KeptLogin,
+  noSuperuser,
+  userHasChanged,
+  userIsGone,
+  withoutPassword
+} from "../authentication/KeptLogin.ts"
 import { type PasswordChecks, tooBusy } from "../authentication/passwords/PasswordChecks.ts"
 import type { Backend, BackendFailure, MakeBackend, UserRow } from "../backends/Backend.ts"
 import {
@@ -44,7 +52,7 @@ export const namesOf = (credentials: Omit<Credentials, "protocolVersion" | "list
   password: passwordText(credentials.password)
 })
 
-const withoutPassword: Deny = { ...wrongPassword, reason: "no password" }
+const noPassword: Deny = { ...wrongPassword, reason: "no password" }
 
 const otherClientId = deny(ReasonCode.ClientIdentifierNotValid, "the database spells this client id in another way")
 
@@ -60,8 +68,27 @@ export const denyWhenBusy = (result: Effect.Effect<AuthResult, BackendFailure | 
         : Effect.fail(authenticatorFailure(failure.message))
   )
 
+const fingerprintOfUser = ({ password, salt, tenants, userName }: UserRow): string =>
+  fingerprintOf([password, salt, userName, [...new Set(tenants)].map(String).sort()])
+
+/** If the query for the user needs the password, the query for superusers can still show that the user is gone. */
+const lookUp = Effect.fnUntraced(function* (backend: Backend, login: KeptLogin) {
+  const { credentials, fingerprint, isListed, superuser, userName } = login
+  const names = namesOf(credentials)
+  const findsUser = fingerprint !== undefined && backend.repeats.findUser
+  if (findsUser) {
+    const user = yield* backend.findUser(names)
+    if (user === undefined) return userIsGone
+    if (fingerprintOfUser(user) !== fingerprint) return userHasChanged
+  }
+  if (!backend.repeats.isSuperuser || !(superuser || (!findsUser && isListed === true))) return undefined
+  const flag = yield* backend.isSuperuser({ ...names, userName })
+  if (superuser) return flag === true ? undefined : noSuperuser
+  return flag === undefined ? userIsGone : undefined
+})
+
 export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, checks: PasswordChecks): Authenticator => {
-  const { tenants } = backend
+  const { repeats, tenants } = backend
   let decoy = decoyFor(hash, undefined)
   const verify = (
     form: Exclude<PasswordForm, { readonly _tag: "InQuery" }>,
@@ -76,6 +103,7 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
     name: backend.name,
     cacheable: true,
     tenantSource: tenants?.source,
+    lookUp: (login) => Effect.mapError(lookUp(backend, login), ({ message }) => authenticatorFailure(message)),
     check: (credentials) => {
       const { password, userName } = credentials
       // The original emqttd does not ask about a client that gives neither a user name nor a password.
@@ -93,7 +121,7 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
           return typeof busy === "string" ? tooBusy(busy) : unknown
         }
         if (hash._tag !== "InQuery") {
-          if (password === undefined || password.length === 0) return withoutPassword
+          if (password === undefined || password.length === 0) return noPassword
           const right = yield* verify(hash, user, password)
           if (typeof right === "string") return tooBusy(right)
           decoy ??= decoyFor(hash, user)
@@ -104,11 +132,17 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
         const checked = user.userName === undefined ? claimed : user.userName ?? undefined
         // The query uses the checked user name. Otherwise a client that was found by its client id could claim the name
         // of a superuser.
-        const superuser = yield* backend.isSuperuser({
-          ...names,
-          userName: checkedUserName(credentials, { userName: checked })
-        })
-        const allowed = { _tag: "Allow", superuser, userName: checked } as const
+        const verified = checkedUserName(credentials, { userName: checked })
+        const flag = yield* backend.isSuperuser({ ...names, userName: verified })
+        const superuser = flag === true
+        const login: KeptLogin = {
+          credentials: withoutPassword(credentials),
+          userName: verified,
+          superuser,
+          fingerprint: repeats.findUser ? fingerprintOfUser(user) : undefined,
+          isListed: flag !== undefined
+        }
+        const allowed = { _tag: "Allow", superuser, userName: checked, login } as const
         return tenants === undefined
           ? allowed
           : withTenant(allowed, user.tenants ?? [], tenants.setting, tenants.source)

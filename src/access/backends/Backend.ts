@@ -38,7 +38,7 @@ export interface BackendFailure {
 }
 
 export interface ServerError {
-  /** The SQLSTATE, or the first word of an error of Redis. */
+  /** The SQLSTATE, the result code of LDAP, or the first word of an error of Redis. */
   readonly code: string
   readonly text: string
   /** The error number of MySQL. */
@@ -70,9 +70,12 @@ export interface Backend {
   readonly checksUserName: boolean
   /** Set if the back end names tenants: its setting, and the `tenantSource` of the authenticator. */
   readonly tenants?: { readonly setting: string; readonly source: string } | undefined
+  /** Which requests can be sent again for a connected client: those that need no password and change nothing. */
+  readonly repeats: { readonly findUser: boolean; readonly isSuperuser: boolean }
   /** Gives undefined if the database has no such user. */
   findUser(names: Names): Effect.Effect<UserRow | undefined, BackendFailure>
-  isSuperuser(names: Names): Effect.Effect<boolean, BackendFailure>
+  /** Gives undefined if the request finds nothing, which also means no. */
+  isSuperuser(names: Names): Effect.Effect<boolean | undefined, BackendFailure>
   /** Gives the access rules in the order in which they are evaluated. */
   findRules(names: Names): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure>
 }

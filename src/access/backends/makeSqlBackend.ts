@@ -54,26 +54,40 @@ const sqlBackend = (
     )
   }
   const tooManyRules = backendFailure("refused", `${name}: acl_query gives more than max_rules = ${maxRules} rows`)
+  const checksPassword = queries.auth_query?.uses.has("%P") === true
+  const mayGiveVerdict = checksPassword && !plainQuery.test(authQuery)
   return {
     name,
-    checksPassword: queries.auth_query?.uses.has("%P") === true,
+    checksPassword,
+    repeats: { findUser: isRepeatable(queries.auth_query), isSuperuser: isRepeatable(queries.super_query) },
     checksUserName: queries.auth_query?.uses.has("%u") === true,
     ...tenantColumn !== "" && {
       tenants: { setting: `auth_${name}.tenant_column`, source: JSON.stringify([tenantColumn, authQuery]) }
     },
     findUser: (names) =>
       Effect.map(ask("auth_query", names), (rows) => {
-        const user = rows[0] && userOf(rows[0])
+        const [row] = rows
+        const user = row === undefined || (mayGiveVerdict && saysNo(row)) ? undefined : userOf(row)
         if (user === undefined || tenantColumn === "") return user
         return {
           ...user,
           tenants: rows.map((row) => Object.hasOwn(row, tenantColumn) ? textOrNull(row[tenantColumn]) : null)
         }
       }),
-    isSuperuser: (names) => Effect.map(ask("super_query", names), ([row = {}]) => isTrue(Object.values(row)[0])),
+    isSuperuser: (names) => Effect.map(ask("super_query", names), ([row]) => row && isTrue(Object.values(row)[0])),
     findRules: (names) =>
       Effect.filterOrFail(ask("acl_query", names), (rows) => rows.length <= maxRules, () => tooManyRules)
   }
+}
+
+const isRepeatable = (query: SqlTemplate | undefined): boolean =>
+  query !== undefined && !query.uses.has("%P") && !/^\s*(?:insert|update|delete)\b/i.test(query.sql)
+
+/** A query such as "select count(*) …" or "select check_password(…)" gives a row for a wrong password too. */
+const saysNo = (row: SqlRow): boolean => {
+  const [only, ...others] = Object.entries(row)
+  if (only === undefined || others.length > 0 || only[0] === "password" || only[0] === "username") return false
+  return [null, "", "0", "f", "false"].includes(textOrNull(only[1]))
 }
 
 const userOf = (row: SqlRow): UserRow => {

@@ -18,6 +18,8 @@ export interface FetchedDecision {
   readonly decision: Decision | undefined
   /** False if the service did not respond, so the question is asked again next time. */
   readonly keeps: boolean
+  /** True if `decision` comes from the setting for failures. */
+  readonly hasFailed?: true
 }
 
 /** A source of rules that has to be asked. All clients share one. */
@@ -51,6 +53,8 @@ interface Kept {
 export class AskedRules {
   /** This class has its own cache, with an expiry and a size limit. So Permissions must not cache its results. */
   readonly conditional = true
+  /** True once the service has failed to give a result. */
+  hasFailed = false
   private readonly source: AskedSource
   private readonly subject: Subject
   private readonly kept = new Map<string, Kept>()
@@ -99,7 +103,8 @@ export class AskedRules {
     return result
   }
 
-  private keep({ action, qos, retain, topic }: RuleQuestion, { decision, keeps }: FetchedDecision): void {
+  private keep({ action, qos, retain, topic }: RuleQuestion, { decision, hasFailed, keeps }: FetchedDecision): void {
+    if (hasFailed) this.hasFailed = true
     const { cacheMillis, cacheSize } = this.source
     const key = keyOf(action, topic, qos, retain)
     this.taken.set(key, decision)

@@ -1,7 +1,7 @@
-// The access rules of one client in a database. They are fetched when the client first needs one, and kept while it is
-// connected. They are also fetched after a reload and after `acl_refresh`, if that is set. All clients share one
-// FetchedSource, and each connection has its own FetchedRules. No decision is made before the rules arrive. If a fetch
-// fails, the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
+// The access rules of one client in a database. They are fetched when the client first needs one, and again after a
+// reload. No decision is made before they arrive. After `acl_refresh` they are fetched in the background, so no packet
+// waits for that. All clients share one FetchedSource, and each connection has its own FetchedRules. If a fetch fails,
+// the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect } from "effect"
 import { AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
 import { authenticatorFailing } from "../alerts.ts"
@@ -22,6 +22,8 @@ interface Known {
   readonly result: ClientRules | Decision | undefined
   readonly until: number
 }
+
+const hasRules = ({ result }: Known): boolean => result !== undefined && !("allowed" in result)
 
 /** The fetched rules of connected clients. They stay over a reload. */
 export type KnownRules = WeakMap<Subject, Known>
@@ -76,7 +78,29 @@ export class FetchedSource {
   current(subject: Subject): Known | undefined {
     const { known, parts } = this.options
     const found = known.get(subject)
-    return found !== undefined && found.by === this && parts.now() < found.until ? found : undefined
+    if (found?.by !== this) return undefined
+    if (parts.now() < found.until) return found
+    if (!hasRules(found)) return undefined
+    if (!this.fetches.has(subject)) this.enter(subject)
+    return found
+  }
+
+  /** Fetches the rules of a client again, unless it has never needed any or `acl_refresh` is "never". */
+  refresh(subject: Subject): Effect.Effect<void> {
+    const { known, refreshMillis } = this.options
+    if (refreshMillis === Infinity || !known.has(subject)) return Effect.void
+    return Effect.callback((resume) =>
+      Effect.sync(this.fetch(subject, () => {
+        const found = known.get(subject)
+        // The caller comes again in time, so the client's packets need not begin a fetch too.
+        if (found?.by === this && hasRules(found)) this.keep(subject, found.result, 2 * refreshMillis)
+        resume(Effect.void)
+      }))
+    )
+  }
+
+  get refreshMillis(): number {
+    return this.options.refreshMillis
   }
 
   /** Calls `done` when there is a result, never within this call. Returns a function that prevents the call. */
@@ -121,13 +145,14 @@ export class FetchedSource {
 
   private failed(subject: Subject, reason: string): void {
     const { known, onFailure, parts, refreshMillis } = this.options
-    const before = known.get(subject)?.result
-    const hasRules = before !== undefined && !("allowed" in before)
+    const before = known.get(subject)
     const field = { source: this.file, client_id: subject.clientId, reason }
-    if (hasRules) parts.log.warning("access rules not fetched again, the former ones stay", field, authenticatorFailing)
-    else parts.log.warning("access rules not fetched", { ...field, acl_on_failure: onFailure }, authenticatorFailing)
-    if (hasRules) this.keep(subject, before, Math.min(refreshMillis, renewedAgainMillis))
-    else this.keep(subject, this.failureDecision, askedAgainMillis)
+    if (before !== undefined && hasRules(before)) {
+      parts.log.warning("access rules not fetched again, the former ones stay", field, authenticatorFailing)
+      return this.keep(subject, before.result, Math.min(refreshMillis, renewedAgainMillis))
+    }
+    parts.log.warning("access rules not fetched", { ...field, acl_on_failure: onFailure }, authenticatorFailing)
+    this.keep(subject, this.failureDecision, askedAgainMillis)
   }
 }
 
@@ -137,6 +162,8 @@ export class FetchedRules {
   private readonly source: FetchedSource
   private readonly subject: Subject
   wanting = false
+  /** True once `acl_on_failure` has decided in place of the rules. */
+  hasFailed = false
 
   constructor(source: FetchedSource, subject: Subject) {
     this.source = source
@@ -168,6 +195,7 @@ export class FetchedRules {
   private known(): Known | undefined {
     const known = this.source.current(this.subject)
     if (known === undefined) this.wanting = true
+    else if (!hasRules(known)) this.hasFailed = true
     return known
   }
 }

@@ -25,6 +25,7 @@ import type { ListenerSettings, Settings } from "../../config/Settings.ts"
 import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
 import { stopStolen } from "../../manage/leaks/stopStolen.ts"
 import type { NodeParts } from "../../manage/server/NodeParts.ts"
+import type { Alerting } from "../../metrics/AlertKind.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 
 type CheckedBroker = Pick<NodeParts, "builtIn" | "listeners" | "services" | "sessions">
@@ -95,6 +96,30 @@ const lostCredentialOf = (
   return isTrusted ? undefined : `issuer ${loginIn(subject).issuer}`
 }
 
+export const disconnectRevoked = (
+  listener: Listener,
+  connection: Connection,
+  reason: string,
+  alert: Alerting
+): void => {
+  const { services, sessionId } = connection
+  // Checks can overlap: a reload that changes a listener's trust starts two.
+  if (connection.hasPendingClose) return
+  services.counters.connections_revoked_total++
+  services.log.warning("client disconnected: not allowed any more", {
+    client_id: sessionId,
+    user_name: connection.subject.userName,
+    reason,
+    listener: listener.settings.name
+  }, alert)
+  if (reason === suspended.reason) {
+    return connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason })
+  }
+  const summary = "not allowed any more"
+  const detail = `${summary}: ${reason}`
+  connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: summary, detail })
+}
+
 /** A check of certificates and tenants alone asks no authenticator and no source of access rules, so it may run often. */
 type Extent = "all" | "certificates"
 
@@ -136,21 +161,7 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
         will.lostCredential = lost
         hasLostWills = true
       }
-      // Checks can overlap: a reload that changes a listener's trust starts two.
-      if (connection.hasPendingClose) return
-      services.counters.connections_revoked_total++
-      services.log.warning("client disconnected: not allowed any more", {
-        client_id: sessionId,
-        user_name: connection.subject.userName,
-        reason,
-        listener: listener.settings.name
-      }, alert)
-      if (reason === suspended.reason) {
-        return connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason })
-      }
-      const summary = "not allowed any more"
-      const detail = `${summary}: ${reason}`
-      return connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: summary, detail })
+      return disconnectRevoked(listener, connection, reason, alert)
     }
     if (extent === "certificates") return
     // The session may be attached already while the CONNACK still waits for the store.

@@ -47,8 +47,8 @@ export const backendFields = {
     Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server,
     so it cannot detect a false server.`,
   ca: setting("ca", "CA certificates", pemFile, "")`
-    A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for
-    each connection.`,
+    A PEM file with the CAs that signed the server's certificate; "" = the system's. This file and a client certificate
+    turn on TLS. The PEM files are read again for each connection.`,
   certificate: setting("certificate", "Client certificate", pemFile, "")`
     A PEM file with a client certificate, if the server requires one.`,
   key: setting("key", "Private key", pemFile, "")`
@@ -80,9 +80,9 @@ export const clientRulesFields = {
   aclOnFailure: setting("acl_on_failure", "When access rules cannot be read", choice(["deny", "ignore"]), "deny")`
     What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or
     "ignore" (the next source is asked).`,
-  aclRefreshMillis: setting("acl_refresh", "Refresh interval of access rules", duration("1s", "30d", "never"), "never")`
-    After this time the rules of a connected client are read again with its next packet, {range}, or "never". SIGHUP
-    does this too. If it fails, the old rules stay in force.`
+  aclRefreshMillis: setting("acl_refresh", "Refresh interval of access rules", duration("1s", "30d", "never"), "5m")`
+    Time between two readings of a connected client's access rules, {range}, or "never". SIGHUP reads them too. The
+    client loses the subscriptions that they deny. If the reading fails, the old rules stay in force.`
 }
 
 const userQuery = "select username, password from mqtt_user where username = '%u' limit 1"
@@ -108,9 +108,10 @@ export const sqlFields = (type: string) => ({
     The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if
     the first column is 1 or true, and no rule applies to it. "" = no query.`,
   aclQuery: setting("acl_query", "Query for access rules", template, "")`
-    The query for the access rules of a client. For { type = "${type}" } in authorization.sources. Sent once, when a
-    client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid,
-    access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query:
+    The query for the access rules of a client. For { type = "${type}" } in authorization.sources. Sent when a client
+    first publishes or subscribes, and after each acl_refresh. Returns allow (1, 0), ipaddr, username ("$all" means
+    everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this
+    query:
       select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a'
       or username = '%u' or username = '$all' or clientid = '%c' order by id
     The first matching row decides.`,

@@ -98,10 +98,7 @@ describe("the authenticator http", () => {
           [`{"result":"ignore","is_superuser":true}`, "Ignore"],
           [`{"result":"deny"}`, "Deny 134 http: the service denies it"],
           [`{"result":"Allow"}`, `auth_http: the JSON response has no "result" of allow, deny or ignore`],
-          // A body of the service's own: the status has said it.
           [`{"ok":true}`, "Allow bob"],
-          [`["welcome"]`, "Allow bob"],
-          [`"welcome"`, "Allow bob"],
           ["OK", "Allow bob"],
           [`"deny"`, "Deny 134 http: the service denies it"],
           ["ignore", "Ignore"],
@@ -123,6 +120,71 @@ describe("the authenticator http", () => {
       const result = yield* asking()
       assert.isTrue(result._tag === "Allow" && result.superuser && result.expiresAt === 99_000)
       assert.strictEqual(result._tag === "Allow" ? result.rules?.rules.length : 0, 1)
+    }))
+
+  it.effect("only an empty body or a known yes admits, whatever the content type is", () =>
+    Effect.gen(function* () {
+      const server = yield* TestServer.start()
+      const formats = ["auto", "status", "go_auth"] as const
+      const links = yield* Effect.forEach(
+        formats,
+        (responseFormat) => httpLink({ authReq: server.url, responseFormat })
+      )
+      // For each format: "+" admits, "-" refuses, and "?" is a failure.
+      const outcomes = {
+        "": "++-",
+        "ok": "+++",
+        "true": "++-",
+        '{"Ok": true, "Error": ""}': "+++",
+        '{"allow": true}': "++-",
+        '{"Ok": false, "Error": "wrong password"}': "---",
+        '{"allow": false}': "---",
+        '{"ok": true, "OK": false}': "---",
+        '{"result": "ok", "allowed": false}': "---",
+        "false": "---",
+        '{"ok": true, "valid": false}': "?++",
+        '{"ok": true, "error": "wrong password"}': "?++",
+        '{"ok": "false"}': "?+-",
+        '{"error": "wrong password"}': "?+-",
+        "wrong password hunter2": "?+-",
+        "{}": "?+-",
+        "[]": "?+-",
+        '""': "?+-",
+        "null": "?+-",
+        "0": "?+-",
+        "<html>Please log in</html>": "?+?",
+        '{"ok": tr': "???"
+      }
+      const signOf = (said: string) => said === "Allow bob" ? "+" : said.startsWith("Deny 134") ? "-" : "?"
+      for (const [body, expected] of Object.entries(outcomes)) {
+        for (const type of ["application/json", "text/html"]) {
+          server.reply = () => ({ type, body })
+          const said = yield* Effect.forEach(links, ({ ask }) => ask())
+          assert.strictEqual(said.map(signOf).join(""), expected, `${type} ${body}`)
+          assert.notInclude(said.join(), "hunter2")
+        }
+      }
+    }))
+
+  it.effect("super_req makes a superuser only with a known yes", () =>
+    Effect.gen(function* () {
+      const server = yield* TestServer.start()
+      const { asking } = yield* httpLink({ authReq: `${server.url}/auth`, superReq: `${server.url}/super` })
+      for (
+        const [body, expected] of [
+          [`{"Ok": true}`, true],
+          [`{"Ok": false}`, false],
+          [`{"result": "allow", "is_superuser": false}`, false],
+          ["<html></html>", "failure"]
+        ] as const
+      ) {
+        server.reply = ({ url }) => url === "/super" ? { body } : {}
+        const outcome = yield* Effect.match(asking(), {
+          onFailure: () => "failure",
+          onSuccess: (result) => result._tag === "Allow" ? result.superuser : result._tag
+        })
+        assert.strictEqual(outcome, expected, body)
+      }
     }))
 
   it.effect("a service that closes a connection that was kept is asked once more, over a new one", () =>
@@ -210,8 +272,8 @@ describe("the authenticator http", () => {
       const root = { userName: "root" }
       for (
         const [given, result, expected] of [
-          [root, "{}", ""],
-          [{ ...root, isNameCertified: true }, "{}", "root"],
+          [root, "true", ""],
+          [{ ...root, isNameCertified: true }, "true", "root"],
           [root, `{"result":"allow","user_name":"ann"}`, "ann"]
         ] as const
       ) {

@@ -95,7 +95,7 @@ describe("redis", () => {
       const keys = redis.command("DBSIZE")
       for (const userName of attacks) {
         assert.isUndefined(yield* backend.findUser({ ...names, userName }), userName)
-        assert.isFalse(yield* backend.isSuperuser({ ...names, userName }), userName)
+        assert.isUndefined(yield* backend.isSuperuser({ ...names, userName }), userName)
         assert.deepStrictEqual(yield* backend.findRules({ ...names, userName }), [], userName)
       }
       assert.strictEqual(redis.command("DBSIZE"), keys)

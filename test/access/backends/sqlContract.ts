@@ -73,7 +73,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
         assert.strictEqual((yield* backend.findUser({ ...names, userName: "unset" }))?.password, null)
         assert.isFalse(yield* backend.isSuperuser(names))
         assert.isTrue(yield* backend.isSuperuser({ ...names, userName: "root" }))
-        assert.isFalse(yield* backend.isSuperuser({ ...names, userName: "nobody" }))
+        assert.isUndefined(yield* backend.isSuperuser({ ...names, userName: "nobody" }))
       }))
 
     test(
@@ -127,7 +127,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
         assert.deepStrictEqual([backend.checksPassword, withPassword.checksPassword], [false, true])
         for (const userName of attacks) {
           assert.isUndefined(yield* backend.findUser({ ...names, userName, clientId: userName }), userName)
-          assert.isFalse(yield* backend.isSuperuser({ ...names, userName }), userName)
+          assert.isUndefined(yield* backend.isSuperuser({ ...names, userName }), userName)
           const rows = yield* backend.findRules({ ...names, userName, clientId: userName, address: userName })
           assert.strictEqual(rows.length, 1, userName)
           const password = passwordText(Buffer.from(userName))

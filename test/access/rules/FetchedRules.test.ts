@@ -11,6 +11,7 @@ import { nobodyKnown, type RuleFile, type Subject } from "../../../src/access/ru
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
 import { InputError } from "../../../src/base/std/InputError.ts"
+import { eventually } from "../../support/eventually.ts"
 
 /** A database that responds when the test says so. */
 class Database {
@@ -77,6 +78,11 @@ const publish = (permissions: Permissions, topic: string) =>
     return permissions.publish(topic, 0, false).allowed ? "allow" : "deny"
   })
 
+const until = (permissions: Permissions, topic: string, outcome: string) =>
+  Effect.promise(() =>
+    eventually(outcome, async () => await Effect.runPromise(publish(permissions, topic)) === outcome)
+  )
+
 describe("FetchedRules", () => {
   it.live("are not fetched for a client that has left while it waited for its turn", () =>
     Effect.gen(function* () {
@@ -130,7 +136,9 @@ describe("FetchedRules", () => {
       assert.strictEqual(yield* publish(permissions, "a"), `deny, fetched: authorization.no_match = "deny"`)
       database.topics = ["c"]
       database.time += 60_000
-      assert.strictEqual(yield* publish(permissions, "c"), "allow, fetched")
+      assert.strictEqual(yield* publish(permissions, "b"), "allow", "no packet waits for the fetch")
+      yield* until(permissions, "c", "allow")
+      assert.strictEqual(yield* publish(permissions, "b"), "deny")
       database.failure = "postgres: away"
       database.reload()
       assert.strictEqual(yield* publish(permissions, "c"), "allow, fetched")
@@ -138,7 +146,7 @@ describe("FetchedRules", () => {
       database.failure = undefined
       database.topics = []
       database.time += 10_000
-      assert.match(yield* publish(permissions, "c"), /^deny, fetched/)
+      yield* until(permissions, "c", "deny")
       assert.deepStrictEqual(database.lines, ["access rules not fetched again, the former ones stay: postgres: away"])
     }))
 

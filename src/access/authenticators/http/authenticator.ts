@@ -17,6 +17,7 @@ import {
   ignore
 } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
+import { type KeptLogin, noSuperuser, withoutPassword } from "../../authentication/KeptLogin.ts"
 import { headersOf, type HttpBackend, makeHttpBackend } from "../../http/HttpBackend.ts"
 import { rulesFromJson } from "../../rules/rulesFromJson.ts"
 import { withTenant } from "../../tenants/namedTenant.ts"
@@ -53,7 +54,10 @@ const httpAuthenticator = (
 
   const askSuperuser = (values: RequestValues): Effect.Effect<boolean, AuthenticatorFailure> => {
     if (superRequest === undefined) return Effect.succeed(false)
-    return Effect.map(ask(superRequest, values), (verdict) => !("_tag" in verdict) && verdict.result === "allow")
+    return Effect.map(
+      ask(superRequest, values),
+      (verdict) => !("_tag" in verdict) && verdict.result === "allow" && verdict.superuser !== false
+    )
   }
 
   const check: Authenticator["check"] = (credentials) => {
@@ -71,19 +75,28 @@ const httpAuthenticator = (
       if (rules instanceof InputError) return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules.reason}`))
       // The name in the response takes precedence. The client's own name counts only if auth_req has asked about it.
       const checked = userName ?? (asksName ? credentials.userName : undefined)
+      const verified = checkedUserName(credentials, { userName: checked })
       return Effect.map(
-        superuser
-          ? Effect.succeed(true)
-          : askSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) }),
+        superuser === true ? Effect.succeed(true) : askSuperuser({ ...values, userName: verified }),
         (isSuperuser): AuthResult => {
-          const allowed = { _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt } as const
+          const login = isSuperuser && superuser !== true
+            ? { credentials: withoutPassword(credentials), userName: verified, superuser: true }
+            : undefined
+          const allowed = { _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt, login } as const
           if (tenantSource === undefined) return allowed
           return withTenant(allowed, [verdict.tenant].flat(), "auth_http.tenant_field", tenantSource)
         }
       )
     })
   }
-  return { name: "http", cacheable: true, tenantSource, check }
+
+  /** Only super_req is sent again. A service may take auth_req for a new login, even without the password. */
+  const lookUp = ({ credentials, userName }: KeptLogin) =>
+    superRequest?.uses("password") === true
+      ? Effect.undefined
+      : Effect.map(askSuperuser({ ...credentials, userName }), (isSuperuser) => isSuperuser ? undefined : noSuperuser)
+
+  return { name: "http", cacheable: true, tenantSource, check, lookUp }
 }
 
 const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `http: ${reason}`)

@@ -1,6 +1,6 @@
 // Reads the response of an HTTP service. The modern form is JSON: {"result": "allow" | "deny" | "ignore", …}. The form
-// of the original emqttd is the status alone, with the body "ignore" for an unknown client. A response that is not
-// understood is a failure, never an allow. The formats "emqx4" and "emqx5" allow only what those brokers allow.
+// of the original emqttd is the status alone, with the body "ignore" for an unknown client. Only an empty body or a
+// known yes allows, and a response that is not understood is a failure. The other formats follow other brokers.
 import { Predicate } from "effect"
 import { deepestJson, JsonError, readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { InputError } from "../../../base/std/InputError.ts"
@@ -9,7 +9,8 @@ import type { HttpResponse } from "../../http/HttpBackend.ts"
 
 export interface HttpVerdict {
   readonly result: "allow" | "deny" | "ignore"
-  readonly superuser: boolean
+  /** Undefined if the response does not say. */
+  readonly superuser: boolean | undefined
   /** The user name as the service spells it. Undefined if the response has none. */
   readonly userName: string | undefined
   /** The access rules as they came. Undefined if the response has none. */
@@ -22,7 +23,7 @@ export interface HttpVerdict {
 
 const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
   result,
-  superuser: false,
+  superuser: undefined,
   userName: undefined,
   acl: undefined,
   expiresAt: undefined
@@ -36,23 +37,72 @@ export const verdictOf = (
 ): HttpVerdict | InputError => {
   if (format === "emqx4") return asEmqx4(response, tenantField)
   if (format === "emqx5") return asEmqx5(response, tenantField)
-  const { body: given, isJson, status } = response
-  if (status >= 400) return plain("deny")
+  if (response.status >= 400) return plain("deny")
   // This also removes a byte-order mark.
-  const body = given.trim()
-  if (isJson || looksModern(body)) {
-    const json = readRoundedJson(body)
-    if (json instanceof JsonError) {
-      if (json.isTooDeep) return new InputError(`the JSON response is nested deeper than ${deepestJson} levels`)
-      // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
-      return /^[{["]/.test(body) ? new InputError("the response is no JSON") : plain(wordOf(body))
+  const body = response.body.trim()
+  // Services often send JSON with another content type, such as PHP's text/html, or a plain word as JSON.
+  const json = readRoundedJson(body)
+  if (json instanceof JsonError) {
+    if (json.isTooDeep) return new InputError(`the JSON response is nested deeper than ${deepestJson} levels`)
+    // A damaged JSON object might have said "deny".
+    if (body.startsWith("{") || (response.isJson && /^[["]/.test(body))) {
+      return new InputError("the response is no JSON")
     }
-    if (Predicate.isObject(json) && modernKeys.some((key) => Object.hasOwn(json, key))) {
-      return ofJson(json, tenantField)
-    }
-    return plain(wordOf(typeof json === "string" ? json : ""))
   }
-  return plain(wordOf(body))
+  const content = json instanceof JsonError ? body : json
+  if (format === "go_auth") return asGoAuth(body, content)
+  if (body === "") return plain("allow")
+  return ofContent(content, tenantField) ?? (format === "status" ? plain("allow") : unclear(content))
+}
+
+const words = new Map<string, HttpVerdict["result"]>([
+  ["allow", "allow"],
+  ["ok", "allow"],
+  ["true", "allow"],
+  ["deny", "deny"],
+  ["false", "deny"],
+  ["ignore", "ignore"]
+])
+
+const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
+
+/** Go reads the keys of JSON in any case, so services for mosquitto-go-auth write both "ok" and "Ok". */
+const isFlag = (key: string): boolean => /^(?:ok|allow|allowed)$/i.test(key)
+
+/** Returns undefined if the body says nothing that the broker knows. */
+const ofContent = (content: unknown, tenantField: string): HttpVerdict | InputError | undefined => {
+  if (typeof content === "string" || typeof content === "boolean") {
+    const result = words.get(String(content).trim().toLowerCase())
+    return result && plain(result)
+  }
+  if (!Predicate.isObject(content)) return undefined
+  const fields = Object.entries(content)
+  const flags = fields.filter(([key]) => isFlag(key))
+  if (flags.some(([, value]) => value === false) && content["result"] !== "ignore") return plain("deny")
+  if (modernKeys.some((key) => Object.hasOwn(content, key))) return ofJson(content, tenantField)
+  // Any further field might be the real verdict, as in {"ok": true, "valid": false}.
+  const isYes = ([key, value]: readonly [string, unknown]) =>
+    isFlag(key) ? value === true : key.toLowerCase() === "error" && (value ?? "") === ""
+  return flags.length > 0 && fields.every(isYes) ? plain("allow") : undefined
+}
+
+const isMarkup = (content: unknown): boolean => typeof content === "string" && content.startsWith("<")
+
+/** Names only the kind of body, because a service may repeat the password in it. */
+const unclear = (content: unknown): InputError => {
+  const kind = isMarkup(content) ? "an HTML or XML page" : typeof content === "string" ? "a text" : "JSON"
+  return new InputError(
+    `the response is ${kind} that says neither yes nor no. Let the service respond with {"result": "allow"} or ` +
+      `{"result": "deny"}, or set auth_http.response_format`
+  )
+}
+
+/** The response modes "json" and "text" of mosquitto-go-auth. In both, an empty body is no yes. */
+const asGoAuth = (body: string, content: unknown): HttpVerdict | InputError => {
+  if (isMarkup(content)) return unclear(content)
+  if (!Predicate.isObject(content)) return plain(body === "ok" ? "allow" : "deny")
+  const flags = Object.entries(content).filter(([key]) => key.toLowerCase() === "ok")
+  return plain(flags.length > 0 && flags.every(([, value]) => value === true) ? "allow" : "deny")
 }
 
 /** Returns the fields of a JSON object, and none for any other text. */
@@ -79,23 +129,10 @@ const asEmqx5 = ({ body, isJson, status }: HttpResponse, tenantField: string): H
   const fields = fieldsOf(body)
   const result = fields.get("result")
   if (result !== "allow") return plain(result === "deny" ? result : "ignore")
-  const isSuperuser = [true, "true", 1, "1"].some((yes) => yes === fields.get("is_superuser"))
+  const flag = fields.get("is_superuser")
+  const isSuperuser = flag === undefined ? undefined : [true, "true", 1, "1"].some((yes) => yes === flag)
   const json = { ...Object.fromEntries(fields), is_superuser: isSuperuser, user_name: undefined }
   return confining(fields, "clientid_override") ?? ofJson(json, tenantField)
-}
-
-/**
- * The keys of the modern form. If a response has none of them, such as {"ok": true}, only its status counts.
- */
-const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
-
-/** Services often send JSON with another content type, such as PHP's text/html. Their "deny" must still count. */
-const looksModern = (body: string): boolean =>
-  body.startsWith("{") && /"result"\s*:\s*"(?:allow|deny|ignore|ok|error)"/.test(body)
-
-const wordOf = (body: string): HttpVerdict["result"] => {
-  const text = body.trim().toLowerCase()
-  return text === "ignore" || text === "deny" ? text : "allow"
 }
 
 /** Many APIs wrap each successful response in {"result": "ok"}. */
@@ -112,8 +149,10 @@ const ofJson = (json: object, tenantField: string): HttpVerdict | InputError => 
   if (field("result") === "error") return new InputError(`the service responds with the "result" error`)
   const result = results.get(field("result"))
   if (result === undefined) return new InputError(`the JSON response has no "result" of allow, deny or ignore`)
-  const superuser = field("is_superuser") ?? false
-  if (typeof superuser !== "boolean") return new InputError(`"is_superuser" is neither true nor false`)
+  const superuser = field("is_superuser") ?? undefined
+  if (superuser !== undefined && typeof superuser !== "boolean") {
+    return new InputError(`"is_superuser" is neither true nor false`)
+  }
   const expireAt = field("expire_at")
   if (expireAt !== undefined && expireAt !== null && typeof expireAt !== "number") {
     return new InputError(`"expire_at" is not a number of seconds`)

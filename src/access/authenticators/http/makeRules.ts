@@ -54,7 +54,7 @@ export const makeRules: RulesFactory = Effect.fnUntraced(function* ({ auth_http:
       { source: "http", reason, acl_on_failure: aclOnFailure },
       authenticatorFailing
     )
-    return { decision: aclOnFailure === "deny" ? failureDecision : undefined, keeps: false }
+    return { decision: aclOnFailure === "deny" ? failureDecision : undefined, keeps: false, hasFailed: true }
   }
   const ask = (subject: Subject, question: RuleQuestion): Effect.Effect<FetchedDecision> =>
     Effect.suspend(() => {

@@ -8,6 +8,7 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import {
   type Allow,
   type Authenticator,
+  authenticatorFailure,
   type AuthResult,
   type Credentials,
   type Deny,
@@ -16,6 +17,14 @@ import {
   unknownUser
 } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
+import {
+  fingerprintOf,
+  type KeptLogin,
+  noSuperuser,
+  userHasChanged,
+  userIsGone,
+  withoutPassword
+} from "../../authentication/KeptLogin.ts"
 import { type BackendFailure, backendFailure } from "../../backends/Backend.ts"
 import { BackendPool } from "../../backends/ConnectionPool.ts"
 import { cutTemplate, fill, type Names, type Template, valueOf } from "../../backends/placeholders.ts"
@@ -70,6 +79,47 @@ class LdapAuthenticator implements Authenticator {
     )
   }
 
+  lookUp({ credentials, fingerprint, superuser }: KeptLogin) {
+    const who = directoryText(this.template, namesOf(credentials))
+    if (who === undefined) return Effect.undefined
+    return this.pool.use((connection) =>
+      Effect.gen({ self: this }, function* () {
+        const entry = yield* this.entryOf(connection, who)
+        if (entry === undefined) return userIsGone
+        if (fingerprintOfEntry(entry) !== fingerprint) return userHasChanged
+        // Without a service account, only the client itself may be able to see the group.
+        if (!superuser || this.settings.bindDn === "") return undefined
+        return (yield* this.isSuperuser(connection, this.settings.dn === "" ? entry.dn : who)) ? undefined : noSuperuser
+      })
+    ).pipe(Effect.mapError(({ message }) => authenticatorFailure(message)))
+  }
+
+  /** Reads the client's entry without its password. `who` is its DN, or the filter that finds it. */
+  private entryOf(connection: LdapConnection, who: string): Asked<LdapEntry | undefined> {
+    const { dn, searchBase, tenantAttribute } = this.settings
+    const attributes = tenantAttribute === "" ? watchedAttributes : [...watchedAttributes, tenantAttribute]
+    const search = dn === ""
+      ? connection.search({ base: searchBase, filter: who, scope: "sub", attributes })
+      : Effect.catchIf(
+        connection.search({ base: who, filter: "(objectClass=*)", scope: "base", attributes }),
+        ({ reported }) => reported?.code === noSuchObject,
+        () => Effect.succeed([])
+      )
+    return Effect.map(Effect.andThen(this.asService(connection), search), ([entry]) => entry)
+  }
+
+  /** A directory may hide its entries from the broker. Then a later look-up could not tell that one was removed. */
+  private keptLogin(connection: LdapConnection, credentials: Credentials, { superuser, userName }: Allow) {
+    const who = directoryText(this.template, namesOf(credentials)) ?? ""
+    return this.entryOf(connection, who).pipe(
+      Effect.catchIf(({ kind }) => kind === "refused", () => Effect.undefined),
+      Effect.map((entry): KeptLogin | undefined =>
+        entry &&
+        { credentials: withoutPassword(credentials), userName, superuser, fingerprint: fingerprintOfEntry(entry) }
+      )
+    )
+  }
+
   private bySearch(
     connection: LdapConnection,
     filter: string,
@@ -100,9 +150,10 @@ class LdapAuthenticator implements Authenticator {
     connection: LdapConnection,
     dn: string,
     password: string,
-    { clientId, userName }: Credentials,
+    credentials: Credentials,
     found?: Spelled
   ): Asked<AuthResult> {
+    const { clientId, userName } = credentials
     return Effect.gen({ self: this }, function* () {
       if (!(yield* connection.bind(dn, password))) return denied("wrong name or password")
       const spelled = found ?? (yield* this.boundAs(connection, dn))
@@ -114,8 +165,13 @@ class LdapAuthenticator implements Authenticator {
         userName: named ??
           (userName === undefined || !this.asks("%u") ? undefined : this.spelling(spelled, "%u", userName))
       }
-      if (this.tenantSource === undefined) return allowed
-      return withTenant(allowed, yield* this.tenantsOf(connection, dn), "auth_ldap.tenant_attribute", this.tenantSource)
+      const result = this.tenantSource === undefined
+        ? allowed
+        : withTenant(allowed, yield* this.tenantsOf(connection, dn), "auth_ldap.tenant_attribute", this.tenantSource)
+      // This comes last, because it ends the client's bind.
+      return result._tag === "Deny"
+        ? result
+        : { ...result, login: yield* this.keptLogin(connection, credentials, result) }
     })
   }
 
@@ -194,6 +250,18 @@ class LdapAuthenticator implements Authenticator {
     )
   }
 }
+
+/** RFC 4511, section 4.1.9 */
+const noSuchObject = "32"
+
+/**
+ * These show a new password or a disabled account in OpenLDAP, Active Directory and 389 Directory Server. A lock after
+ * wrong passwords does not count, because a stranger can cause it.
+ */
+const watchedAttributes = ["userPassword", "pwdChangedTime", "pwdLastSet", "userAccountControl", "nsAccountLock"]
+
+const fingerprintOfEntry = (entry: LdapEntry): string =>
+  fingerprintOf([entry.dn, ...valuesOfEntry(entry).map((pair) => pair.join("=")).sort()])
 
 const valuesOfEntry = (entry: LdapEntry): Spelled =>
   Object.entries(entry).filter(([attribute]) => attribute !== "dn").flatMap(([attribute, value]) =>

@@ -79,8 +79,13 @@ export const openLdap = Effect.fnUntraced(function* (
     (made) => Effect.ignore(Effect.tryPromise(() => made.unbind()))
   )
   const away = (error: unknown) => connectFailure(name, database, error)
-  const failed = (error: unknown) =>
-    error instanceof ResultCodeError ? backendFailure("refused", `${name}: ${nameOf(error)}`) : away(error)
+  const failed = (error: unknown): BackendFailure =>
+    error instanceof ResultCodeError
+      ? {
+        ...backendFailure("refused", `${name}: ${nameOf(error)}`),
+        reported: { code: String(error.code), text: nameOf(error) }
+      }
+      : away(error)
   if (!secure && tls !== undefined) {
     yield* Effect.tryPromise({ try: () => client.startTLS({ ...tls }), catch: away })
   }

@@ -62,6 +62,10 @@ const userOf = (reply: unknown): Effect.Effect<UserRow | undefined, BackendFailu
 
 const isTrue = (reply: unknown): boolean => ["1", 1, "true"].includes(Array.isArray(reply) ? reply[0] : reply)
 
+/** A one-time password is read with a command that removes it. */
+const isRepeatable = (text: string, template: CommandTemplate | undefined): boolean =>
+  template !== undefined && !template.uses.has("%P") && !/^\s*(?:h?getdel|[lrs]pop)\b/i.test(text)
+
 const noHash = refused("acl_cmd does not give a hash of topics, as HGETALL does")
 
 const rowsOf = (reply: unknown, maxRules: number): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure> => {
@@ -96,6 +100,10 @@ export const makeBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntraced(fun
   return {
     name: "redis",
     checksPassword: false,
+    repeats: {
+      findUser: isRepeatable(auth_cmd, templates.auth_cmd) && templates.tenant_cmd?.uses.has("%P") !== true,
+      isSuperuser: isRepeatable(super_cmd, templates.super_cmd)
+    },
     checksUserName: templates.auth_cmd?.uses.has("%u") === true,
     ...tenant_cmd !== "" && { tenants: { setting: "auth_redis.tenant_cmd", source: JSON.stringify(tenant_cmd) } },
     findUser: Effect.fnUntraced(function* (names) {
@@ -104,7 +112,7 @@ export const makeBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntraced(fun
         ? user
         : { ...user, tenants: [yield* ask("tenant_cmd", names)].flat() }
     }),
-    isSuperuser: (names) => Effect.map(ask("super_cmd", names), isTrue),
+    isSuperuser: (names) => Effect.map(ask("super_cmd", names), (reply) => reply === null ? undefined : isTrue(reply)),
     findRules: (names) => Effect.flatMap(ask("acl_cmd", names), (reply) => rowsOf(reply, settings.maxRules))
   } satisfies Backend
 })

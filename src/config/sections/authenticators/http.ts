@@ -19,6 +19,7 @@ import { setting } from "../../table.ts"
 import { authenticatorType, backendFields } from "../authenticatorType.ts"
 
 const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))
+const responseFormats = ["auto", "status", "go_auth", "emqx4", "emqx5"] as const
 const method = choice(["post", "get", "json"])
 const params = hiddenText(
   "parameters as in name=%u,other=%c",
@@ -35,31 +36,33 @@ export const declaration = authenticatorType({
     sign. Values are escaped as their context requires.`,
   fields: {
     authReq: setting("auth_req", "Login URL", url, "")`
-      The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next
-      authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore",
-      "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. "ok" is the same as "allow".`,
+      The URL that decides whether a client may connect. 200 with an empty body or "ok" allows, and 4xx denies; the body
+      "ignore" asks the next authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or
+      "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. A body that the broker does not
+      understand is a failure (docs/reference/authentication.md#http).`,
     authReqMethod: setting("auth_req_method", "Login method", method, "post")`
       How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
     authReqParams: setting("auth_req_params", "Login parameters", params, "clientid=%c,username=%u,password=%P")`
       The names and values of the parameters.`,
-    responseFormat: setting("response_format", "Response format", choice(["auto", "emqx4", "emqx5"]), "auto")`
-      How the broker reads the responses of the service. "auto": as auth_req describes. "emqx4": only status 200 allows,
-      and only the body "ignore" counts. "emqx5": only status 204, or 200 with the JSON "result" "allow", allows. "deny"
-      denies, and any other response asks the next authenticator.`,
+    responseFormat: setting("response_format", "Response format", choice(responseFormats), "auto")`
+      How the broker reads the responses of the service. "auto": as auth_req describes. "status": the same, but 2xx with
+      an unknown body allows, so the service must refuse with 4xx. "go_auth": only the text "ok" or the JSON {"ok": true}
+      allows, as in mosquitto-go-auth. "emqx4": status 200 allows with any body but "ignore". "emqx5": only status 204,
+      or 200 with the JSON "result" "allow", allows. "deny" denies, and any other response asks the next authenticator.`,
     tenantField: setting("tenant_field", "Field with the tenant", text("the name of a field"), "")`
       The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the
       response names no tenant or several.`,
     allowedTenants,
     superReq: setting("super_req", "Superuser URL", url, "")`
-      The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx
-      = it is not. "" = no request.`,
+      The URL that tells whether a client is a superuser. Sent after an "allow". A response that would allow a login
+      means yes, unless it has "is_superuser": false. "" = no request.`,
     superReqMethod: setting("super_req_method", "Superuser method", method, "post")`
       How the superuser request is sent: as in auth_req_method.`,
     superReqParams: setting("super_req_params", "Superuser parameters", params, "clientid=%c,username=%u")`
       The parameters of the superuser request.`,
     aclReq: setting("acl_req", "Access URL", url, "")`
       The URL that decides whether a client may publish or subscribe. For { type = "http" } in authorization.sources.
-      200 allows, 4xx denies, and "ignore" asks the next source.`,
+      The responses are those of auth_req, and "ignore" asks the next source.`,
     aclReqMethod: setting("acl_req_method", "Access method", method, "get")`
       How the access request is sent: as in auth_req_method.`,
     aclReqParams: setting(

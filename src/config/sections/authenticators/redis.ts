@@ -34,9 +34,9 @@ export const declaration = authenticatorType({
       The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a
       superuser. "" = no request.`,
     aclCmd: setting("acl_cmd", "Command for access rules", template, "HGETALL mqtt_acl:%u")`
-      The command for the access rules of a client. For { type = "redis" } in authorization.sources. Sent once, when a
-      client first publishes or subscribes. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3
-      (both).`,
+      The command for the access rules of a client. For { type = "redis" } in authorization.sources. Sent when a
+      client first publishes or subscribes, and after each acl_refresh. Returns a hash of topics, each with 1
+      (subscribe), 2 (publish) or 3 (both).`,
     ...clientRulesFields
   }
 })
