@@ -30,7 +30,7 @@ export interface VerifiedToken {
 export interface VerifierOptions {
   /** Empty accepts any. */
   readonly issuers: ReadonlyArray<string>
-  /** The token must have one of these. Empty accepts any. */
+  /** The token must have one of these. If there is none, the token must name no audience. */
   readonly audience: ReadonlyArray<string>
   readonly kinds: ReadonlyArray<TokenKind>
   readonly leewayMillis: number
@@ -123,12 +123,17 @@ export class TokenVerifier {
   }
 
   private checkClaims(token: Token, key: SigningKey): Verification {
-    const { kinds, leewayMillis } = this.options
+    const { audience, kinds, leewayMillis } = this.options
     const kind = kindOf(token)
     const { claims } = token
     const reason = kinds.includes(kind) ? this.namesError(claims) ?? this.timesError(claims) : wrongKind(kind, kinds)
     if (reason !== undefined) return tokenRefusal("genuine", reason)
-    const { exp } = claims
+    const { aud, exp } = claims
+    // RFC 7519 section 4.1.3: the broker has to identify itself with one of the token's audiences.
+    const audiences = [aud].flat().filter((one) => (one ?? "") !== "")
+    if (audience.length === 0 && audiences.length > 0) {
+      return { ...tokenRefusal("genuine", `claim aud: the token is for ${quoted(aud)}`), audiences }
+    }
     const expiresAt = typeof exp === "number" ? exp * 1000 + leewayMillis : undefined
     return { _tag: "VerifiedToken", claims, kind, key: key.fingerprint, expiresAt }
   }

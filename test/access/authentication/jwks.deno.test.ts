@@ -49,7 +49,7 @@ const start = async ({ issuer }: Provider, { at = 0, dataDir, outbound, settings
   const all = {
     ...defaultSettings,
     outbound: { ...defaultSettings.outbound, ...outbound },
-    auth_jwt: { ...defaultSettings.auth_jwt, issuer: [issuer], ...settings }
+    auth_jwt: { ...defaultSettings.auth_jwt, issuer: [issuer], audience: ["mqtt"], ...settings }
   }
   const authenticator = await run(
     Effect.provide(makeAuthenticator(all, { counters, log, tokenKeys }), NodeFileSystem.layer)

@@ -116,6 +116,23 @@ describe("claims of a JWT", () => {
       )
     }))
 
+  it.effect("without an audience, a token that names one is refused with the line that admits it", () =>
+    Effect.gen(function* () {
+      const result = (aud: unknown, audience: ReadonlyArray<string> = []) =>
+        Effect.flatMap(
+          tokenOf(bySecret, { sub: "bob", exp: 60, aud }),
+          (token) => Effect.map(ask({ secret, audience }, token), told)
+        )
+      for (const aud of [undefined, null, "", []]) assert.strictEqual(yield* result(aud), "Allow bob")
+      for (const aud of ["shop", ["account", "shop"]]) {
+        assert.match(yield* result(aud), /^Deny 134 jwt: claim aud: .*set auth_jwt\.audience = \["shop"\]$/)
+        assert.strictEqual(yield* result(aud, ["shop"]), "Allow bob")
+      }
+      for (const aud of ["account", 7, {}]) {
+        assert.match(yield* result(aud), /^Deny 134 .*Let the issuer add an audience/)
+      }
+    }))
+
   it.effect("issuer and audience", () =>
     Effect.gen(function* () {
       const options = { secret, issuer: ["https://a", "https://b"], audience: ["mqtt"] }

@@ -7,6 +7,7 @@ import { onlyTokens, startProvider } from "../../access/authentication/provider.
 import { forge, keyPair } from "../../access/authentication/tokens.ts"
 import { EmqttdProcess, run } from "../../cli/EmqttdProcess.ts"
 import { get, patch } from "../../manage/config/calls.ts"
+import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
@@ -201,7 +202,9 @@ describe("connected clients", () => {
     const second = await keyPair("ES256", "second")
     provider.published.push(second)
     const node = await start(provider.toml(`jwks_refresh = "1s"`))
-    await patch(node, { set: { "jwt_issuers.partner.issuer": [partner.issuer] } })
+    await patch(node, {
+      set: { "jwt_issuers.partner.issuer": [partner.issuer], "jwt_issuers.partner.audience": ["mqtt"] }
+    })
     const [old, young] = [await node.enter(provider.token()), await node.enter(provider.token({}, second))]
     const guest = await node.enter(partner.token())
     provider.published = [second]
@@ -262,13 +265,34 @@ describe("the test of a token", () => {
   it("takes a draft, which changes nothing", async () => {
     const [provider, partner] = [await startProvider(), await startProvider()]
     const node = await start(provider.toml())
-    const draft = { token: await partner.token(), set: { "jwt_issuers.partner.issuer": [partner.issuer] } }
+    const draft = {
+      token: await partner.token(),
+      set: { "jwt_issuers.partner.issuer": [partner.issuer], "jwt_issuers.partner.audience": ["mqtt"] }
+    }
     assert.isTrue((await adminCall(node, "POST", "/api/v1/trials/token", draft)).body.ok)
     assert.match(await node.login(draft.token), /claim iss/)
     partner.outage = { status: 503 }
     await patch(node, { set: draft.set })
     assert.match(await node.login(draft.token), /cannot respond/)
   })
+})
+
+it.each(["auth_jwt", "jwt_issuers.shop"])("an alert names the audience that %s lacks", async (table) => {
+  const provider = await startProvider()
+  const node = await start(`[${table}]\nissuer = ["${provider.issuer}"]`)
+  const line = `${table}.audience = ["mqtt"]`
+  assert.include(await node.login(provider.token()), line)
+  const details = node.broker.services.log.alerts.active.map(({ detail }) => detail.replaceAll("\\", ""))
+  assert.include(details.join(), line)
+  await patch(node, { set: { [`${table}.audience`]: ["mqtt"] } })
+  assert.strictEqual(await node.login(provider.token()), "in")
+})
+
+it("an issuer is an error if the broker would admit any text as a token", () => {
+  const load = (links: string) =>
+    fromToml(`authentication.links = ["${links}"]\njwt_issuers.shop.issuer = ["https://id.example"]`)(defaultSettings)
+  assert.throws(() => load("anonymous"), /emqttd.toml:2: jwt_issuers.shop: no token is checked/)
+  assert.include(load("users").warnings.join(), "jwt_issuers.shop has no effect")
 })
 
 describe("the executable", () => {

@@ -7,6 +7,7 @@ import { mayName, orDefault } from "../../../config/grants.ts"
 import type { AuthJwtSettings } from "../../../config/sections/authenticators/jwt.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
+import { setupProblem } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { idTokensUsed, tokenClaimMissing } from "../../alerts.ts"
 import {
@@ -70,7 +71,7 @@ export class JwtAuthenticator implements Authenticator {
     }
     const result = issuer.verifier.check(token)
     const conclude = (one: Verification) =>
-      one._tag === "TokenRefusal" ? refused(one) : this.resultOf(issuer, one, credentials)
+      one._tag === "TokenRefusal" ? refused(this.withRemedy(issuer, one)) : this.resultOf(issuer, one, credentials)
     return Effect.isEffect(result) ? Effect.map(result, conclude) : conclude(result)
   }
 
@@ -95,6 +96,19 @@ export class JwtAuthenticator implements Authenticator {
     return this.options.issuers.find(({ verifier: { options: { issuers } } }) =>
       issuers.length === 0 || issuers.some((one) => one === iss)
     )
+  }
+
+  /** The token is genuine, so the operator has to learn which line admits it. */
+  private withRemedy({ table }: Issuer, refusal: TokenRefusal): TokenRefusal {
+    if (refusal.audiences === undefined) return refusal
+    // Keycloak gives "account" to every application.
+    const name = refusal.audiences.find((one) => one !== "account" && isName(one))
+    const remedy = name === undefined
+      ? `Let the issuer add an audience for the broker, such as "mqtt", and set ${table}.audience = ["mqtt"]`
+      : `If that is this broker, set ${table}.audience = [${quoted(name)}]`
+    const reason = `${refusal.reason}. ${remedy}`
+    this.options.log.about(table, "warning", "tokens are refused because no audience is set", { reason }, setupProblem)
+    return { ...refusal, reason }
   }
 
   /** Another authenticator may know the client. If none does, the hint explains the refusal. */

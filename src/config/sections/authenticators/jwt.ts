@@ -38,8 +38,8 @@ const issuerFields = {
     The URL of the identity provider, exactly as its tokens name it. The claim "iss" must be one of these. Empty = any.
     Without a secret and other keys, the broker finds the keys of each by OpenID Connect Discovery.`,
   audience: setting("audience", "Audiences", textList("audiences"), [])`
-    The name that the provider gives to the broker in its tokens. The claim "aud" must have one of these. Empty = any,
-    so the provider's tokens for other applications log in too.`,
+    The name that the provider gives to the broker in its tokens. The claim "aud" must have one of these. Empty = a
+    token with "aud" is rejected.`,
   publicKeyFile: setting("public_key_file", "Public key file", pemFile, "", "local")`
     A PEM file with a public key or a certificate. Set at most one of this, jwks_file and jwks_url.`,
   jwksFile: setting("jwks_file", "JWKS file", file, "")`
@@ -156,7 +156,9 @@ const issuerWarnings = (table: string, settings: IssuerSettings, hasSecret = fal
   if (!hasJwks && discovered.length === 0) return []
   const forgeable = "is not https: an attacker who changes the response can let any client in"
   return [
-    audience.length === 0 && `${table}.audience is not set, so the provider's tokens for other applications log in too`,
+    audience.length === 0 &&
+    `${table}.audience is not set, so tokens with the claim aud are refused, and those without it log in ` +
+      "even if they are for another application",
     audience.includes("account") && `${table}.audience has "account", which Keycloak gives to every application`,
     issuer.length === 0 && `${table}.issuer is not set, so the tokens of other tenants with the same keys log in too`,
     isUnencrypted(jwksUrl) && `${table}.jwks_url ${forgeable}`,
@@ -164,7 +166,22 @@ const issuerWarnings = (table: string, settings: IssuerSettings, hasSecret = fal
   ].filter((warning) => warning !== false)
 }
 
-/** These are no errors, because released versions start with such settings. */
+/** The issuers that clients can use, by the names of their tables. */
+export const issuersInUse = (settings: TokenSettings): ReadonlyArray<readonly [table: string, IssuerSettings]> =>
+  !asksForTokens(settings) ? [] : [
+    ...hasCommonIssuer(settings.auth_jwt) ? [["auth_jwt", settings.auth_jwt] as const] : [],
+    ...settings.jwt_issuers.map((one) => [`jwt_issuers.${one.name}`, one] as const)
+  ]
+
+/** Alone, "anonymous" admits any text as a token. Beside other authenticators, an unused issuer just admits nobody. */
+export const jwtErrors = ({ authentication, jwt_issuers, listeners }: TokenSettings) =>
+  [authentication.links, ...listeners.map((one) => one.authentication)].flat().some((type) => type !== "anonymous")
+    ? []
+    : jwt_issuers.filter(({ issuer }) => issuer.length > 0).map(({ name }) => ({
+      paths: [["jwt_issuers", name], ["authentication", "links"]],
+      message: `no token is checked, because ${notAsked}. Add it there, or remove jwt_issuers.${name}`
+    }))
+
 export const jwtWarnings = (settings: TokenSettings): ReadonlyArray<string> => {
   const { auth_jwt: common, jwt_issuers: named } = settings
   if (!asksForTokens(settings)) {
