@@ -41,6 +41,22 @@ export const openMysql = Effect.fnUntraced(function* (
 /** ER_SECURE_TRANSPORT_REQUIRED */
 const demandsTls = 3159
 
+/** CLIENT_SSL */
+const offersTls = 0x800
+
+/**
+ * The library breaks off the handshake with a server without TLS, and MySQL blocks a host that does so too often. So
+ * the option depends on the server's greeting, which the library reads first.
+ */
+const useTlsIfOffered = (connection: Connection): void => {
+  const { ssl } = connection.config
+  const lacksTls = () => {
+    const flags: unknown = Reflect.get(connection, "serverCapabilityFlags")
+    return typeof flags === "number" && (flags & offersTls) === 0
+  }
+  Object.defineProperty(connection.config, "ssl", { get: () => lacksTls() ? false : ssl })
+}
+
 const logIn = Effect.fnUntraced(function* (name: string, settings: ReachSettings) {
   const database = yield* readDatabase("mysql", name, settings)
   const { dialer, tls } = yield* backendDialer(name, database)
@@ -75,6 +91,7 @@ const logIn = Effect.fnUntraced(function* (name: string, settings: ReachSettings
               : value
           }
         })
+        if (use === "prefer") useTlsIfOffered(made)
         // Without these handlers, an idle connection that ends would end the process.
         made.on("error", () => open = false)
         made.on("end", () => open = false)
@@ -90,7 +107,9 @@ const logIn = Effect.fnUntraced(function* (name: string, settings: ReachSettings
   return yield* attempt(use === "allow" ? undefined : tls).pipe(
     Effect.catch((error) => {
       if (use === "allow" && error.errno === demandsTls) return attempt(tls)
-      return use === "prefer" && error.code === "HANDSHAKE_NO_SSL_SUPPORT" ? attempt(undefined) : Effect.fail(error)
+      // An old server may offer only versions of TLS that the runtime refuses.
+      const mayGoPlain = use === "prefer" && verify === "nothing" && error.code === "HANDSHAKE_SSL_ERROR"
+      return mayGoPlain ? attempt(undefined) : Effect.fail(error)
     }),
     Effect.mapError((error) => connectFailure(name, database, error))
   )

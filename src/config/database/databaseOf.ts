@@ -17,10 +17,9 @@ export interface UrlSettings extends TlsFiles, Dialling {
   readonly tlsVerify: boolean
 }
 
-/** MySQL blocks a host that breaks off many handshakes, as "prefer" does with a server without TLS. */
 const defaultModes = {
   postgres: "prefer",
-  mysql: "allow",
+  mysql: "prefer",
   redis: "disable",
   ldap: "disable",
   influx: "disable"
@@ -68,26 +67,37 @@ export const storeDatabaseOf = (url: string, ca: string): Result.Result<Database
       "and does not begin with a digit or pg_"
   )
 
-const modeOf = (kind: DatabaseKind, scheme: string, { files, mode }: Requested, { tls }: UrlSettings): SslMode => {
-  if (tls) return stricter(mode, "require")
-  if (tlsSchemes.includes(scheme)) return mode === "no-verify" ? mode : stricter(mode, "require")
-  if (mode !== undefined || Object.keys(files).length === 0) return mode ?? defaultModes[kind]
-  // A file asks for TLS. The clients of PostgreSQL and MySQL then verify no more than the CA that the URL names.
-  return defaultModes[kind] === "disable" ? "require" : "no-verify"
+/** The line of TOML that requires TLS. */
+export const settingForTls = (kind: DatabaseKind): string =>
+  kind === "influx" ? `url = "https://…"` : `${kind === "ldap" ? "start_tls" : "tls"} = true`
+
+const isOnSocket = ({ servers }: UrlParts): boolean => servers.every((server) => "path" in server)
+
+const modeOf = (kind: DatabaseKind, parts: UrlParts, { files, mode }: Requested, settings: UrlSettings): SslMode => {
+  if (settings.tls) return stricter(mode, "require")
+  if (tlsSchemes.includes(parts.scheme)) return mode === "no-verify" ? mode : stricter(mode, "require")
+  if (mode === undefined && Object.keys(files).length > 0) {
+    // A file asks for TLS. The clients of PostgreSQL and MySQL then verify no more than the CA that the URL names.
+    return defaultModes[kind] === "disable" ? "require" : "no-verify"
+  }
+  if (isOnSocket(parts)) return mode ?? (kind === "mysql" ? "allow" : defaultModes[kind])
+  // Without TLS these files would protect nothing.
+  const hasFiles = settings.ca !== "" || settings.certificate !== ""
+  return hasFiles && mode !== "no-verify" ? stricter(mode, "require") : mode ?? defaultModes[kind]
 }
 
 const tlsOf = (
   kind: DatabaseKind,
-  { scheme, servers }: UrlParts,
+  parts: UrlParts,
   requested: Requested,
   settings: UrlSettings
 ): Result.Result<DatabaseTls, string> =>
   Result.gen(function* () {
-    const mode = modeOf(kind, scheme, requested, settings)
+    const mode = modeOf(kind, parts, requested, settings)
     const isOptional = mode === "allow" || mode === "prefer"
     const mustVerify = mode === "verify-ca" || mode === "verify-full"
-    if (kind === "influx" && (scheme === "http" ? mode !== "disable" : mustVerify && !settings.tlsVerify)) {
-      return yield* Result.fail("a parameter or the setting tls asks for TLS. Write https://, and leave tls_verify on")
+    if (kind === "influx" && (parts.scheme === "http" ? mode !== "disable" : mustVerify && !settings.tlsVerify)) {
+      return yield* Result.fail("a parameter or a setting asks for TLS. Write https://, and leave tls_verify on")
     }
     if (isOptional && defaultModes[kind] === "disable") {
       return yield* Result.fail("TLS cannot be optional with this server. Write sslmode=require or sslmode=disable")
@@ -104,10 +114,10 @@ const tlsOf = (
       ? "ca"
       : "nothing"
     // PostgreSQL has no TLS on a socket file, and psql ignores sslmode there.
-    const isLocal = servers.every((server) => "path" in server) && kind === "postgres" && !settings.tls
+    const isLocal = isOnSocket(parts) && kind === "postgres" && !settings.tls
     const use = isLocal ? "disable" : isOptional || mode === "disable" ? mode : "require"
     if (use !== "require" && settings.ca !== "") {
-      requested.warnings.push("TLS is not required, although ca is set. Ask for TLS, or remove ca")
+      requested.warnings.push("a socket file needs no TLS, so ca is ignored. Remove it")
     }
     return { ...files, fromUrl, use, verify } as const
   })

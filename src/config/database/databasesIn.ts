@@ -9,21 +9,27 @@ import { authenticatorTables } from "../sections/authentication.ts"
 import type { Settings } from "../Settings.ts"
 import type { DatabaseTable } from "../SettingsDeclaration.ts"
 import { databaseOf, storeDatabaseOf } from "./databaseOf.ts"
+import type { DatabaseKind } from "./splitUrl.ts"
 
 type Found = readonly [key: string, Result.Result<Database, string>]
 
-const inTable = ({ kind, table, values }: DatabaseTable): ReadonlyArray<Found> =>
-  kind === undefined || values.url === "" ? [] : [[`${table}.url`, databaseOf(kind, table, values)]]
+/** The tables that have a URL, apart from `[store]`. */
+export const databaseTables = (settings: Settings): ReadonlyArray<DatabaseTable & { readonly kind: DatabaseKind }> =>
+  [
+    ...Record.toEntries(authenticatorTables).flatMap(([table, { database }]): ReadonlyArray<DatabaseTable> => {
+      const values = settings[table]
+      return "url" in values && "tls" in values ? [{ kind: database, table, values }] : []
+    }),
+    ...declarationsOf(settings).flatMap(({ databases }) => databases?.(settings) ?? [])
+  ].flatMap(({ kind, table, values }) => kind === undefined || values.url === "" ? [] : [{ kind, table, values }])
 
 const urlsIn = (settings: Settings): ReadonlyArray<Found> => {
   const { ca, engine, url } = settings.store
   return [
     ...engine === "postgres" && url !== "" ? [["store.url", storeDatabaseOf(url, ca)] as const] : [],
-    ...Record.toEntries(authenticatorTables).flatMap(([table, { database }]) => {
-      const values = settings[table]
-      return "url" in values && "tls" in values ? inTable({ kind: database, table, values }) : []
-    }),
-    ...declarationsOf(settings).flatMap(({ databases }) => databases?.(settings) ?? []).flatMap(inTable)
+    ...databaseTables(settings).map((
+      { kind, table, values }
+    ): Found => [`${table}.url`, databaseOf(kind, table, values)])
   ]
 }
 

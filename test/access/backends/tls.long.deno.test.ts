@@ -15,6 +15,7 @@ import { freePort } from "../../support/freePort.ts"
 import { host, made, names } from "./backendLog.ts"
 
 const missing = opensslMissing ?? missingPostgres ?? mariaDb.missing ?? missingRedis
+let mysqlServer: MysqlServer | undefined
 const stops: Array<() => unknown> = []
 let postgresUrl = ""
 let mysqlUrl = ""
@@ -29,9 +30,9 @@ beforeAll(async () => {
   const postgres = PostgresServer.start({ ...files, port })
   stops.push(() => postgres.stop())
   postgresUrl = `postgres://emqttd@localhost:${port}/postgres`
-  const mysql = await starting
+  const mysql = mysqlServer = await starting
   stops.push(() => mysql.stop())
-  mysql.query("create user broker@'%' require ssl")
+  mysql.query("create user broker@'%' require ssl; create user either@'%'")
   mysqlUrl = `mysql://broker@localhost:${mysql.port}/`
   const redis = await RedisServer.start(files)
   stops.push(() => redis.stop())
@@ -70,13 +71,19 @@ const backends: ReadonlyArray<readonly [string, (change: Partial<BackendSettings
 const url: Record<string, string> = {}
 
 /** Another way to the server on this port: the port on 127.0.0.2. */
-const forwarded = (port: number) =>
+const forwarded = (port: number | string, breaksTls?: "closes" | "alerts") =>
   Effect.map(
     Effect.acquireRelease(
       Effect.promise(() =>
         new Promise<net.Server>((resolve) => {
           const server = net.createServer((socket) => {
-            const target = net.connect(port, "127.0.0.1")
+            const target = typeof port === "string" ? net.connect(port) : net.connect(port, "127.0.0.1")
+            socket.on("data", (chunk: Buffer) => {
+              // MySQL's request for TLS has 32 bytes. The alert is protocol_version.
+              if (breaksTls === undefined || chunk.readUIntLE(0, 3) !== 32 || chunk[3] !== 1) return
+              target.unpipe(socket)
+              socket.end(Buffer.from(breaksTls === "alerts" ? "15030100020246" : "", "hex"))
+            })
             for (const [from, to] of [[socket, target], [target, socket]] as const) {
               from.on("error", () => to.destroy()).pipe(to)
             }
@@ -122,5 +129,43 @@ describe("TLS", () => {
         assert.strictEqual(noFile.message, `${name}: auth_${name}.ca: /nowhere/ca.crt cannot be read`)
       }))
     })
+  }
+})
+
+describe.skipIf(missing !== undefined)("without settings for TLS", () => {
+  const [, ofMysql] = backends.find(([name]) => name === "mysql") ?? []
+  const askMysql = (change: Partial<BackendSettings>) =>
+    ofMysql === undefined ? Effect.die("no MySQL") : Effect.flatMap(made(ofMysql(change)), asked)
+
+  for (const [name, make] of backends.slice(0, 2)) {
+    it.live(`${name} uses TLS if the server offers it, and requires it with a CA`, () =>
+      Effect.gen(function* () {
+        assert.match(String(yield* Effect.flatMap(made(make({})), asked)), /^TLSv1/)
+        const falseServer = made(make({ ca: certificates().file("stranger.crt") }))
+        assert.strictEqual((yield* Effect.flip(Effect.flatMap(falseServer, asked))).kind, "away")
+      }))
+  }
+
+  it.live("mysql breaks off no handshake with a server without TLS", () =>
+    Effect.gen(function* () {
+      const server = yield* Effect.acquireRelease(
+        Effect.promise(() => MysqlServer.start(mariaDb)),
+        (one) => Effect.promise(() => one.stop())
+      )
+      const plainUrl = `mysql://root@127.0.0.2:${yield* forwarded(server.socket)}/`
+      const aborted = () => server.query("show global status like 'Aborted_connects'")
+      const before = aborted()
+      assert.strictEqual(yield* askMysql({ url: plainUrl }), "")
+      assert.strictEqual(aborted(), before)
+      assert.strictEqual((yield* Effect.flip(askMysql({ url: `${plainUrl}?sslmode=no-verify` }))).kind, "away")
+    }))
+
+  for (const how of ["alerts", "closes"] as const) {
+    it.live(`mysql goes on without TLS if the server ${how} in the handshake`, () =>
+      Effect.gen(function* () {
+        const oldUrl = `mysql://either@127.0.0.2:${yield* forwarded(mysqlServer?.port ?? 0, how)}/`
+        assert.strictEqual(yield* askMysql({ url: oldUrl }), "")
+        assert.strictEqual((yield* Effect.flip(askMysql({ url: `${oldUrl}?sslmode=no-verify` }))).kind, "away")
+      }))
   }
 })
