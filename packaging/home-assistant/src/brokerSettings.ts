@@ -54,6 +54,7 @@ export const brokerSettings = (options: Options, container: Container, loginUrl:
     auth_http: {
       auth_req: loginUrl,
       auth_req_method: "json",
+      response_format: "auto",
       auth_req_params: "username=%u,password=%P",
       // While Home Assistant is down, a pause would also hit the users whom the Supervisor remembers.
       breaker_failures: 0

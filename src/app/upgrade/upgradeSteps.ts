@@ -1,7 +1,11 @@
 // The upgrade steps of this release. A feature declares its own.
 import type { UpgradeStep } from "../../manage/upgrade/UpgradeStep.ts"
 import { features } from "../features.ts"
+import { databaseTls, httpResponses, tokenAudience } from "./steps/backEnds.ts"
 
 export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
+  httpResponses,
+  tokenAudience,
+  databaseTls,
   ...(await Promise.all(features.map((feature) => feature.upgradeSteps?.() ?? []))).flat()
 ]
