@@ -7,6 +7,7 @@ import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
 import { acmeErrors, httpErrors, listenerErrors } from "./listenerErrors.ts"
 import { type ListenerType, listenerTypes, usualPorts } from "./listenerTypes.ts"
+import { jwtErrors } from "./sections/authenticators/jwt.ts"
 import { announcedReceiveMaximum } from "./sections/connection.ts"
 import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, type Settings } from "./Settings.ts"
@@ -156,6 +157,7 @@ const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
     ...streamErrors(settings),
     ...topicErrors(settings),
     ...quotaErrors(settings),
+    ...jwtErrors(settings),
     ...exemptionErrors(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {

@@ -157,7 +157,9 @@ const aclsOf = (role: JsonPart, version: DynamicSecurity["version"], warnings: A
     if (given === undefined || topic === undefined) continue
     const type = aclTypes.find((one) => one.toLowerCase() === given.toLowerCase())
     if (type === undefined) {
-      warnings.push(`${part.location}: there is no acltype ${JSON.stringify(given)}`)
+      const unknown = `there is no acltype ${JSON.stringify(given)}`
+      if (part.boolean("allow") === true) warnings.push(`${part.location}: ${unknown}`)
+      else part.error("acltype", `${unknown}, so this access rule would deny nothing`)
       continue
     }
     if (!validateTopicFilter(topic)) part.error("topic", `${JSON.stringify(topic.slice(0, 60))} is not a topic filter`)

@@ -24,6 +24,7 @@ const t = {
   issuer: "Issuer",
   audience: "Audience",
   any: "any",
+  noAudience: "only tokens without one",
   new: "New issuer of tokens",
   one: (name: string) => `Issuer ${name}`,
   remove: { verb: "Remove", title: "Remove this issuer?", effect: "Its clients are disconnected." },
@@ -84,7 +85,7 @@ const Issuers = () => {
               )
             },
             { title: t.issuer, cell: ({ path }) => <Text of={listed(`${path}.issuer`) || t.any} /> },
-            { title: t.audience, cell: ({ path }) => <Text of={listed(`${path}.audience`) || t.any} /> }
+            { title: t.audience, cell: ({ path }) => <Text of={listed(`${path}.audience`) || t.noAudience} /> }
           ]}
         />
       </Card>
