@@ -67,3 +67,13 @@ it.each([
 ])("opens a listener only with all its protection: %s", (_, lines, enabled) => {
   assert.strictEqual(mosquitto(...lines, "listener 1883").tree.listeners.tcp.enabled, enabled)
 })
+
+it.for([["json", "go_auth"], ["text", "go_auth"], ["status", "status"]])(
+  "names the response format for an HTTP service in the mode %s",
+  async ([mode, format], context) => {
+    const folder = new ImportFolder()
+    context.onTestFinished(() => folder.remove())
+    folder.write("mosquitto.conf", [plugin, ...optionLines({ backends: "http", http_response_mode: mode })].join("\n"))
+    assert.include(await folder.convert("mosquitto.conf"), `auth_http.response_format = "${format}"`)
+  }
+)

@@ -33,6 +33,11 @@ export const convertGoAuth = (to: Conversion, { line, options }: Plugin): Mosqui
   const [backends, file] = [options.get("backends"), options.get("files_password_path")]
   if (others.length > 0 || backends === undefined || file === undefined) {
     to.note(line, "the import converts this plugin only with a password file and no ACL. See authentication.links.")
+    if (backends !== undefined && /\bhttp\b/.test(backends.value)) {
+      const mode = options.get("http_response_mode")
+      const format = mode?.value === "json" || mode?.value === "text" ? "go_auth" : "status"
+      to.note(mode ?? backends, `to ask the same HTTP service, set auth_http.response_format = "${format}"`)
+    }
     return undefined
   }
   if (isApp) {
