@@ -58,6 +58,8 @@ const timeZone = "CET-1CEST,M3.5.0,M10.5.0/3"
 const optionsOf = ({ options }: MysqlProduct, directory: string): ReadonlyArray<string> => [
   "--no-defaults",
   `--datadir=${path.join(directory, "data")}`,
+  // A server that starts deletes the temporary tables in this folder, also those of other servers.
+  `--tmpdir=${directory}`,
   "--innodb-buffer-pool-size=16M",
   "--innodb-flush-log-at-trx-commit=0",
   "--key-buffer-size=4M",
