@@ -41,6 +41,8 @@ export interface Identity {
   readonly owner?: string | undefined
   /** Set if the message comes from a Kafka source, directly or through message rules. */
   readonly crossed?: Crossed | undefined
+  /** True if the broker has made the message for this client, so No Local does not keep it away. Only this node knows. */
+  readonly passesNoLocal?: boolean
 }
 
 /**

@@ -76,7 +76,7 @@ export interface MessagePreparer {
 export interface ReceiptHooks {
   /** Runs before the plugins. Returns `later` or a refusal if the request cannot be served. */
   check(arrived: Message, source: Source): PublishResult | undefined
-  /** Returns `message` with the id of its new receipt, and without a forged one. It may throw a ProtocolError. */
+  /** Returns `message` with the id of its new receipt, and without a forged id or a request. It may throw a ProtocolError. */
   stamp(message: Message, arrived: Message, source: Source): Message
   /** No later step refuses this result of `stamp`. */
   begin(message: Message): void

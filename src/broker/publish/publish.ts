@@ -147,7 +147,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     const preparer = keep === undefined && source.replacesStored !== true ? hooks.preparer : null
     const resumed = preparer?.resume(arrived, source)
     hookResult = resumed ?? hookResult
-    const receipts = message.hasProperties ? hooks.receipts : null
+    let receipts = message.hasProperties ? hooks.receipts : null
     const unserved = resumed === undefined ? receipts?.check(arrived, source) : undefined
     if (unserved !== undefined) return unserved
     if (hooks.messages !== null || hookResult !== undefined) {
@@ -161,6 +161,7 @@ export const makePublish = (parts: PublishParts): Publish => {
         return refusedWith(outcome)
       }
       message = outcome
+      if (message.hasProperties) receipts = hooks.receipts
     }
     // A delayed message gets its stamps when it is due.
     if ((receipts !== null || hooks.sender !== null) && resumed === undefined && keep === undefined) {

@@ -1,4 +1,4 @@
-// Describes the publisher of a will or of a delayed message in a text for the store. The text has the attributes that
+// Describes an absent publisher (absentPublisher.ts) in a text for the store. The text has the attributes that
 // the access rules need, and the mount point in the topic. If the client has access rules of its own (from
 // its token), only their decision on this message is stored. Attributes that are not in the text are unknown.
 import { anyQoS, nobodyKnown, type RuleFile, type Subject, unmountedTopic } from "../../access/rules/Rule.ts"
@@ -6,17 +6,19 @@ import { RuleSet } from "../../access/rules/RuleSet.ts"
 import { tryOr } from "../../base/std/errors.ts"
 import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { tenantsRoot } from "../../config/tenantNames.ts"
-import { ownerOf, verifiedUserName } from "../../metrics/ledger/Owner.ts"
+import { ownerOf } from "../../metrics/ledger/Owner.ts"
 import type { Will } from "../../mqtt/Packet.ts"
 
 type Published = Pick<Will, "aclTopics" | "qos" | "retain" | "topic">
 
+const byField = 7
 const nodeField = 8
 const ownerField = 9
 const claimsField = 10
 const certificateField = 11
 const leakEpochField = 12
 const sourceField = 13
+const bridgeField = 14
 
 /** "" means that only the client id is known. */
 export const subjectText = (subject: Subject | undefined, mountpoint: string, message: Published): string => {
@@ -31,14 +33,10 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
   ]
   const own = subject === undefined ? undefined : ownDecision(subject, mountpoint, message)
   if (own !== undefined) fields.push(own)
-  // When the message is published, the broker asks again whether the client is still a superuser.
+  // When the message is published, the broker asks this authenticator again about the client.
+  if (subject?.by !== undefined) fields[byField] = subject.by
   // A client without a login or a grant must not reach a tenant that is added meanwhile.
   const isFenced = subject !== undefined && subject.tenant === undefined && message.topic.includes(tenantsRoot)
-  // The owner of a tenant's client does not show that its user name is unverified.
-  const isClaimed = subject?.tenant !== undefined && verifiedUserName(subject) !== userName
-  if ((superuser || isFenced || isClaimed) && subject?.by !== undefined) {
-    fields.push(...own === undefined ? [null] : [], subject.by)
-  }
   // The other fields show neither an API key nor that a user name is unverified.
   if (subject?.owner !== undefined || (subject?.by === "anonymous" && userName !== undefined)) {
     fields[ownerField] = ownerOf(subject)
@@ -47,6 +45,7 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
   if (subject?.certificateId !== undefined) fields[certificateField] = subject.certificateId
   if (subject?.leakEpoch !== undefined) fields[leakEpochField] = subject.leakEpoch
   if (isFenced && subject.source !== undefined) fields[sourceField] = subject.source
+  if (subject?.isBridge === true) fields[bridgeField] = true
   const says = own !== undefined || fields.some((field) => field !== null && field !== false && field !== "")
   return says ? JSON.stringify(fields) : ""
 }
@@ -83,11 +82,12 @@ export const storedSubject = (
     certificateName: at(3),
     superuser: fields[4] === true,
     rules: typeof fields[6] === "boolean" ? decided(fields[6]) : undefined,
-    by: at(7),
+    by: at(byField),
     ...(at(sourceField) === undefined ? {} : { source: at(sourceField) }),
     ...(at(ownerField) === undefined ? {} : { owner: at(ownerField) }),
     ...(at(claimsField) === undefined ? {} : { claims: at(claimsField) }),
     ...(at(certificateField) === undefined ? {} : { certificateId: at(certificateField) }),
+    ...(fields[bridgeField] === true ? { isBridge: true } : {}),
     ...(typeof fields[leakEpochField] === "number" ? { leakEpoch: fields[leakEpochField] } : {})
   }
   return { subject, mountpoint: at(5) ?? "" }

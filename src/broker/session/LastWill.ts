@@ -2,7 +2,6 @@
 // DISCONNECT 0x00, it is published after the Will Delay Interval, or earlier if the session ends first. Plain state of
 // one Session. A will is published at most once, and never after it was cancelled.
 import { type Leaks, loginIn } from "../../access/leaks/Leaks.ts"
-import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, type Subject, unmountedTopic } from "../../access/rules/Rule.ts"
 import { lostByFailure, operatorForbids } from "../../metrics/generalAlerts.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -12,8 +11,8 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { contentOf, readableMessage } from "../../store/storedMessage.ts"
+import { absentPublisher } from "../publish/absentPublisher.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
-import { AckMode, originOf, type Source } from "../publish/Source.ts"
 import { storedNode, storedSubject, subjectOfSession, subjectText, withNode } from "../publish/storedSubject.ts"
 import { type SessionUser, userColumns } from "./DurableState.ts"
 import type { WillOrigin } from "./move/RemoteSessions.ts"
@@ -166,23 +165,14 @@ export class LastWill {
     if (services.removals.endsClient(clientId, this.subject?.userName) || this.stopIfStolen(services, clientId, will)) {
       return
     }
-    // The current access rules apply, not the rules at the time of CONNECT. The same applies to the rights of a
-    // superuser.
-    const before = this.subject ?? subjectOfSession(clientId)
-    const subject = before.superuser && !services.isStillSuperuser(before) ? { ...before, superuser: false } : before
-    const source: Source = {
-      permissions: new Permissions(services.rules, subject, 0),
-      mountpoint: this.mountpoint,
-      ackMode: AckMode.None,
-      isDurable: true,
-      isLocal: false
-    }
+    const subject = this.subject ?? subjectOfSession(clientId)
+    const { origin, source } = absentPublisher(services, subject, clientId, this.mountpoint)
     const message = Message.make({
       topic: services.topics.of(will.topic),
       payload: will.payload,
       qos: will.qos,
       retain: will.retain, // [MQTT-3.1.2-16] [MQTT-3.1.2-17] [MQTT5-3.1.2-14] [MQTT5-3.1.2-15]
-      publisher: originOf(subject, clientId),
+      publisher: origin,
       properties: will.properties,
       now: services.scheduler.now
     })

@@ -7,6 +7,7 @@ import type { Translation } from "../../broker/session/Translation.ts"
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { type Message, renamedMessage } from "../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../mqtt/Packet.ts"
+import { receiptRequestName, withReceiptId } from "../../mqtt/receiptId.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { isStub } from "./RemoteInput.ts"
@@ -35,6 +36,13 @@ export interface TranslationParts {
 const hiveMqHops = Buffer.from("hmq-bridge-hop-count", "latin1")
 
 const owed = ({ qos, topic }: Message, entry: { readonly qos: QoS }) => ({ topic, qos: Math.min(qos, entry.qos) })
+
+/**
+ * The remote broker would serve a request for a receipt with the rights of the bridge. A message still has one if it
+ * comes from the store or a node of an earlier release, or in a build without receipts.
+ */
+const withoutRequest = (message: Message): Message =>
+  message.userProperty(receiptRequestName) === undefined ? message : withReceiptId(message, undefined)
 
 export class BridgeTranslation implements Translation {
   maximumQoS: QoS
@@ -86,7 +94,7 @@ export class BridgeTranslation implements Translation {
       tally.drop("refused", owed(message, mapped.entry), "its Response Topic would be empty or too long")
       return undefined
     }
-    const sent = there === responseTopic ? message : message.withResponseTopic(there)
+    const sent = withoutRequest(there === responseTopic ? message : message.withResponseTopic(there))
     const oversize = sizeError(limits, sent, version === 5, this.sendsRetain)
     if (oversize !== undefined) {
       tally.drop("too_large", owed(message, mapped.entry), oversize)

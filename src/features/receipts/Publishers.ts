@@ -1,37 +1,42 @@
-// Serves those who ask for receipts. It checks a request, gives the message the id of its receipt, and publishes the outcomes
-// for an MQTT publisher. Plain code, called in the publisher's turn.
-// Invariant: only this file gives a published message an id. So no client can change the receipt of another.
+// Serves those who ask for receipts. It checks a request, and gives the message the id of its receipt. Plain code, called
+// in the publisher's turn.
+// Invariants: only this file gives a published message an id, so no client can change the receipt of another. No published
+// message keeps a request, so nobody who passes the message on can repeat the request with other rights.
 import { Buffer } from "node:buffer"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import type { ReceiptHooks } from "../../broker/publish/MessageHooks.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../broker/publish/publish.ts"
-import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
-import { AckMode, brokerSource, type Source } from "../../broker/publish/Source.ts"
+import { AckMode, type Source } from "../../broker/publish/Source.ts"
+import { subjectOfSession, subjectText } from "../../broker/publish/storedSubject.ts"
 import { isOfClient, shownClient } from "../../config/sessionIds.ts"
 import { messageOwner, verifiedUserName } from "../../metrics/ledger/Owner.ts"
-import { Message } from "../../mqtt/Message.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { receiptIdName, withReceiptId } from "../../mqtt/receiptId.ts"
+import { receiptIdName, receiptRequestName, withReceiptId } from "../../mqtt/receiptId.ts"
 import { hasMoreBytes, validateTopicName } from "../../mqtt/Topic.ts"
-import { circumstancesOf } from "./readReceipt.ts"
 import { type Receipt, receiptIds, type ReceiptRequest } from "./Receipt.ts"
 import type { Receipts, ReceiptsNeeds } from "./Receipts.ts"
 import { nameOfPlugin } from "./Receiver.ts"
-import { viewOf } from "./view.ts"
-
-/** The value of this user property is the topic for the outcomes. */
-export const requestProperty = "emqttd-receipt"
-const requestName = Buffer.from(requestProperty)
-
-/** A receipt that still waits gets an outcome message after this time, and then at most one in this time. In ms. */
-const interimMillis = 1_000
-const countsOnly = { seesNames: false, isConfined: true }
-const final = "final"
 
 interface Wanted {
   readonly id: string | undefined
   readonly request: ReceiptRequest
+}
+
+const forOutcomes = ({ properties, publisher }: Message, { mountpoint, permissions }: Source, outcomeTopic: string) => {
+  const subject = permissions?.subject ?? subjectOfSession(publisher)
+  const data = properties?.correlationData
+  return {
+    outcomeTopic,
+    correlationData: data && Buffer.from(data).toString("base64"),
+    publisher,
+    // The client's own rules take only valid topics. Another one is refused later.
+    by: validateTopicName(outcomeTopic)
+      ? subjectText(subject, mountpoint, { topic: outcomeTopic, qos: 1, retain: false })
+      : "",
+    signer: subject.signer
+  }
 }
 
 export class Publishers implements ReceiptHooks {
@@ -42,15 +47,11 @@ export class Publishers implements ReceiptHooks {
   private readonly expected = new Map<string, string>()
   /** The requests that have passed `check`, by their messages before and after `stamp`. */
   private readonly accepted = new WeakMap<Message, Wanted>()
-  private readonly outcomes: PublishQueue
 
   constructor(receipts: Receipts, node: ReceiptsNeeds) {
     this.receipts = receipts
     this.node = node
     this.newId = receiptIds(node.services.settings.node.name)
-    // The number of receipts bounds this queue.
-    this.outcomes = new PublishQueue(node.services, brokerSource, Infinity)
-    receipts.onSettled = (receipt) => this.tell(receipt)
   }
 
   /** Within `publish`, a message may have this id in its properties. Nobody else knows the id by then. */
@@ -78,22 +79,31 @@ export class Publishers implements ReceiptHooks {
     return undefined
   }
 
-  /** A bridge or a message rule may publish anywhere, so a property of its message must not choose a topic. */
-  private wantedBy(message: Message, { mountpoint, permissions }: Source): Wanted | undefined {
+  /**
+   * A bridge or a message rule passes on the messages of others, so a property of such a message must not choose a topic.
+   * The mark or the protocol level shows the bridge of another broker that has logged in here.
+   */
+  private outcomeTopicOf(message: Message, { permissions }: Source): string | undefined {
+    if (permissions === null || !isOfClient(message.publisher)) return undefined
+    const topic = message.userProperty(receiptRequestName)
+    if (topic === undefined || (message.mark === undefined && permissions.subject?.isBridge !== true)) return topic
+    this.receipts.reportRefusal(`a message of ${shownClient(message.publisher)}, which has crossed a bridge`)
+    return undefined
+  }
+
+  private wantedBy(message: Message, source: Source): Wanted | undefined {
+    const { mountpoint } = source
     const id = this.expected.size === 0 ? undefined : message.userProperty(receiptIdName)
     const author = id === undefined ? undefined : this.expected.get(id)
-    const isClient = permissions !== null && isOfClient(message.publisher)
-    const outcomeTopic = isClient ? message.userProperty(requestName) : undefined
+    const outcomeTopic = this.outcomeTopicOf(message, source)
     if (author === undefined && outcomeTopic === undefined) return undefined
     const owner = messageOwner(message)
-    const data = outcomeTopic === undefined ? undefined : message.properties?.correlationData
     const userName = verifiedUserName(message.origin)
     const request = {
       topic: mountpoint === "" ? message.topic : unmountedTopic(mountpoint, message.topic),
       owner,
       author: author ?? (userName === undefined ? "" : `user ${userName}`),
-      outcomeTopic: outcomeTopic === undefined ? undefined : mountpoint + outcomeTopic,
-      correlationData: data && Buffer.from(data).toString("base64")
+      ...outcomeTopic !== undefined && forOutcomes(message, source, mountpoint + outcomeTopic)
     }
     return { id: author === undefined ? undefined : id, request }
   }
@@ -117,10 +127,11 @@ export class Publishers implements ReceiptHooks {
   stamp(message: Message, arrived: Message): Message {
     const wanted = this.accepted.get(arrived)
     if (wanted === undefined) {
-      return message.userProperty(receiptIdName) === undefined ? message : withReceiptId(message, undefined)
+      const isPlain = (message.userProperty(receiptIdName) ?? message.userProperty(receiptRequestName)) === undefined
+      return isPlain ? message : withReceiptId(message, undefined)
     }
     const id = wanted.id ?? this.newId()
-    const stamped = withReceiptId(message, id, requestProperty)
+    const stamped = withReceiptId(message, id)
     this.accepted.set(stamped, { id, request: wanted.request })
     return stamped
   }
@@ -144,54 +155,5 @@ export class Publishers implements ReceiptHooks {
     this.accepted.delete(message)
     this.node.services.counters.receipts_total++
     return this.receipts.begin(id, request)
-  }
-
-  /** Publishes the counts if they have changed. A crash can repeat the last outcome message. */
-  private tell(receipt: Receipt): void {
-    const { id, publishedAt, receivers, request, telling: told = receipt.told, toldAt } = receipt
-    if (request?.outcomeTopic === undefined) return
-    const { node: { services: { journal, scheduler: { now }, topics } }, receipts } = this
-    const isKept = receipts.all.get(id) === receipt
-    const isEnd = !isKept || receipts.isFinal(receipt)
-    // Only another final outcome can correct a final one.
-    if (told.startsWith(final) && !(isKept && isEnd)) return
-    // Counting takes long in a large fan-out.
-    const pauseMillis = interimMillis * Math.max(1, receivers.length / 10_000)
-    if (!isEnd && now < Math.max(publishedAt, toldAt) + pauseMillis) return receipts.reviewSoon(receipt)
-    const view = viewOf(receipt, countsOnly, circumstancesOf(receipts, this.node, receipt))
-    const digest = `${view.is_final ? final : ""}${Object.values(view.counts).join()}`
-    if (digest === told) return
-    receipt.toldAt = now
-    const correlationData = request.correlationData === undefined
-      ? undefined
-      : Buffer.from(request.correlationData, "base64")
-    const message = Message.make({
-      topic: topics.of(request.outcomeTopic),
-      payload: JSON.stringify(view),
-      qos: 1,
-      retain: false,
-      publisher: "",
-      properties: { contentType: "application/json", payloadFormatIndicator: 1, correlationData },
-      now
-    })
-    const { changes } = journal
-    this.outcomes.push(message, ({ forward, reasonCode }) => {
-      if (reasonCode === unstorable.reasonCode) return receipts.reviewSoon(receipt)
-      receipt.telling = digest
-      if (forward === null || forward.settled) this.recordTold(receipt, digest)
-      else forward.wait({ wake: () => this.recordTold(receipt, digest) })
-    })
-    // Nobody waits for the commit of this message.
-    journal.pace(changes)
-  }
-
-  /** A restart loses a message that is on its way to another node. The node then publishes the outcome again. */
-  private recordTold(receipt: Receipt, digest: string): void {
-    if (receipt.telling !== digest) return
-    receipt.told = digest
-    receipt.telling = undefined
-    if (this.receipts.all.get(receipt.id) !== receipt) return
-    this.receipts.stored.save(receipt)
-    this.node.services.journal.announce(false)
   }
 }

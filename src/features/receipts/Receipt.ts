@@ -1,6 +1,7 @@
 // What one node knows of a receipt. The node of the publisher is its home, and has the request and all receivers. Another
 // node has only its own receivers, until it has reported them. Plain state of the Receipts.
 import { randomBytes } from "node:crypto"
+import type { Subject } from "../../access/rules/Rule.ts"
 import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
 import { increment } from "../../base/std/collections.ts"
 import { fnv1a } from "../../base/std/hash.ts"
@@ -17,6 +18,10 @@ export interface ReceiptRequest {
   readonly outcomeTopic?: string | undefined
   /** In base64. */
   readonly correlationData?: string | undefined
+  /** The publisher of the outcome messages: the id of its session, its `subjectText`, and the key of its token. */
+  readonly publisher?: string | undefined
+  readonly by?: string | undefined
+  readonly signer?: Subject["signer"]
 }
 
 /** A receipt lists this many receivers. Of further ones it keeps counts, once they have finished. */
@@ -122,8 +127,9 @@ export class Receipt {
 }
 
 export const bytesOf = (request: ReceiptRequest | undefined): number => {
-  const { author = "", correlationData = "", outcomeTopic = "", topic = "" } = request ?? {}
-  return receiptBytes + author.length + correlationData.length + outcomeTopic.length + topic.length
+  const { author = "", by = "", correlationData = "", outcomeTopic = "", publisher = "", topic = "" } = request ?? {}
+  const ofOutcomes = by.length + correlationData.length + outcomeTopic.length + publisher.length
+  return receiptBytes + author.length + topic.length + ofOutcomes
 }
 
 // --- ids -------------------------------------------------------------------------------------------------------------

@@ -49,8 +49,8 @@ const expiredAtOnce = 2_000
 
 export class Receipts implements Task, Timed {
   others: OtherNodes | undefined
-  /** Gets each receipt of this home after the commit of a change. */
-  onSettled: (receipt: Receipt) => void = () => {}
+  /** Gets each receipt of this home after the commit of a change. Returns false while its outcome message waits. */
+  onSettled: (receipt: Receipt) => boolean = () => true
   readonly stored: StoredReceipts
   /** The oldest comes first. */
   readonly all = new Map<string, Receipt>()
@@ -319,8 +319,8 @@ export class Receipts implements Task, Timed {
       if (isFinal || this.mayFold(receipt)) this.shorten(receipt, () => receipt.fold())
       else if (!this.isInDoubt(receipt)) this.reviewSoon(receipt)
     }
-    if (isFinal !== receipt.isChargedAsFinal) this.charge(receipt, receipt.bytes, isFinal)
-    this.onSettled(receipt)
+    const isDone = this.onSettled(receipt) && isFinal
+    if (isDone !== receipt.isChargedAsFinal) this.charge(receipt, receipt.bytes, isDone)
   }
 
   private mayFold(receipt: Receipt): boolean {

@@ -4,19 +4,22 @@ import { Context, Effect, Layer } from "effect"
 import { addHooks } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { gauge } from "../../metrics/Family.ts"
-import { tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import { receiptKind, recordState } from "../../store/StoredState.ts"
+import { Outcomes } from "./Outcomes.ts"
 import { Publishers } from "./Publishers.ts"
 import { Receipts } from "./Receipts.ts"
 import { ReceiptsService } from "./ReceiptsService.ts"
+import { sessionIdOfRequest, userNameOf } from "./Requester.ts"
 import { Tracker } from "./Tracker.ts"
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
-  const node = yield* parts("currentSettings", "engine", "losses", "services", "sessions")
+  const node = yield* parts("builtIn", "currentSettings", "engine", "losses", "services", "sessions")
   const { counters, publish: { hooks }, scheduler } = node.services
   const receipts = new Receipts(node)
   const tracker = new Tracker(receipts, node)
   const publishers = new Publishers(receipts, node)
+  const outcomes = new Outcomes(receipts, node)
+  receipts.onSettled = (receipt) => outcomes.tell(receipt)
   yield* recordState(node, { [receiptKind]: receipts.stored.load }).restore
   for (const receipt of receipts.stored.takeRestored()) {
     receipts.enter(receipt)
@@ -37,7 +40,9 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     sweep: (sweep) =>
       sweep.each(
         [...receipts.all.values()],
-        ({ owner }) => sweep.target.tenants.has(tenantOfOwner(owner)),
+        ({ publishedAt, request }) =>
+          request !== undefined &&
+          sweep.target.hasOwn(sessionIdOfRequest(request), userNameOf(request), () => publishedAt),
         (receipt) => {
           sweep.count("receipts")
           if (sweep.deletes) receipts.remove(receipt)

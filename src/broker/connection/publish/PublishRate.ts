@@ -184,6 +184,18 @@ export class OwnerRates {
     return { quota, setting: limit, waitMillis }
   }
 
+  /** True if the owner has to wait for one of its quotas. Nothing is refused or counted. */
+  isUsedUp(owner: Owner, now: number): boolean {
+    const waitFor = (quota: RateQuota) => this.bucketOf(quota, owner, now)?.waitMillis(now) ?? 0
+    return waitFor("message_rate") > 0 || waitFor("byte_rate") > 0
+  }
+
+  /** Counts messages that the broker publishes for the owner, even if its quotas are used up. */
+  charge(owner: Owner, messages: number, bytes: number, now: number): void {
+    this.bucketOf("message_rate", owner, now)?.charge(messages, now)
+    this.bucketOf("byte_rate", owner, now)?.charge(bytes, now)
+  }
+
   /** The amount of the last full second. It is measured only while the owner has this quota. */
   rateOf(quota: RateQuota, owner: Owner, now: number): number | undefined {
     return this.bucketOf(quota, owner, now)?.rateAt(now)

@@ -1,36 +1,33 @@
-// Publishes delayed messages when they are due. Bans, access rules and plugins check each of them again, as they are
-// then. If a result takes time, only the messages of that publisher wait.
+// Publishes delayed messages when they are due. Bans, users, access rules and plugins check each of them again, as
+// they are then. If a result takes time, only the messages of that publisher wait.
 // The messages of a publisher go in the order of their times. A record is deleted in the batch that stores
 // the deliveries of its message, so a crash neither loses the message nor stores it twice.
-import { shownBan } from "../../../access/bans/Ban.ts"
-import type { Bans } from "../../../access/bans/Bans.ts"
 import type { Removals } from "../../../access/removal/Removals.ts"
 import type { InForce } from "../../../access/rules/Authorization.ts"
-import { Permissions } from "../../../access/rules/Permissions.ts"
 import type { Subject } from "../../../access/rules/Rule.ts"
 import { Actor } from "../../../base/otp/Actor.ts"
 import type { Scheduler } from "../../../base/otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../../../base/otp/TimerWheel.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { invariant } from "../../../base/std/invariant.ts"
-import { shownId, tenantOfSession } from "../../../config/sessionIds.ts"
 import { lostByFailure, operatorForbids, raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import { reasonName } from "../../../mqtt/ReasonCode.ts"
 import { hasDurableSubscriber } from "../../router/Matches.ts"
 import type { Forward } from "../../router/RemoteRoutes.ts"
 import type { Router } from "../../router/Router.ts"
+import { absentPublisher, lockOutOf, type LockOutParts } from "../absentPublisher.ts"
 import { later, type Publish, whenDecided } from "../publish.ts"
-import { brokerSource, originOf, type Source } from "../Source.ts"
+import { brokerSource, type Source } from "../Source.ts"
 import { storedSubject } from "../storedSubject.ts"
 import { decodeDelayed, type DelayedMessage } from "./DelayedMessage.ts"
 import { type DelayedMessages, type DelayedMessagesParts, soonMillis } from "./DelayedMessages.ts"
 
-export interface DelayedPublisherParts extends Pick<DelayedMessagesParts, "counters" | "journal" | "topics"> {
+export interface DelayedPublisherParts
+  extends LockOutParts, Pick<DelayedMessagesParts, "counters" | "journal" | "topics"> {
   readonly delayed: DelayedMessages
   /** It must not rewrite or delay a message again. */
   readonly publish: Publish
-  readonly bans: Pick<Bans, "list">
   readonly rules: InForce
   readonly removals: Pick<Removals, "covers" | "endsClient">
   readonly isStillSuperuser: (subject: Subject) => boolean
@@ -181,14 +178,14 @@ export class DelayedPublisher extends Actor implements Timed {
   }
 
   private attemptOf(delayed: DelayedMessage): Attempt {
-    const { isStillSuperuser, rules, topics } = this.parts
+    const { topics } = this.parts
     invariant(delayed.record !== undefined, "a message is taken only with its record")
     const { by, crossed, message: kept } = decodeDelayed(delayed.record, topics)
     const { mark, payload, properties, publisher, qos, retain, topicName: topic } = kept
-    const { mountpoint, subject: before } = storedSubject(by ?? "", publisher)
-    const subject = { ...before, owner: delayed.owner, superuser: isStillSuperuser(before) }
-    const permissions = by === undefined ? null : new Permissions(rules, subject, 0)
-    const origin = by === undefined ? kept.origin : originOf(subject, publisher)
+    const { mountpoint, subject } = storedSubject(by ?? "", publisher)
+    const { origin, source } = by === undefined
+      ? { origin: kept.origin, source: brokerSource }
+      : absentPublisher(this.parts, { ...subject, owner: delayed.owner }, publisher, mountpoint)
     // The expiry of the message begins now, as that of a will does.
     const message = Message.make({
       topic,
@@ -202,22 +199,14 @@ export class DelayedPublisher extends Actor implements Timed {
       now: this.scheduler.now
     })
     message.mark = mark
-    return {
-      delayed,
-      message,
-      source: { ...brokerSource, permissions, mountpoint, isDurable: true, isRetainPromised: retain }
-    }
+    return { delayed, message, source: { ...source, isDurable: true, isRetainPromised: retain } }
   }
 
   private publish({ delayed, message, source }: Attempt): "done" | "awaited" | "postponed" {
-    const { bans, counters, journal, publish, router } = this.parts
-    const { origin } = message
-    // Only MQTT and HTTP clients have an address. No ban concerns bridges, rules, plugins and `emqttd ctl`.
-    const ban = typeof origin === "string" || origin.address === undefined ? undefined : bans.list.find(
-      { ...origin, clientId: shownId(origin.clientId), tenant: tenantOfSession(origin.clientId) },
-      this.scheduler.clock.toSystemTime(this.scheduler.now)
-    )
-    if (ban !== undefined) return this.drop(delayed, `banned: ${ban.kind} ${shownBan(ban).value}`)
+    const { counters, journal, publish, router } = this.parts
+    const subject = source.permissions?.subject
+    const lockOut = subject && lockOutOf(this.parts, subject, message.publisher)
+    if (lockOut !== undefined) return this.drop(delayed, lockOut)
     if (message.qos > 0 && router.remote.cannotKeep(message)) {
       return this.postpone(delayed, "the store of another node fails")
     }

@@ -1,0 +1,201 @@
+// Publishes the outcome messages of receipts. Each is a publish of the client that has asked for the receipt: it has that
+// client as its sender, passes the access rules and plugins as they are then, and counts for the quotas of its owner.
+// Invariant: a receipt whose outcome message waits is charged as waiting. So it is not evicted, and `receipts.max_bytes`
+// bounds the messages that wait here.
+import { Buffer } from "node:buffer"
+import { chainFor } from "../../access/authentication/Authentication.ts"
+import { loginIn } from "../../access/leaks/Leaks.ts"
+import { type Subject, unmountedTopic } from "../../access/rules/Rule.ts"
+import type { Task } from "../../base/otp/Scheduler.ts"
+import { absentPublisher, isOfDeletedUser, lockOutOf } from "../../broker/publish/absentPublisher.ts"
+import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
+import type { PublishResult } from "../../broker/publish/PublishResult.ts"
+import { unmountedSize } from "../../broker/session/mountpoint.ts"
+import { shownClient } from "../../config/sessionIds.ts"
+import { refusalOfTenant } from "../../manage/Principal.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
+import { operatorForbids } from "../../metrics/generalAlerts.ts"
+import { type Identity, Message } from "../../mqtt/Message.ts"
+import { reasonName } from "../../mqtt/ReasonCode.ts"
+import { circumstancesOf } from "./readReceipt.ts"
+import type { Receipt, ReceiptRequest } from "./Receipt.ts"
+import type { Receipts, ReceiptsNeeds } from "./Receipts.ts"
+import { type Requester, requesterOf, userNameOf } from "./Requester.ts"
+import { viewOf } from "./view.ts"
+
+/** A receipt that still waits gets an outcome message after this time, and then at most one in this time. In ms. */
+const interimMillis = 1_000
+const countsOnly = { seesNames: false, isConfined: true }
+const final = "final"
+
+/** The outcome messages of one requester. It exists while they wait for access rules or plugins. */
+interface Line {
+  readonly origin: Identity
+  readonly queue: PublishQueue
+}
+
+export class Outcomes implements Task {
+  private readonly receipts: Receipts
+  private readonly node: ReceiptsNeeds & Parts<"builtIn">
+  private readonly lines = new Map<string, Line>()
+  private readonly inLine = new WeakSet<Receipt>()
+  private isDue = false
+
+  constructor(receipts: Receipts, node: ReceiptsNeeds & Parts<"builtIn">) {
+    this.receipts = receipts
+    this.node = node
+    const { users } = node.builtIn
+    let known = users.size
+    users.onChange.listen(() => {
+      if (users.size < known && !this.isDue) {
+        this.isDue = true
+        node.services.scheduler.enqueue(this)
+      }
+      known = users.size
+    })
+  }
+
+  /** Ends the outcome messages of deleted users, so that they do not resume with a later user of the same name. */
+  run(): void {
+    this.isDue = false
+    const { node: { builtIn, builtIn: { users } }, receipts } = this
+    for (const receipt of receipts.all.values()) {
+      const { request } = receipt
+      if (request?.outcomeTopic === undefined || users.find(userNameOf(request) ?? "") !== undefined) continue
+      if (!isOfDeletedUser(builtIn, requesterOf(request).subject)) continue
+      receipt.request = { ...request, outcomeTopic: undefined }
+      receipts.touch(receipt)
+    }
+  }
+
+  /**
+   * Publishes the counts if they have changed. Returns false if that has to wait, and the receipt then comes here again.
+   * A crash can repeat the last outcome message.
+   */
+  tell(receipt: Receipt): boolean {
+    const { id, publishedAt, receivers, request, telling: told = receipt.told, toldAt } = receipt
+    if (request?.outcomeTopic === undefined) return true
+    const { node: { services: { ownerRates, rules, scheduler: { now } } }, receipts } = this
+    const isKept = receipts.all.get(id) === receipt
+    const isEnd = !isKept || receipts.isFinal(receipt)
+    // Only another final outcome can correct a final one.
+    if (told.startsWith(final) && !(isKept && isEnd)) return true
+    // Counting takes long in a large fan-out.
+    const pauseMillis = interimMillis * Math.max(1, receivers.length / 10_000)
+    if (!isEnd && now < Math.max(publishedAt, toldAt) + pauseMillis) return this.postpone(receipt)
+    // A receipt at the end of its retention cannot wait, so its message may leave the quota in debt.
+    if (isKept && (this.inLine.has(receipt) || rules.lock !== undefined || ownerRates.isUsedUp(request.owner, now))) {
+      return this.postpone(receipt)
+    }
+    const view = viewOf(receipt, countsOnly, circumstancesOf(receipts, this.node, receipt))
+    const digest = `${view.is_final ? final : ""}${Object.values(view.counts).join()}`
+    if (digest === told) return true
+    receipt.toldAt = now
+    return this.publish(receipt, { ...request, outcomeTopic: request.outcomeTopic }, JSON.stringify(view), digest)
+  }
+
+  private postpone(receipt: Receipt): false {
+    this.receipts.reviewSoon(receipt)
+    return false
+  }
+
+  private publish(
+    receipt: Receipt,
+    request: ReceiptRequest & { readonly outcomeTopic: string },
+    payload: string,
+    digest: string
+  ): boolean {
+    const { journal, ledger, log, ownerRates, scheduler: { now }, topics } = this.node.services
+    const requester = requesterOf(request)
+    const { mountpoint, sessionId, subject } = requester
+    const reason = this.lockOutOf(requester, receipt)
+    if (reason !== undefined) {
+      const fields = { client_id: sessionId, user_name: subject.userName, topic: request.outcomeTopic, reason }
+      log.about(sessionId, "warning", "outcome message dropped", fields, operatorForbids)
+      receipt.telling = digest
+      this.recordTold(receipt, digest)
+      return true
+    }
+    const key = JSON.stringify([sessionId, request.owner, request.by ?? request.author])
+    const line = this.lines.get(key) ?? this.lineOf(requester)
+    const correlationData = request.correlationData === undefined
+      ? undefined
+      : Buffer.from(request.correlationData, "base64")
+    const message = Message.make({
+      topic: topics.of(request.outcomeTopic),
+      payload,
+      qos: 1,
+      retain: false,
+      publisher: line.origin,
+      properties: { contentType: "application/json", payloadFormatIndicator: 1, correlationData },
+      now
+    })
+    const bytes = unmountedSize(mountpoint, message)
+    ownerRates.charge(request.owner, 1, bytes, now)
+    const { changes } = journal
+    this.inLine.add(receipt)
+    line.queue.push(message, (result) => {
+      this.inLine.delete(receipt)
+      if (line.queue.size === 0) this.lines.delete(key)
+      if (result.denied?.sourceFailed === true) return
+      if (result.reasonCode >= 0x80) this.reportRefusal(message, mountpoint, result)
+      else if (subject.tenant !== undefined) ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
+      receipt.telling = digest
+      const { forward } = result
+      if (forward === null || forward.settled) this.recordTold(receipt, digest)
+      else forward.wait({ wake: () => this.recordTold(receipt, digest) })
+    })
+    if (line.queue.size > 0) this.lines.set(key, line)
+    // Nobody waits for the commit of this message.
+    journal.pace(changes)
+    return (receipt.telling ?? receipt.told) === digest || this.postpone(receipt)
+  }
+
+  /** The requester has named the real topic, so no rewrite rule applies. It gets the message in spite of No Local. */
+  private lineOf({ mountpoint, sessionId, subject }: Requester): Line {
+    const { services } = this.node
+    const { origin, source } = absentPublisher(services, subject, sessionId, mountpoint)
+    const queue = new PublishQueue({ ...services, publish: services.rewriter.direct }, source, Infinity)
+    return { origin: { ...origin, passesNoLocal: true }, queue }
+  }
+
+  /** Unlike a delayed message, an outcome message was never acknowledged. So each lost login is enough to stop it. */
+  private lockOutOf({ sessionId, subject }: Requester, { publishedAt }: Receipt): string | undefined {
+    const { builtIn, services, services: { leaks, removals, tenants } } = this.node
+    if (removals.endsClient(sessionId, subject.userName, publishedAt)) return "its user or tenant was removed"
+    if (leaks.stolenCredentialOf(loginIn(subject)) !== undefined) return "its credential was revoked or has leaked"
+    return (subject.tenant && refusalOfTenant(tenants, subject.tenant)) ??
+      lockOutOf({ ...services, builtIn }, subject, sessionId) ?? this.lostLoginOf(subject)
+  }
+
+  private lostLoginOf(subject: Subject): string | undefined {
+    const { builtIn: { accounts, keys }, services: { authentication } } = this.node
+    const { address = "", by, clientId, listener, owner, tenant, userName } = subject
+    if (listener !== undefined) {
+      // The name may be that of its certificate, which is not kept.
+      const client = { ...subject, address, listener, certificateSubject: userName }
+      const isAllowed = by !== "anonymous" || chainFor(authentication, listener).stillAllows(by, client)
+      return isAllowed ? undefined : "it may not connect without a login any more"
+    }
+    const [, account, key] = /^http:(?:account (.+)|(\S+))$/s.exec(clientId) ?? []
+    if (account !== undefined && accounts.find(account) === undefined) return "its account was deleted"
+    const isOfKey = key !== undefined && (owner === `key ${key}` || tenant !== undefined)
+    return isOfKey && keys.find(key) === undefined ? "its API key was deleted" : undefined
+  }
+
+  private reportRefusal({ publisher, topic }: Message, mountpoint: string, { denied, reasonCode }: PublishResult) {
+    const reason = denied === undefined ? reasonName(reasonCode) : `denied by ${denied.by}`
+    this.node.services.log.history.droppedFrom(publisher, unmountedTopic(mountpoint, topic), `an outcome: ${reason}`)
+    this.receipts.reportRefusal(`an outcome message of ${shownClient(publisher)}: ${reason}`)
+  }
+
+  /** A restart loses a message that is on its way to another node. The node then publishes the outcome again. */
+  private recordTold(receipt: Receipt, digest: string): void {
+    if (receipt.telling !== digest) return
+    receipt.told = digest
+    receipt.telling = undefined
+    if (this.receipts.all.get(receipt.id) !== receipt) return
+    this.receipts.stored.save(receipt)
+    this.node.services.journal.announce(false)
+  }
+}
