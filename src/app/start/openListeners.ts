@@ -1,7 +1,7 @@
 // The last steps of a start: lets clients in, begins to look for alerts, and opens the management.
 import { Effect, Scope } from "effect"
 import { DelayedPublisher } from "../../broker/publish/delayed/DelayedPublisher.ts"
-import { type ClusteredNode, isOutOfCluster, leavingReason } from "../../manage/cluster/ClusteredNode.ts"
+import { isOutOfCluster, leavingReason } from "../../manage/cluster/ClusteredNode.ts"
 import { alertChecks } from "../../manage/health/alertChecks.ts"
 import { announceAlerts } from "../../manage/health/announceAlerts.ts"
 import { startPurge } from "../../manage/removal/purge.ts"
@@ -31,18 +31,19 @@ export const openListeners = Effect.fnUntraced(function* (joined: Joined, broker
   yield* catchUp.run(broker)
   yield* startPurge(broker)
   yield* broker.listeners.startAll
-  store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
+  store.losses.whenUnlocked(() => startDelayedPublisher(core, broker, shutdown))
   yield* broker.nodeSettings.follow
 })
 
 /** Starts to publish the delayed messages. The extensions that messages pass have to run by now. */
 const startDelayedPublisher = (
   { root, services }: Core,
-  clusteredNode: ClusteredNode | undefined,
+  { builtIn, clusteredNode }: RunningNode,
   shutdown: Shutdown
 ): void => {
   const start = new DelayedPublisher({
     ...services,
+    builtIn,
     publish: services.rewriter.direct,
     isClosed: () => shutdown.hasBegun || clusteredNode?.state === "left"
   })

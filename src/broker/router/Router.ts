@@ -275,7 +275,9 @@ export class Router extends MailboxActor<Request> {
    * goes to a bridge.
    */
   private withNoLocal(route: Route, message: Message): Route | undefined {
-    if (route.subscriber.clientId === message.publisher) return route.forOwn
+    if (route.subscriber.clientId === message.publisher) {
+      return typeof message.origin !== "string" && message.origin.passesNoLocal === true ? route : route.forOwn
+    }
     if (this.withholds !== null && this.withholds(message, route.subscriber.clientId)) return undefined
     if (message.mark === undefined && route.isForBridge) this.marks.mark(message)
     return route
