@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer"
 import type { Mark } from "./bridgeMark.ts"
+import { haveControlBytes } from "./controlCharacters.ts"
 import type { Crossed } from "./kafkaPath.ts"
 import { noMaximumPacketSize, type ProtocolVersion, type PublishProperties, type QoS } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
@@ -253,6 +254,12 @@ export class Message implements Frame, PublishBytes {
 
   get hasProperties(): boolean {
     return (this.shape & Shape.Version5) !== 0 && propertiesStart(this) < this.end - this.payloadLength
+  }
+
+  /** True if a strict subscriber with MQTT 5 would disconnect at a property. Decodes nothing. */
+  get hasControlProperty(): boolean {
+    if ((this.shape & Shape.Version5) === 0) return false
+    return haveControlBytes(this.buffer, propertiesStart(this), this.end - this.payloadLength)
   }
 
   /** Decoded on first use. */

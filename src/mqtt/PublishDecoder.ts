@@ -1,6 +1,6 @@
 import type { Buffer } from "node:buffer"
 import { fittingMark, type Mark, readMark } from "./bridgeMark.ts"
-import { controlCharacter, hasControl } from "./controlCharacters.ts"
+import { ControlRefused, haveControlBytes } from "./controlCharacters.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import { withoutProperty } from "./markApart.ts"
 import { Message, type Origin } from "./Message.ts"
@@ -89,6 +89,10 @@ export class PublishDecoder {
       if (buffer[at] === 0) at++
       else {
         at = this.walkProperties(buffer, at, end)
+        if (this.limits.refusesControl === true && haveControlBytes(buffer, this.propertiesAt, at)) {
+          const topic = this.topicOf(this.topicAlias) ?? buffer.toString("utf8", topicStart, topicEnd)
+          throw new ControlRefused(ReasonCode.MalformedPacket, "a property", topic)
+        }
         if (this.expiryInterval >= 0) {
           shape |= Shape.Expiry
           expiresAt = Math.max(1, now + this.expiryInterval * 1000)
@@ -147,7 +151,7 @@ export class PublishDecoder {
       )
     }
     if (topicName.hasControl && this.limits.refusesControl === true) {
-      throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT5-1.5.4", `a topic name with ${controlCharacter}`)
+      throw new ControlRefused(ReasonCode.TopicNameInvalid, "a topic name", topicName.text)
     }
     const maximum = this.limits.maximumTopicLength
     if (maximum !== undefined && length > maximum) {
@@ -236,12 +240,12 @@ export class PublishDecoder {
         case Property.ContentType:
           next = stringEnd(buffer, at + 1, end)
           // [MQTT-3.3.2-19]
-          checkText(buffer, at + 3, next, this.limits)
+          checkText(buffer, at + 3, next)
           break
         case Property.ResponseTopic:
           next = stringEnd(buffer, at + 1, end)
           // [MQTT-3.3.2-13] [MQTT-3.3.2-14]
-          if ((checkText(buffer, at + 3, next, this.limits) & sawWildcard) !== 0) {
+          if ((checkText(buffer, at + 3, next) & sawWildcard) !== 0) {
             throw protocolError("MQTT-3.3.2-14", "a response topic with a wildcard")
           }
           if (next === at + 3) throw protocolError("MQTT-4.7.3-1", "an empty response topic")
@@ -251,8 +255,8 @@ export class PublishDecoder {
           next = stringEnd(buffer, value, end)
           const mark: Mark | undefined = this.mark === undefined ? readMark(buffer, at, next) : undefined
           if (mark === undefined) {
-            checkText(buffer, at + 3, value, this.limits)
-            checkText(buffer, value + 2, next, this.limits)
+            checkText(buffer, at + 3, value)
+            checkText(buffer, value + 2, next)
           } else {
             this.mark = mark
             this.markFrom = at
@@ -285,15 +289,12 @@ const stringEnd = (buffer: Buffer, at: number, end: number): number => {
   return next
 }
 
-const checkText = (buffer: Buffer, start: number, end: number, limits: PublishLimits): number => {
+const checkText = (buffer: Buffer, start: number, end: number): number => {
   const seen = scanUtf8(buffer, start, end)
   // [MQTT-1.5.4-1] [MQTT-1.5.7-1]
   if (seen === illFormed) throw malformed("MQTT-1.5.4-1", "a property that is not UTF-8")
   // [MQTT-1.5.4-2]
   if ((seen & sawNull) !== 0) throw malformed("MQTT-1.5.4-2", "a property with U+0000")
-  if (limits.refusesControl === true && hasControl(buffer.toString("utf8", start, end))) {
-    throw malformed("MQTT5-1.5.4", `a property with ${controlCharacter}`)
-  }
   return seen
 }
 

@@ -101,8 +101,8 @@ export const whenHookDecides = (hooks: Hooks, source: object, done: () => void):
     : hooks.messages?.whenDecided(source, done) ?? hooks.preparer?.whenPrepared(source, done)
 
 export interface Hooks {
-  /** The last message whose topic had a control character, for `emqttd ctl attention`. */
-  lastWithControl?: Pick<Message, "publisher" | "receivedAt" | "topic">
+  /** The last message that was published or refused with a control character, for `emqttd ctl attention`. */
+  lastWithControl?: Pick<Message, "publisher" | "receivedAt" | "topic"> & { readonly isRefused?: true }
   /** Null, except after the start of a node in a cluster. */
   gate: PublishGate | null
   /** Null until the core has started. */

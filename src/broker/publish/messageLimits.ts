@@ -38,5 +38,9 @@ export const topicExcess = (
 export const sizeExcess = ({ end, start }: Message, limits: MessageLimits): string | undefined =>
   end - start > limits.maxPacketSize ? `it has ${end - start} bytes, more than connection.max_packet_size` : undefined
 
+/** Returns the reason if a property is refused. */
+export const propertyExcess = (message: Message, limits: MessageLimits): string | undefined =>
+  limits.refusesControl && message.hasControlProperty ? `a property has ${controlCharacter}` : undefined
+
 export const excessOf = (message: Message, limits: MessageLimits): string | undefined =>
-  topicExcess(message, limits) ?? sizeExcess(message, limits)
+  topicExcess(message, limits) ?? propertyExcess(message, limits) ?? sizeExcess(message, limits)

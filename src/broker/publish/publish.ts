@@ -191,7 +191,8 @@ export const makePublish = (parts: PublishParts): Publish => {
     if (hooks.counter !== null) hooks.counter.count(message)
     if (hooks.watched !== null) hooks.watched.count(message)
     if (message.topicName.isBirth) hooks.births?.published(message)
-    if (message.topicName.hasControl) {
+    // The retainer knows the retained ones.
+    if (message.topicName.hasControl && !message.retain) {
       hooks.lastWithControl = { publisher: message.publisher, receivedAt: message.receivedAt, topic: message.topic }
     }
 

@@ -5,7 +5,6 @@
 import { MailboxActor } from "../../base/otp/MailboxActor.ts"
 import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { Timed, TimerWheel } from "../../base/otp/TimerWheel.ts"
-import { evictOldest } from "../../base/std/collections.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
 import type { RetainSettings } from "../../config/Settings.ts"
 import { Ledger } from "../../metrics/ledger/Ledger.ts"
@@ -66,8 +65,6 @@ const sweepSteps = 2_000
 const sweepPauseMillis = 100
 const sweepRestMillis = 5_000
 
-const maxWithControl = 100
-
 export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
   readonly replicas = new SetOnce<RetainedReplicas>()
@@ -86,7 +83,7 @@ export class Retainer extends MailboxActor<Message> {
   private changing = false
   private sweepScheduled = false
   private sweepDue = false
-  /** The latest topics with a control character. Their messages may be gone. */
+  /** The topics whose retained message has a control character in its topic or in a property. */
   readonly topicsWithControl = new Set<string>()
   /** How often the tree was rebuilt after a crash. */
   rebuilds = 0
@@ -223,6 +220,7 @@ export class Retainer extends MailboxActor<Message> {
       this.changing = true
       tree.delete(message.topic)
       this.changing = false
+      this.topicsWithControl.delete(message.topic)
       return
     }
     // The message is kept, so it must not keep the received chunk in memory.
@@ -232,7 +230,7 @@ export class Retainer extends MailboxActor<Message> {
     this.changing = true
     tree.set(message, this.expiryOf(message))
     this.changing = false
-    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), maxWithControl)
+    this.noteControl(message)
     if (tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 
@@ -294,8 +292,13 @@ export class Retainer extends MailboxActor<Message> {
   /** Loads a stored message before the broker listens. */
   restore(message: Message): void {
     this.tree.set(message, this.expiryOf(message))
-    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), maxWithControl)
+    this.noteControl(message)
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
+  }
+
+  private noteControl(message: Message): void {
+    if (message.topicName.hasControl || message.hasControlProperty) this.topicsWithControl.add(message.topic)
+    else if (this.topicsWithControl.size > 0) this.topicsWithControl.delete(message.topic)
   }
 
   private reject(limit: string, message: Message): false {
@@ -307,6 +310,7 @@ export class Retainer extends MailboxActor<Message> {
     this.sweepDue = false
     this.changing = true
     const ended = this.tree.sweep(sweepSteps, (message) => {
+      this.topicsWithControl.delete(message.topic)
       this.options.journal?.retain(message.topic, null)
       this.replicas.value?.expired(message.topic)
     })

@@ -4,6 +4,7 @@
 import { Buffer } from "node:buffer"
 import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { Translation } from "../../broker/session/Translation.ts"
+import { controlCharacter } from "../../mqtt/controlCharacters.ts"
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { type Message, renamedMessage } from "../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../mqtt/Packet.ts"
@@ -127,6 +128,10 @@ export class BridgeTranslation implements Translation {
     }
     if (mapped.error !== undefined) {
       tally.drop("refused", message, `the remote broker sent it, but its topic here ${mapped.error}`)
+      return undefined
+    }
+    if (mappings.refusesControl && message.hasControlProperty) {
+      tally.drop("refused", message, `the remote broker sent it, but a property has ${controlCharacter}`)
       return undefined
     }
     const given = this.responseTopicOf(message)

@@ -10,6 +10,7 @@ export const bridges: Feature = {
   settings,
   management,
   alerts,
+  upgradeSteps: async () => (await import("./upgradeSteps.ts")).upgradeSteps,
   extensions: [{
     noun: "bridge",
     phase: "joined",

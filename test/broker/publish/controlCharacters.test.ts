@@ -1,17 +1,27 @@
 import { assert, describe, it } from "@effect/vitest"
+import { execFileSync } from "node:child_process"
 import type { Settings } from "../../../src/config/Settings.ts"
+import { hasControl, hasControlBytes } from "../../../src/mqtt/controlCharacters.ts"
+import { runInProcess } from "../../cli/runInProcess.ts"
 import { get } from "../../manage/config/calls.ts"
+import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
+import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
+import { publishUnchecked } from "../../support/publishUnchecked.ts"
 import { ackCodeOf, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
 
-const refusing = (settings: Settings): Settings => ({
-  ...withTopics(`[[rewrite.rules]]\nfilter = "own"\npattern = ""\nto = "of/\${username}"`)(settings),
-  connection: { ...settings.connection, refusesControl: true }
+const rewriting = withTopics(`[[rewrite.rules]]\nfilter = "own"\npattern = ""\nto = "of/\${username}"`)
+
+const admitting = (settings: Settings): Settings => ({
+  ...settings,
+  connection: { ...settings.connection, refusesControl: false }
 })
 
+const withNewline = { userProperties: [["note", "a\nb"]] } as const
+
 describe("control characters", () => {
-  it("are refused at the publisher with connection.refuse_control_characters", () =>
-    usingBroker({ change: refusing }, async (at) => {
+  it("are refused at the publisher by default", () =>
+    usingBroker({ change: rewriting }, async (at) => {
       const subscriber = await at.connect(5)
       await subscriber.subscribe("#")
       for (
@@ -36,8 +46,8 @@ describe("control characters", () => {
       assert.deepStrictEqual(topicsOf(await subscriber.receivePublishes(1)), ["Küche/\u00a0°C/🌡"])
     }))
 
-  it("need attention otherwise, until their retained message is deleted", () =>
-    usingBroker({}, async (first) => {
+  it("need attention if they are admitted, until their retained message is deleted", () =>
+    usingBroker({ change: admitting }, async (first) => {
       const device = await first.connect(4, { clientId: "device" })
       await device.publish("home/b\tswitch", "on", { qos: 1, retain: true })
       await device.publish("home/c\r", "on")
@@ -55,4 +65,73 @@ describe("control characters", () => {
         await second.stop()
       }
     }))
+
+  it("are found in bytes as in a text, for each code point", () => {
+    const bytes = Buffer.alloc(4)
+    const wrong = []
+    for (let code = 0; code <= 0x10ffff; code++) {
+      const text = String.fromCodePoint(code)
+      if (hasControlBytes(bytes, 0, bytes.write(text)) !== hasControl(text)) wrong.push(code)
+    }
+    assert.deepStrictEqual(wrong, [])
+  })
+
+  it("raise an alert that names the refused publisher", () =>
+    usingBroker({}, async (at) => {
+      const device = await at.connect(5, { clientId: "device" })
+      device.send({ cmd: "publish", topic: "a\r", payload: "x", qos: 0, dup: false, retain: false })
+      await device.expectRefused(0x90)
+      assert.match(JSON.stringify(await get(at, "attention")), /a\\\\r.*has refused a message.*device/)
+    }))
+
+  it("of retained messages reach no strict subscriber, and the commands of the alert read and delete them", () =>
+    usingBroker({}, async (at) => {
+      const topics = ["home/cellar\t", "-it's `a`\\\n", "ä/\x85\uffff0"]
+      for (const topic of [...topics, "home/hall"]) publishUnchecked(at, { topic, retain: true })
+      publishUnchecked(at, { topic: "noted", retain: true, properties: withNewline })
+      await eventually("all are retained", () => at.broker.services.retainer.count === 5)
+      const [strict, tolerant] = [await at.connect(5), await at.connect(4)]
+      await strict.subscribe("#")
+      await strict.receive("publish", { topic: "home/hall" })
+      await tolerant.subscribe("home/cellar\t")
+      await tolerant.receive("publish", { topic: "home/cellar\t" })
+      const texts: Array<string> = []
+      JSON.stringify(await get(at, "attention"), (_, value) => (typeof value === "string" && texts.push(value), value))
+      const commands = new Set(texts.join().match(/(?<=`emqttd ctl )retained [^`]+/g))
+      assert.strictEqual(commands.size, 8)
+      for (const command of commands) {
+        const words = execFileSync("bash", ["-c", `printf '%s\\0' ${command}`], { encoding: "utf8" }).split("\0")
+        const data = ["--data", at.broker.services.settings.node.dataDir]
+        const { code, stderr, stdout } = await runInProcess(["ctl", ...data, ...words.slice(0, -1)])
+        assert.strictEqual(code, 0, `${command}: ${stderr}`)
+        assert.match(stdout, command.startsWith("retained show") ? /stored/ : /^deleted/)
+      }
+      assert.deepStrictEqual([...at.broker.services.retainer.topics()], ["home/hall"])
+      await strict.receive("publish", { topic: "noted", payload: "" })
+      await strict.expectNothing()
+      assert.notInclude(JSON.stringify(await get(at, "attention")), "control character")
+    }))
+
+  it("of a queued message cut a strict subscriber off only once", () =>
+    usingBroker({}, async (at) => {
+      const resume = () => at.connect(4, { clientId: "strict", clean: false })
+      const first = await resume()
+      await first.subscribe("#", 1)
+      for (const topic of ["a\t", "b"]) publishUnchecked(at, { topic })
+      assert.deepStrictEqual(topicsOf([await first.receive("publish"), await first.receive("publish")]), ["a\t", "b"])
+      await (await resume()).receive("publish", { topic: "b" })
+      assert.strictEqual(at.broker.counters.deliveries_dropped_control_total, 1)
+    }))
+
+  it("do not come in over a bridge", async ({ onTestFinished }) => {
+    const brokers = new BridgedBrokers()
+    onTestFinished(() => brokers.stop())
+    await brokers.start(2, [{ from: 0, to: 1, topics: [{ direction: "in", filter: "t/#" }] }])
+    const reader = await brokers.at(0).connect(5)
+    await reader.subscribe("t/#")
+    for (const fields of [{ topic: "t/\t" }, { topic: "t/noted", properties: withNewline }, { topic: "t/plain" }]) {
+      publishUnchecked(brokers.at(1), fields)
+    }
+    await reader.receive("publish", { topic: "t/plain" })
+  })
 })

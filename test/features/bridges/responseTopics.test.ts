@@ -1,9 +1,5 @@
 // The settings that give a Response Topic the prefix of a mount point or of a bridge.
 import { assert, describe, it, onTestFinished } from "vitest"
-import * as fs from "node:fs"
-import * as os from "node:os"
-import * as path from "node:path"
-import { runInProcess } from "../../cli/runInProcess.ts"
 import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
 import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import { TestClient } from "../../support/TestClient.ts"
@@ -17,12 +13,12 @@ const passed = async (from: TestClient, topic: string, responseTopic: string, to
 
 describe("[MQTT5-3.3.2-15] a Response Topic", () => {
   for (const isOn of [false, true]) {
-    it(`below a mount point, with mount_response_topic = ${isOn}`, async () => {
+    it(`below a mount point, ${isOn ? "by default" : "with mount_response_topic = false"}`, async () => {
       const node = await startInnerBrokerWithoutStore((settings) => ({
         ...settings,
         listeners: settings.listeners.flatMap((plain) => [
           plain,
-          { ...plain, name: "mounted", mountpoint: "m/%c/", mountResponseTopic: isOn }
+          { ...plain, name: "mounted", mountpoint: "m/%c/", ...!isOn && { mountResponseTopic: false } }
         ])
       }))
       onTestFinished(node.stop)
@@ -35,13 +31,13 @@ describe("[MQTT5-3.3.2-15] a Response Topic", () => {
       assert.strictEqual(await passed(service, "m/ann/command", "m/ann/r", ann), isOn ? "r" : "m/ann/r")
     })
 
-    it(`over a bridge, with map_response_topic = ${isOn}`, async () => {
+    it(`over a bridge, ${isOn ? "by default" : "with map_response_topic = false"}`, async () => {
       const brokers = new BridgedBrokers()
       onTestFinished(() => brokers.stop())
       await brokers.start(2, [{
         from: 0,
         to: 1,
-        more: { mapResponseTopic: isOn },
+        more: isOn ? {} : { mapResponseTopic: false },
         topics: [
           { direction: "out", filter: "#", localPrefix: "up/", remotePrefix: "plant/up/" },
           { direction: "in", filter: "#", localPrefix: "down/", remotePrefix: "plant/down/" }
@@ -55,22 +51,4 @@ describe("[MQTT5-3.3.2-15] a Response Topic", () => {
       assert.strictEqual(await passed(there, "plant/down/ask", "valve", here), isOn ? "down/valve" : "valve")
     })
   }
-
-  it("is the subject of advice by check, until the settings decide", async () => {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-check-"))
-    onTestFinished(() => fs.rmSync(directory, { recursive: true }))
-    const adviceFor = async (ofListener: string, ofBridge: string) => {
-      const file = path.join(directory, "emqttd.toml")
-      fs.writeFileSync(
-        file,
-        `[listeners.tcp]\nmountpoint = "m/%c/"\n${ofListener}\n[bridges.b]\naddresses = ["mqtt://127.0.0.1:1"]\n${ofBridge}
-[[bridges.b.topics]]\ndirection = "in"\nfilter = "#"\nlocal_prefix = "b/"\n`
-      )
-      const { stderr, stdout } = await runInProcess(["check", "--config", file])
-      assert.match(stdout, /^ok/, stderr)
-      return stderr.match(/\S+_response_topic/g) ?? []
-    }
-    assert.deepEqual(await adviceFor("", ""), ["listeners.tcp.mount_response_topic", "bridges.b.map_response_topic"])
-    assert.deepEqual(await adviceFor("mount_response_topic = false", "map_response_topic = true"), [])
-  })
 })

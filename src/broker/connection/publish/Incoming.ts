@@ -12,6 +12,7 @@ import { harmlessLimit } from "../../../metrics/generalAlerts.ts"
 import { limitAlertOf } from "../../../metrics/ledger/limitAlertOf.ts"
 import type { PublishTimes } from "../../../metrics/PublishTimes.ts"
 import { writeAcknowledgement } from "../../../mqtt/acknowledgement.ts"
+import { ControlRefused } from "../../../mqtt/controlCharacters.ts"
 import type { FrameReader } from "../../../mqtt/FrameReader.ts"
 import type { Identity, Message } from "../../../mqtt/Message.ts"
 import { PacketType, type ProtocolVersion } from "../../../mqtt/Packet.ts"
@@ -217,12 +218,21 @@ export class Incoming implements PublishHandler, RateOwner {
 
   /** The digest is that of the message as the client has sent it, so other mappings of topics do not change it. */
   private decode(reader: FrameReader): Message {
-    const decoded = this.decoder.decode(reader, this.version, this.origin, this.services.scheduler.now)
-    if (decoded.qos === 2) {
-      this.digest = messageDigest(decoded)
-      this.dup = this.decoder.dup
+    const { now } = this.services.scheduler
+    try {
+      const decoded = this.decoder.decode(reader, this.version, this.origin, now)
+      if (decoded.qos === 2) {
+        this.digest = messageDigest(decoded)
+        this.dup = this.decoder.dup
+      }
+      return decoded
+    } catch (error) {
+      if (error instanceof ControlRefused) {
+        const topic = this.mountpoint + error.topic
+        this.hooks.lastWithControl = { publisher: this.origin.clientId, receivedAt: now, topic, isRefused: true }
+      }
+      throw error
     }
-    return decoded
   }
 
   private waiting(message: Message, packetIdentifier: number, tooFast: boolean): WaitingPublishes {

@@ -140,9 +140,9 @@ const fields = {
   outgoingRetain: setting("outgoing_retain", "Send the retain flag", trueOrFalse, true)`
     Whether messages keep their retain flag on the way out. false: messages and the status go to the remote broker
     without RETAIN, for brokers that refuse it.`,
-  mapResponseTopic: setting("map_response_topic", "Map the Response Topic", trueOrFalse, false)`
+  mapResponseTopic: setting("map_response_topic", "Map the Response Topic", trueOrFalse, true)`
     Whether the Response Topic of MQTT 5 gets the prefixes of the topics too. Then a reply finds its way back, and the
-    remote broker cannot aim it outside of local_prefix. Leave it off if your services change the prefix themselves.`,
+    remote broker cannot aim it outside of local_prefix. Switch it off only if your services change the prefix themselves.`,
   localStatusTopic: setting("local_status_topic", "Local status topic", mqttText, "")`
     A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none.`,
   remoteStatusTopic: setting("remote_status_topic", "Remote status topic", mqttText, "")`

@@ -106,6 +106,8 @@ const errorHere = (limits: PublishLimits | undefined, topic: string): string | u
 const fitting = (topic: string): string | undefined => validateTopicName(topic) ? topic : undefined
 
 export class TopicMappings {
+  /** True if this broker refuses control characters. */
+  readonly refusesControl: boolean
   private readonly out: Direction
   private readonly in: Direction
 
@@ -114,6 +116,7 @@ export class TopicMappings {
       .map((one) => mappingOf(one, one.localPrefix, one.remotePrefix))
     const into = topics.filter(({ direction }) => direction !== "out")
       .map((one) => mappingOf(one, one.remotePrefix, one.localPrefix))
+    this.refusesControl = here?.refusesControl === true
     this.out = new Direction(out, (topic) => errorAtRemote(limits, topic))
     this.in = new Direction(into, (topic) => errorHere(here, topic))
   }
