@@ -11,7 +11,6 @@ import { tlsFindings } from "../broker/listener/certificates/tlsFindings.ts"
 import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
 import { formatError } from "../config/decodeSettings.ts"
 import { filesOf, type LoadedSettings } from "../config/loadSettings.ts"
-import { responseTopicAdvice } from "../config/settingsWarnings.ts"
 import {
   accessErrors,
   certificateErrors,
@@ -54,7 +53,7 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
     ...spaceWarnings(settings),
     ...yield* missingGrants(settings)
   ]
-  for (const warning of [...webSocketWarnings(loaded), ...responseTopicWarnings(loaded), ...ofRules, ...ofFiles]) {
+  for (const warning of [...webSocketWarnings(loaded), ...ofRules, ...ofFiles]) {
     yield* Console.error(`warning: ${warning}`)
   }
   return yield* Console.log(`ok: ${filesOf(loaded).join(", ") || "no file, defaults"}`)
@@ -68,9 +67,3 @@ const webSocketWarnings = ({ originOf, settings: { listeners } }: LoadedSettings
       "these settings name a listener, so the default WebSocket listener on port 8083 is closed. " +
       "Add the table [listeners.ws] with enabled = true to keep it, or with enabled = false to end this warning."
     ]
-
-/** The default suits services that add the prefix themselves. Whoever has written the setting has decided. */
-const responseTopicWarnings = ({ originOf, settings: { listeners } }: LoadedSettings): ReadonlyArray<string> =>
-  listeners.filter(({ enabled, mountpoint }) => enabled && mountpoint !== "")
-    .map(({ name }) => ["listeners", name, "mount_response_topic"])
-    .filter((key) => originOf(key) === undefined).map(responseTopicAdvice)

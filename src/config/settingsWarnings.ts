@@ -5,7 +5,6 @@ import { databaseWarnings } from "./database/databasesIn.ts"
 import { isTlsType } from "./listenerTypes.ts"
 import { jwtWarnings } from "./sections/authenticators/jwt.ts"
 import type { Settings } from "./Settings.ts"
-import type { Path } from "./SettingsSource.ts"
 import { firstPlaceholder } from "./TopicTemplate.ts"
 
 export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
@@ -46,7 +45,3 @@ export const placeholderWarnings = (bySetting: Record<string, ReadonlyArray<stri
 /** The broker gives this advice to a bridge that has reached it from the same broker or cluster. */
 export const ownBridgeAdvice =
   `with MQTT 5 a broker drops its own messages as duplicates; write protocol = "3.1.1", or use a message rule`
-
-export const responseTopicAdvice = (key: Path): string =>
-  `${key.join(".")} is not set, so a Response Topic gets no prefix: a reply misses its client, and can be aimed at ` +
-  "the topics of others. Set it to true, or to false if your services add the prefix themselves."

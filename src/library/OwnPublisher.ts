@@ -4,7 +4,7 @@
 import type { Broker } from "../app/Broker.ts"
 import type { Task } from "../base/otp/Scheduler.ts"
 import type { ConnectionServices } from "../broker/connection/ConnectionServices.ts"
-import { messageLimitsOf, sizeExcess, topicExcess } from "../broker/publish/messageLimits.ts"
+import { messageLimitsOf, propertyExcess, sizeExcess, topicExcess } from "../broker/publish/messageLimits.ts"
 import { publishAcknowledged, PublishQueue } from "../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../broker/publish/Source.ts"
 import { isFields, isQoS, payloadOf, propertyError, shown, topicError } from "../features/plugins/readOutcome.ts"
@@ -135,6 +135,8 @@ export class OwnPublisher implements Task {
       const limits = messageLimitsOf(this.node.currentSettings)
       const [deep, large] = [topicExcess(message, limits), sizeExcess(message, limits)]
       if (deep !== undefined) throw refused(message, ReasonCode.TopicNameInvalid, deep)
+      const text = propertyExcess(message, limits)
+      if (text !== undefined) throw refused(message, ReasonCode.MalformedPacket, text)
       if (large !== undefined) throw refused(message, ReasonCode.PacketTooLarge, large)
       return message
     } catch (error) {

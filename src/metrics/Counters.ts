@@ -182,6 +182,8 @@ export class Counters {
   deliveries_dropped_offline_qos0_total = 0
   deliveries_dropped_mailbox_full_total = 0
   deliveries_dropped_too_large_total = 0
+  /** Stored messages at whose control character a strict subscriber would disconnect. */
+  deliveries_dropped_control_total = 0
   deliveries_dropped_expired_total = 0
   /** Dropped because the client may no longer read the topic. */
   deliveries_dropped_denied_total = 0

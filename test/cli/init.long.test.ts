@@ -78,8 +78,7 @@ describe("a broker with two workers after emqttd init", () => {
     assert.strictEqual(changed.code, 0, changed.stderr)
   })
 
-  it("refuses control characters, and keeps other users out of its data", async () => {
-    assert.include((await run(["ctl", "config", "export"], { cwd })).stdout, "refuse_control_characters = true")
+  it("keeps other users out of its data", () => {
     assert.strictEqual(fs.statSync(`${cwd}/data`).mode & 0o777, 0o700)
   })
 

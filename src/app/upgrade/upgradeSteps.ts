@@ -2,10 +2,14 @@
 import type { UpgradeStep } from "../../manage/upgrade/UpgradeStep.ts"
 import { features } from "../features.ts"
 import { databaseTls, httpResponses, tokenAudience } from "./steps/backEnds.ts"
+import { controlCharacters } from "./steps/controlCharacters.ts"
+import { mountedResponseTopics } from "./steps/mountedResponseTopics.ts"
 
 export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
   httpResponses,
   tokenAudience,
   databaseTls,
+  controlCharacters,
+  mountedResponseTopics,
   ...(await Promise.all(features.map((feature) => feature.upgradeSteps?.() ?? []))).flat()
 ]

@@ -40,9 +40,6 @@ import { openIdleStore } from "./openIdleStore.ts"
 import { shareDataDirectory, shareFile } from "./shareWithService.ts"
 import { hostsIn, tryValues, type Values, withValues } from "./values.ts"
 
-/** As defaults of the broker, these could lock out clients at an upgrade. */
-const forNewBrokers: Values = { "connection.refuse_control_characters": true }
-
 /** Returns the uploads for the store, and the settings of the listener. */
 const prepareTls = Effect.fnUntraced(
   function* (
@@ -85,8 +82,7 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
   const forUsers = planForUsers(settings, { total: userNames.length + 1, names: [user, ...userNames] })
   const forRules = planForAccessRules(settings, { total: ruleCount, stored })
   const isFree = (key: string): boolean => fixedAt(base, key) === undefined
-  const defaults = Record.filter(forNewBrokers, (_, key) => isFree(key))
-  const wanted: Values = { ...defaults, ...acme, ...given, ...tls?.set, ...forUsers.set, ...forRules.set }
+  const wanted: Values = { ...acme, ...given, ...tls?.set, ...forUsers.set, ...forRules.set }
 
   const firstUser = storedUser(yield* makeUser(user, password, false, settings.auth_scram))
   yield* storeSettings(engine, base, {

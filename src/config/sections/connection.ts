@@ -40,10 +40,10 @@ export const connection = section({
     maxTopicLength: setting("max_topic_length", "Maximum topic length", integer(1, 65_535), 65_535, "uniform")`
       Length of a topic name or filter in bytes, {range} (MQTT's own limit). A longer one gets the same responses as with
       max_topic_levels.`,
-    refusesControl: setting("refuse_control_characters", "Refuse control characters", trueOrFalse, false)`
+    refusesControl: setting("refuse_control_characters", "Refuse control characters", trueOrFalse, true)`
       Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names,
       properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90
-      Topic Name invalid, or 0x81 for a property (3.x: closed).`,
+      Topic Name invalid, or 0x81 for a property (3.x: closed). Subscribers do not get retained messages that have them.`,
     topicAliasMaximum: setting("topic_alias_maximum", "Incoming topic aliases", integer(-1, 65_535), -1)`
       Topic aliases that an MQTT 5 client may set, {range}. 0 = none. -1 = automatic: 64 are accepted, but not offered
       to a client with a persistent session, because Paho for Java repeats messages with the aliases of its old

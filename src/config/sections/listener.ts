@@ -172,9 +172,9 @@ const fields = {
     \${clientid} is the client id, %u or \${username} the user name; a "/" must follow, as in "users/%u/". A client is
     rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #, or would make the prefix begin with $,
     as the user $SYS would with "%u/".`,
-  mountResponseTopic: setting("mount_response_topic", "Mount the Response Topic", trueOrFalse, false)`
+  mountResponseTopic: setting("mount_response_topic", "Mount the Response Topic", trueOrFalse, true)`
     Whether the Response Topic of MQTT 5 gets the mount point too. Then a reply reaches the client that has asked, and no
-    client can aim it at another mount point. Leave it off if your services add the prefix themselves.`,
+    client can aim it at another mount point. Switch it off only if your services add the prefix themselves.`,
   zone: setting("zone", "Zone", anyText, "")`
     The zone whose limits apply to these clients; see [zones].`,
   authentication: setting("authentication", "Authenticators", listenerLinks, [])`

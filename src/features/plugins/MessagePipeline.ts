@@ -3,7 +3,7 @@
 // order, because a batch goes to the next plugin only when all of it is decided. Topics that no plugin wants cost only
 // one read of a cached field.
 import type { HookResult, MaybeResult, MessageHooks } from "../../broker/publish/MessageHooks.ts"
-import { type MessageLimits, sizeExcess, topicExcess } from "../../broker/publish/messageLimits.ts"
+import { type MessageLimits, propertyExcess, sizeExcess, topicExcess } from "../../broker/publish/messageLimits.ts"
 import { kindOf } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
@@ -207,6 +207,10 @@ export class MessagePipeline implements MessageHooks {
     const limits = this.parts.limits()
     const deep = made.topic === message.topic ? undefined : topicExcess(made, limits)
     if (deep !== undefined) throw new ProtocolError(ReasonCode.TopicNameInvalid, "", `after the change ${deep}`)
+    const text = properties === undefined ? undefined : propertyExcess(made, limits)
+    if (text !== undefined) {
+      throw new ProtocolError(ReasonCode.ImplementationSpecificError, "", `after the change ${text}`)
+    }
     const large = sizeExcess(made, limits)
     if (large !== undefined) throw new ProtocolError(ReasonCode.PacketTooLarge, "", `after the change ${large}`)
     made.mark = message.mark

@@ -7,6 +7,7 @@ import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import { briefRefusal, describeEvent, describeRefusal } from "../../metrics/describeEvent.ts"
+import { escapedWord } from "../../mqtt/controlCharacters.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { askWhoGotIn } from "./askWhoGotIn.ts"
@@ -164,24 +165,39 @@ export const refusedAddresses = (node: Parts<"recorders" | "services">): Readonl
   }))
 }
 
-/** Strict subscribers disconnect at such a topic. A retained message comes again at each reconnect. */
+const maxWithControl = 100
+/** A longer topic would not fit into a notification. */
+const longestTyped = 200
+
+const remedyFor = (topic: string): string => {
+  if (topic.length > longestTyped) return "`emqttd ctl retained list` shows its whole topic."
+  const word = `${topic.startsWith("-") ? "-- " : ""}${escapedWord(topic)}`
+  return `Read it with \`emqttd ctl retained show ${word}\`, and delete it with \`emqttd ctl retained delete ${word}\`.`
+}
+
+/** Strict subscribers disconnect at such a message. A retained one would come again at each reconnect. */
 function* ofControlCharacters({ currentSettings, services }: Parts<"currentSettings" | "services">): Iterable<Finding> {
   const { publish: { hooks: { lastWithControl: last } }, retainer, scheduler: { now } } = services
-  const retained = [...retainer.topicsWithControl].flatMap((topic) => retainer.get(topic) ?? [])
-  const isRecent = last !== undefined && now - last.receivedAt < recentMillis &&
-    !retainer.topicsWithControl.has(last.topic)
-  for (const one of isRecent ? [...retained, last] : retained) {
-    const publisher = shownClient(one.publisher)
-    yield {
-      kind: controlCharacter,
-      subject: `topic ${JSON.stringify(one.topic.slice(0, 200))}`,
-      clientId: clientKeyOf(one.publisher) || undefined,
-      message: `It has a control character, at which strict subscribers disconnect. Its publisher is "${publisher}".` +
-        (one === last ? "" : " Delete its retained message.") +
-        (currentSettings.connection.refusesControl ? "" : " Set connection.refuse_control_characters = true."),
-      since: one.receivedAt
-    }
+  const { refusesControl } = currentSettings.connection
+  const finding = (one: NonNullable<typeof last>, what: string, remedy = ""): Finding => ({
+    kind: controlCharacter,
+    subject: `topic ${JSON.stringify(one.topic.slice(0, longestTyped))}`,
+    clientId: clientKeyOf(one.publisher) || undefined,
+    message: `${what} Its publisher is "${shownClient(one.publisher)}".${remedy}` +
+      (refusesControl ? "" : " Set connection.refuse_control_characters = true."),
+    since: one.receivedAt
+  })
+  const cutsOff = "It has a control character, at which strict subscribers disconnect."
+  let left = maxWithControl
+  for (const topic of retainer.topicsWithControl) {
+    const message = retainer.get(topic)
+    if (message === undefined) continue
+    if (left-- === 0) break
+    const withheld = "Its retained message has a control character, so subscribers do not get it."
+    yield finding(message, refusesControl ? withheld : cutsOff, ` ${remedyFor(topic)}`)
   }
+  if (last === undefined || now - last.receivedAt >= recentMillis || retainer.topicsWithControl.has(last.topic)) return
+  yield finding(last, last.isRefused ? "The broker has refused a message to it for a control character." : cutsOff)
 }
 
 export const checks: ReadonlyArray<

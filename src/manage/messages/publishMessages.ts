@@ -18,6 +18,7 @@ import {
 import type { Settings } from "../../config/Settings.ts"
 import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { ownerOf } from "../../metrics/ledger/Owner.ts"
+import { controlCharacter, hasControl } from "../../mqtt/controlCharacters.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
 import { type Identity, Message } from "../../mqtt/Message.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
@@ -205,6 +206,9 @@ class Publishing implements Task {
     }
     if (retain && !connection.retainAvailable) {
       return { reasonCode: ReasonCode.RetainNotSupported, message: "connection.retain_available is false" }
+    }
+    if (connection.refusesControl && hasControl(this.mount.mountpoint)) {
+      return { reasonCode: ReasonCode.TopicNameInvalid, message: `the mount point has ${controlCharacter}` }
     }
     try {
       checkTexts(properties)

@@ -8,8 +8,10 @@ import { publishAcknowledged, PublishQueue } from "../../broker/publish/PublishQ
 import { AckMode, brokerSource } from "../../broker/publish/Source.ts"
 import type { RetainedReading } from "../../broker/retain/RetainedTree.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
+import { hasControl } from "../../mqtt/controlCharacters.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
 import { requireUnreserved, reservedTopics } from "../reservedTopics.ts"
@@ -82,7 +84,7 @@ export const showRetained = (
 /** Returns false if the topic has no retained message. */
 export const removeRetained = Effect.fnUntraced(function* (node: Parts<"auditLog" | "services">, topic: string) {
   if (node.services.retainer.get(topic) === undefined) return false
-  yield* publishEmpty(node, [topic])
+  yield* deleteTopics(node, [topic])
   yield* logChange(node, "retained message deleted by the administrator", { topic })
   return true
 })
@@ -108,7 +110,7 @@ export const removeAllRetained = Effect.fnUntraced(
         const found = yield* runInSlices(node, () => nextMessages(deleting, matches))
         // If a new message has replaced a counted one, the new message is not deleted.
         const topics = found.filter((one) => retainer.get(one.topic) === one).map(({ topic }) => topic)
-        if (topics.length > 0) yield* publishEmpty(node, topics)
+        if (topics.length > 0) yield* deleteTopics(node, topics)
         deleted += topics.length
       }
     })
@@ -158,7 +160,20 @@ const matching = (node: Parts<"services">, filter: Selection, action: Action) =>
   }
 }
 
-/** Completes when the deletions are on disk. */
+/** Completes when the deletions are on disk. Strict subscribers would disconnect at some topics, so they are not told. */
+const deleteTopics = Effect.fnUntraced(function* (node: Parts<"services">, topics: ReadonlyArray<string>) {
+  const { journal, retainer, settings } = node.services
+  const isSilent = (topic: string) => settings.connection.refusesControl && hasControl(topic)
+  const [silent, told] = [topics.filter(isSilent), topics.filter((topic) => !isSilent(topic))]
+  if (silent.length > 0 && !journal.takesDeletions) return yield* notDeleted(silent.length)
+  for (const message of silent.flatMap((topic) => retainer.get(topic) ?? [])) retainer.purge(message, "this node")
+  if (told.length > 0) yield* publishEmpty(node, told)
+  if (silent.length > 0) yield* Effect.mapError(awaitBatch(journal, journal.barrier()), () => notDeleted(silent.length))
+})
+
+const notDeleted = (count: number) =>
+  refuse(`${count} messages were not deleted: the store or the retainer takes no changes`)
+
 const publishEmpty = ({ services }: Parts<"services">, topics: ReadonlyArray<string>): Effect.Effect<void, Refused> =>
   Effect.callback<void, Refused>((resume) => {
     const queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, topics.length)
@@ -178,9 +193,7 @@ const publishEmpty = ({ services }: Parts<"services">, topics: ReadonlyArray<str
         if (reasonCode >= 0x80) refused++
         if (--waiting > 0) return
         resume(
-          refused === 0 ? Effect.void : Effect.fail(
-            refuse(`${refused} messages were not deleted: the store or the retainer takes no changes`)
-          )
+          refused === 0 ? Effect.void : Effect.fail(notDeleted(refused))
         )
       })
     }

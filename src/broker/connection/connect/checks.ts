@@ -270,6 +270,9 @@ function chooseMountpoint(attempt: ConnectAttempt): CheckResult {
       : undefined
   }
   const mounted = mountpointFor(listener.mountpoint, clientId, userName)
+  if (mounted !== undefined && attempt.connection.services.settings.connection.refusesControl && hasControl(mounted)) {
+    return refuse(ReasonCode.BadUserNameOrPassword, `its mount point would have ${controlCharacter}`)
+  }
   if (mounted !== undefined) {
     attempt.mount = listenerMount(mounted, listener.mountResponseTopic)
     return undefined

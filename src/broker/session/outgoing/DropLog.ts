@@ -12,7 +12,7 @@ import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { maxCopies } from "../../router/Route.ts"
-import { messageTooLarge, queueEvicted, queueFull, sessionLost } from "../alerts.ts"
+import { messageTooLarge, messageWithControl, queueEvicted, queueFull, sessionLost } from "../alerts.ts"
 import {
   type Drops,
   type DropServices,
@@ -160,6 +160,23 @@ export class DropLog {
     log.history.record(clientId, { event: "subscribed", topic, reason, by: setting })
     const fields = { client_id: clientId, topic, advice: reason }
     log.about(clientId, "info", "overlapping subscriptions: one packet has several Subscription Identifiers", fields)
+  }
+
+  withControl(message: Message, route: Via & { readonly qos: number }): void {
+    const reason = "a strict subscriber would disconnect at a control character"
+    this.track(message, route, "filtered")
+    this.raise(message, { kind: messageWithControl, qos: Math.min(message.qos, route.qos), reason })
+    this.record(message, reason, "connection.refuse_control_characters")
+    this.services.counters.deliveries_dropped_control_total++
+    countDrop(this.services.drops, "refused")
+    const fields = { client_id: this.clientId, topic: message.topic }
+    this.services.log.about(
+      this.clientId,
+      "warning",
+      "message dropped: it has a control character",
+      fields,
+      raisedBeside
+    )
   }
 
   tooLarge(message: Message, qos: number, bytes: number): void {

@@ -30,7 +30,7 @@ import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { OutgoingQueue, type QueuedDelivery } from "./OutgoingQueue.ts"
-import { PacketWriter } from "./PacketWriter.ts"
+import { PacketWriter, wouldCutOff } from "./PacketWriter.ts"
 import { isPresent, mayGrow, type QueueClient, type QueueLoad, storedCapacityOf } from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
@@ -450,15 +450,19 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       !connection.outlet.congested && !memory.backpressure.isPaused(this) &&
       (route.qos === 0 || exchanges.canBegin)
     const postpones = (message: Message) => this.postpones(message)
-    // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription
-    if (this.retained?.pump(mayDraw, postpones, (message, route) => this.sendDrawn(message, route, true)) === true) {
-      return true
+    // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription. An alert names each message that is withheld.
+    const sendRetained = (message: Message, route: Route) => {
+      if (!wouldCutOff(connection, message, route)) this.sendDrawn(message, route, true)
     }
+    if (this.retained?.pump(mayDraw, postpones, sendRetained) === true) return true
     // The backlog may have earlier messages of a stream.
     return this.backlog === null && this.streams !== null && this.streams.pump(
       mayDraw,
       (kept) => !memory.isShort || !memory.pauses(this, kept.bytes, kept.topic),
-      (message, route) => this.sendDrawn(message, route, route.retainAsPublished && message.retain)
+      (message, route) =>
+        wouldCutOff(connection, message, route)
+          ? this.drops.withControl(message, route)
+          : this.sendDrawn(message, route, route.retainAsPublished && message.retain)
     )
   }
 

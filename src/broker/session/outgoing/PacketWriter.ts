@@ -2,6 +2,7 @@
 // Outgoing. No packet exceeds the client's Maximum Packet Size. A larger message counts as sent and is
 // dropped [MQTT5-3.1.2-25].
 import { writeAcknowledgement } from "../../../mqtt/acknowledgement.ts"
+import { hasControl } from "../../../mqtt/controlCharacters.ts"
 import { publishSize, writePublish } from "../../../mqtt/encodePublish.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { PacketType } from "../../../mqtt/Packet.ts"
@@ -24,6 +25,15 @@ const hop: PublishHop = {
   topicAlias: 0,
   omitTopic: false
 }
+
+/**
+ * True if a strict client would disconnect at this message, which the broker has stored before it refused control
+ * characters. A client whose filter has one is not strict.
+ */
+export const wouldCutOff = (connection: ClientConnection, message: Message, route: Route): boolean =>
+  (message.topicName.hasControl || (connection.version === 5 && message.hasControlProperty)) &&
+  connection.services.settings.connection.refusesControl && connection.takeMessage === undefined &&
+  !hasControl(route.topicFilter)
 
 export class PacketWriter {
   private readonly services: Pick<SessionServices, "counters" | "ledger" | "scheduler">
@@ -64,6 +74,11 @@ export class PacketWriter {
   writePublish(connection: ClientConnection, entry: InflightEntry, dup: boolean): boolean {
     const { message, route } = entry
     if (message === null || route === null) return true
+    // A tolerant client has acknowledged the first attempt. A strict one would get the message after each reconnect.
+    if (dup && wouldCutOff(connection, message, route)) {
+      this.drops.withControl(message, route)
+      return false
+    }
     hop.qos = entry.qos
     hop.dup = dup
     hop.retain = entry.retain

@@ -10,6 +10,7 @@ export type SessionDrop =
   | "too_large"
   | "damaged"
   | "denied"
+  | "refused"
   | "offline_qos0"
   | "slow_qos0"
 

@@ -18,6 +18,7 @@ import { brokerSource } from "../../../../src/broker/publish/Source.ts"
 import {
   abandonedSessions,
   messageTooLarge,
+  messageWithControl,
   queueEvicted,
   queueFull,
   sessionLost
@@ -33,6 +34,7 @@ import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
 import { engineWith } from "../../../support/engineWith.ts"
 import { eventually } from "../../../support/eventually.ts"
 import type { InnerBroker } from "../../../support/innerBroker.ts"
+import { publishUnchecked } from "../../../support/publishUnchecked.ts"
 import type { Cause, Scene } from "../Cause.ts"
 import { countMissing, dayMillis, leave, publish, resume, withToml } from "../losing.ts"
 
@@ -153,6 +155,18 @@ export const causes: ReadonlyArray<Cause> = [
       await (await resume(node, 5, { properties: { maximumPacketSize: 100 } })).subscribe("t", 1)
       await publish(node, 2, 200)
       return { subject: "reader", count: 2 }
+    }
+  },
+  {
+    kind: messageWithControl,
+    cause: async ({ start }) => {
+      const node = await start()
+      const strict = await resume(node, 4)
+      await strict.subscribe("#", 1)
+      publishUnchecked(node, { topic: "a\tb" })
+      await strict.receive("publish")
+      await resume(node, 4)
+      return { subject: "reader", count: 1 }
     }
   },
   {
