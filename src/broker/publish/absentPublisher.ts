@@ -3,14 +3,15 @@
 import { type AuthenticationInForce, chainFor } from "../../access/authentication/Authentication.ts"
 import { shownBan } from "../../access/bans/Ban.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
+import type { InForce } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import { isStoredLogin } from "../../access/users/User.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
+import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Identity } from "../../mqtt/Message.ts"
-import type { SessionServices } from "../session/SessionServices.ts"
 import { brokerSource, originOf, type Source } from "./Source.ts"
 
 export interface AbsentPublisher {
@@ -20,7 +21,7 @@ export interface AbsentPublisher {
 }
 
 export const absentPublisher = (
-  { isStillSuperuser, rules }: Pick<SessionServices, "isStillSuperuser" | "rules">,
+  { isStillSuperuser, rules }: { readonly isStillSuperuser: (subject: Subject) => boolean; readonly rules: InForce },
   before: Subject,
   sessionId: string,
   mountpoint: string
@@ -32,7 +33,8 @@ export const absentPublisher = (
   }
 }
 
-export interface LockOutParts extends Pick<SessionServices, "scheduler"> {
+export interface LockOutParts {
+  readonly scheduler: Scheduler
   readonly authentication: AuthenticationInForce
   readonly bans: Pick<Bans, "list">
   readonly builtIn: { readonly users: Pick<UserDatabase, "find">; readonly settings: () => Settings }

@@ -6,7 +6,7 @@ import { RuleSet } from "../../access/rules/RuleSet.ts"
 import { tryOr } from "../../base/std/errors.ts"
 import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { tenantsRoot } from "../../config/tenantNames.ts"
-import { ownerOf } from "../../metrics/ledger/Owner.ts"
+import { ownerOf, verifiedUserName } from "../../metrics/ledger/Owner.ts"
 import type { Will } from "../../mqtt/Packet.ts"
 
 type Published = Pick<Will, "aclTopics" | "qos" | "retain" | "topic">
@@ -34,7 +34,10 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
   const own = subject === undefined ? undefined : ownDecision(subject, mountpoint, message)
   if (own !== undefined) fields.push(own)
   // When the message is published, the broker asks this authenticator again about the client.
-  if (subject?.by !== undefined) fields[byField] = subject.by
+  // The owner of a tenant's client does not show that a certificate has proved its name, so "anonymous" would deny that.
+  const isCertified = subject?.by === "anonymous" && subject.tenant !== undefined &&
+    verifiedUserName(subject) !== undefined
+  if (subject?.by !== undefined && (superuser || !isCertified)) fields[byField] = subject.by
   // A client without a login or a grant must not reach a tenant that is added meanwhile.
   const isFenced = subject !== undefined && subject.tenant === undefined && message.topic.includes(tenantsRoot)
   // The other fields show neither an API key nor that a user name is unverified.

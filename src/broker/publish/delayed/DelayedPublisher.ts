@@ -6,7 +6,6 @@ import type { Removals } from "../../../access/removal/Removals.ts"
 import type { InForce } from "../../../access/rules/Authorization.ts"
 import type { Subject } from "../../../access/rules/Rule.ts"
 import { Actor } from "../../../base/otp/Actor.ts"
-import type { Scheduler } from "../../../base/otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../../../base/otp/TimerWheel.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { invariant } from "../../../base/std/invariant.ts"
@@ -32,7 +31,6 @@ export interface DelayedPublisherParts
   readonly removals: Pick<Removals, "covers" | "endsClient">
   readonly isStillSuperuser: (subject: Subject) => boolean
   readonly router: Pick<Router, "match" | "remote">
-  readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
   /** True while subscribers would miss the messages, because the node stops or has left its cluster. */
   readonly isClosed: () => boolean
