@@ -15,7 +15,8 @@ let broker: EmqttdProcess | undefined
 let port = 0
 beforeAll(async () => {
   directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-ctl-"))
-  broker = new EmqttdProcess(["--host", "127.0.0.1", "--port", "0", "--data", "node"], { cwd: directory })
+  const anyName = ["--set", "connection.refuse_control_characters=false"]
+  broker = new EmqttdProcess(["--host", "127.0.0.1", "--port", "0", "--data", "node", ...anyName], { cwd: directory })
   await broker.told(/is ready/)
   port = Number(/listening: tcp:\/\/127\.0\.0\.1:(\d+)/.exec(broker.stderr)?.[1])
 })

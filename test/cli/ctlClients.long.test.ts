@@ -2,13 +2,14 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as path from "node:path"
 import { eventually } from "../support/eventually.ts"
+import { fromToml } from "../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { run } from "./EmqttdProcess.ts"
 import { runInProcess } from "./runInProcess.ts"
 
 let inner: InnerBroker
 beforeAll(async () => {
-  inner = await startInnerBroker()
+  inner = await startInnerBroker(fromToml("connection.refuse_control_characters = false"))
 })
 afterAll(() => inner.stop())
 

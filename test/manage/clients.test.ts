@@ -1,6 +1,7 @@
 // Clients over the management API of a real broker: lists with filters and pages, and all about one client id.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { adminCall } from "../support/adminCall.ts"
+import { fromToml } from "../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
 const odd = "a/b ?#ü%\u001b[31m"
@@ -8,7 +9,7 @@ const long = "m".repeat(300)
 
 let inner: InnerBroker
 beforeAll(async () => {
-  inner = await startInnerBroker()
+  inner = await startInnerBroker(fromToml("connection.refuse_control_characters = false"))
   await inner.connect(5, { clientId: "c1", keepalive: 7 })
   await inner.connect(4, { clientId: odd })
   await inner.connect(4, { clientId: long })

@@ -64,6 +64,7 @@ beforeAll(async () => {
   fs.writeFileSync(rules, `{allow, all, pubsub, ["own/%u/#", "dev/%c/#"]}.\n{deny, all}.\n`)
   inner = await startInnerBroker((settings) => ({
     ...settings,
+    connection: { ...settings.connection, refusesControl: false },
     authorization: { ...settings.authorization, sources: [{ type: "acl_config", path: rules }], noMatch: "deny" },
     listeners: [{ ...defaultListener, ...wireSettings(), address: "127.0.0.1", port: 0 }]
   }))
