@@ -8,6 +8,7 @@ import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { publishUnchecked } from "../../support/publishUnchecked.ts"
+import { withStream } from "../stream/reading.ts"
 import { ackCodeOf, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
 
 const rewriting = withTopics(`[[rewrite.rules]]\nfilter = "own"\npattern = ""\nto = "of/\${username}"`)
@@ -122,6 +123,30 @@ describe("control characters", () => {
       await (await resume()).receive("publish", { topic: "b" })
       assert.strictEqual(at.broker.counters.deliveries_dropped_control_total, 1)
     }))
+
+  it("of a message in a stream do not stop its reader", () =>
+    usingBroker({ change: withStream() }, async (at) => {
+      for (const topic of ["t/\t", "t/plain"]) publishUnchecked(at, { topic })
+      const reader = await at.connect(5)
+      await reader.publish("t/last", "", { qos: 1 })
+      await reader.subscribe("$s/0/t/#")
+      await reader.receive("publish", { topic: "t/plain" })
+      assert.strictEqual(at.broker.counters.deliveries_dropped_control_total, 1)
+    }))
+
+  it("are refused in the change of a plugin", () => {
+    const plugin = `export default { api: 1, topics: ["#"], hooks: { onMessage: (message) =>
+      message.topic === "topic" ? { topic: "a\\t" } : { properties: { contentType: message.text() } } } }`
+    return usingBroker({ plugin }, async (at) => {
+      const client = await at.connect(5)
+      const codes = [
+        await ackCodeOf(client, "topic"),
+        await ackCodeOf(client, "a", "\n"),
+        await ackCodeOf(client, "a", "b")
+      ]
+      assert.deepStrictEqual(codes, [0x90, 0x83, 0x10])
+    })
+  })
 
   it("do not come in over a bridge", async ({ onTestFinished }) => {
     const brokers = new BridgedBrokers()

@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { ReceiptsService } from "../../../src/features/receipts/ReceiptsService.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
+import { usingBroker } from "../../broker/publish/rewriteBroker.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
@@ -69,6 +70,35 @@ describe("an outcome message", () => {
     await finish(node, id)
     await watcher.expectNothing()
     expect((await read(node, id)).body.status).toBe("lost")
+  })
+
+  it("is not published after its API key was deleted", async () => {
+    const node = await start(settings)
+    await sleeper(node, "valve")
+    const watcher = await subscriber(node, "watcher", { filter: "gate", qos: 0 })
+    const properties = { user_properties: { "emqttd-receipt": "gate" } }
+    await fetch(`${node.url}/api/v1/publish`, {
+      method: "POST",
+      headers: { ...node.as.publisher, "content-type": "application/json" },
+      body: JSON.stringify({ topic: "t", payload: "", qos: 1, properties })
+    })
+    const { id } = JSON.parse((await watcher.receive("publish")).payload)
+    await call(node, "DELETE", "keys/publisher-key")
+    await finish(node, id)
+    await watcher.expectNothing()
+  })
+
+  it("passes a plugin in a thread under the name of its client, once and in order", () => {
+    const plugin = `export default { api: 1, topics: ["gate"], hooks: { onMessage: (message) =>
+      ({ payload: message.clientId + " " + JSON.parse(message.text()).topic }) } }`
+    return usingBroker({ plugin }, async (node) => {
+      const client = await node.connect(5, { clientId: "phone" })
+      await client.subscribe("gate", 0)
+      for (const topic of ["a", "b", "c"]) await client.publish(topic, "", { properties: asking("gate") })
+      for (const topic of ["a", "b", "c"]) await client.receive("publish", { payload: `phone ${topic}` })
+      await eventually("all are done", () => [...receiptsOf(node).all.values()].every((one) => one.isChargedAsFinal))
+      await client.expectNothing()
+    })
   })
 
   it("is deleted with the data of its user", async () => {
