@@ -42,7 +42,8 @@ const linesOf = ({ choices, loss }: OpenStep): ReadonlyArray<string> => [
 ]
 
 const whereLinesGo =
-  "emqttd: write each setting at the top of the config file, or store it: emqttd ctl config set KEY=VALUE"
+  "emqttd: in the config file, TABLE.KEY = VALUE is the line KEY = VALUE below [TABLE]. " +
+  "Or store it: emqttd ctl config set TABLE.KEY=VALUE"
 
 /** A store that cannot be read is only a warning, as it is for the stored settings. */
 export const checkUpgrade = (loaded: LoadedSettings) =>

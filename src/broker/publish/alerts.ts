@@ -29,6 +29,19 @@ export const notRetained: AlertKind = {
   describe: (count, cause) => `The broker has delivered ${counted(count, "message")}, but kept no copy. Last: ${cause}`
 }
 
+export const delayedLockedOut: AlertKind = {
+  name: "delayed_locked_out",
+  severity: "warning",
+  title: "Delayed messages of a locked-out publisher were dropped",
+  advice: "If they should have arrived, publish them again. `emqttd ctl events CLIENT_ID` names their topics, and " +
+    "`emqttd ctl delayed list` shows those that still wait. Then acknowledge this alert.",
+  manual: "docs/reference/topics.md#delayed-messages",
+  ends: "acknowledgement",
+  concern: "dropped",
+  subjectField: "client_id",
+  describe: (count, cause) => `The broker has dropped ${counted(count, "delayed message")}. Last: ${cause}`
+}
+
 export const keepingLimit: AlertKind = {
   name: "keeping_limit",
   severity: "warning",

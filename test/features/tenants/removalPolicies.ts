@@ -65,6 +65,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "usage_gap",
     "curve",
     "disk_budget",
+    "upgrade",
     "store_loss",
     "store_loss_accepted",
     "store lease",

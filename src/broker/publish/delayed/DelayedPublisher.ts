@@ -9,6 +9,7 @@ import { Actor } from "../../../base/otp/Actor.ts"
 import type { Timed, Timer, TimerWheel } from "../../../base/otp/TimerWheel.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { invariant } from "../../../base/std/invariant.ts"
+import type { Alerting } from "../../../metrics/AlertKind.ts"
 import { lostByFailure, operatorForbids, raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import { reasonName } from "../../../mqtt/ReasonCode.ts"
@@ -16,6 +17,7 @@ import { hasDurableSubscriber } from "../../router/Matches.ts"
 import type { Forward } from "../../router/RemoteRoutes.ts"
 import type { Router } from "../../router/Router.ts"
 import { absentPublisher, lockOutOf, type LockOutParts } from "../absentPublisher.ts"
+import { delayedLockedOut } from "../alerts.ts"
 import { later, type Publish, whenDecided } from "../publish.ts"
 import { brokerSource, type Source } from "../Source.ts"
 import { storedSubject } from "../storedSubject.ts"
@@ -204,7 +206,7 @@ export class DelayedPublisher extends Actor implements Timed {
     const { counters, journal, publish, router } = this.parts
     const subject = source.permissions?.subject
     const lockOut = subject && lockOutOf(this.parts, subject, message.publisher)
-    if (lockOut !== undefined) return this.drop(delayed, lockOut)
+    if (lockOut !== undefined) return this.drop(delayed, lockOut, delayedLockedOut)
     if (message.qos > 0 && router.remote.cannotKeep(message)) {
       return this.postpone(delayed, "the store of another node fails")
     }
@@ -242,8 +244,8 @@ export class DelayedPublisher extends Actor implements Timed {
     return "postponed"
   }
 
-  private drop(delayed: DelayedMessage, reason: string): "done" {
-    this.parts.delayed.drop(delayed, reason, operatorForbids)
+  private drop(delayed: DelayedMessage, reason: string, alerting: Alerting = operatorForbids): "done" {
+    this.parts.delayed.drop(delayed, reason, alerting)
     return "done"
   }
 }

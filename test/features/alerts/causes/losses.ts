@@ -13,7 +13,7 @@ import { resultsLost } from "../../../../src/features/messageRules/alerts.ts"
 import { lostByFailure, qos0Dropped } from "../../../../src/metrics/generalAlerts.ts"
 import { Message } from "../../../../src/mqtt/Message.ts"
 import { pluginDropped, pluginFailing } from "../../../../src/features/plugins/alerts.ts"
-import { keepingLimit, notRetained, refusedUntold } from "../../../../src/broker/publish/alerts.ts"
+import { delayedLockedOut, keepingLimit, notRetained, refusedUntold } from "../../../../src/broker/publish/alerts.ts"
 import { brokerSource } from "../../../../src/broker/publish/Source.ts"
 import {
   abandonedSessions,
@@ -233,6 +233,16 @@ export const causes: ReadonlyArray<Cause> = [
       return { subject: kind === notRetained ? "meter" : "retain.max_messages", count: 1 }
     }
   })),
+  {
+    kind: delayedLockedOut,
+    cause: async ({ pass, start }) => {
+      const node = await start()
+      await (await node.connect(4, { clientId: "meter" })).publish("$delayed/600/door", "open", { qos: 1 })
+      await adminCall(node, "POST", "/api/v1/bans/", { kind: "client_id", value: "meter", reason: "", milliseconds: null })
+      await pass(600_000)
+      return { subject: "meter", count: 1, message: /banned/ }
+    }
+  },
   {
     kind: bridgeDropped,
     cause: async (scene) => {

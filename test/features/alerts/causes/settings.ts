@@ -2,6 +2,8 @@ import { Effect } from "effect"
 import { mkdirSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { reloadFailed, settingsNotApplied, settingsNotInForce } from "../../../../src/manage/config/alerts.ts"
+import { upgradeStepOpen } from "../../../../src/manage/upgrade/alerts.ts"
+import { asOfEarlierRelease } from "../../../app/upgrade/asOfEarlierRelease.ts"
 import { patch } from "../../../manage/config/calls.ts"
 import { fromToml } from "../../../support/fromToml.ts"
 import type { Cause, Scene } from "../Cause.ts"
@@ -46,5 +48,17 @@ export const causes: ReadonlyArray<Cause> = [{
       return Effect.runPromise(broker.nodeSettings.applyLatest())
     }
     return { message: /^It has not applied revision 1: .*no such file/, end }
+  }
+}, {
+  kind: upgradeStepOpen,
+  cause: async ({ start, startOther }) => {
+    const mounted = withFile(`listeners.tcp.mountpoint = "devices/%c/"`)
+    const first = await startOther(mounted)
+    await (await first.connect(4)).publish("state", "on", { qos: 1, retain: true })
+    await first.end()
+    asOfEarlierRelease(first.broker.currentSettings.node.dataDir)
+    const node = await start(() => mounted(first.broker.currentSettings))
+    const end = () => patch(node, { set: { "listeners.tcp.mount_response_topic": true } })
+    return { subject: "mounted_response_topics", message: /listeners\.tcp\.mount_response_topic = true/, end }
   }
 }]
