@@ -22,7 +22,7 @@ import {
   valueAt
 } from "./SettingsSource.ts"
 import { settingsWarnings } from "./settingsWarnings.ts"
-import { durationWarnings, leftoverIn, leftoversOf, secretWarnings } from "./valueWarnings.ts"
+import { leftoverIn, leftoversOf, secretWarnings } from "./valueWarnings.ts"
 
 export interface LoadedSettings {
   readonly settings: Settings
@@ -132,7 +132,6 @@ export const loadSettings = Effect.fn("loadSettings")(
         ...doubtfulVariables(catalog, environment),
         ...[...leftovers].map(([key, cause]) => `${originIn(texts)(key.split("."))}: ${cause}`),
         ...secretWarnings(catalog, mergedSource(parsed)),
-        ...durationWarnings(catalog, mergedSource(given)),
         ...settingsWarnings(decoded.success)
       ]
     }

@@ -133,30 +133,49 @@ export const decimal = (minimum: number, maximum: number): ValueCodec<number> =>
       within(typeof input === "string" && /^\s*\d+(?:\.\d+)?\s*$/.test(input) ? Number(input) : input, minimum, maximum)
   )
 
+export const isDuration = (shape: ValueShape): shape is NumberShape =>
+  shape.kind === "number" && shape.unit === "milliseconds"
+
+const unitNames = [["s", "seconds"], ["ms", "milliseconds"], ["m", "minutes"], ["h", "hours"], ["d", "days"]] as const
+
+/** For a number without a unit: names the two likeliest spellings that the setting accepts. */
+export const unitError = (read: (input: unknown) => unknown, input: unknown): string | undefined => {
+  const number = typeof input === "number" || typeof input === "string" ? String(input).trim() : ""
+  if (!/^\d{1,15}(?:\.\d{1,3})?$/.test(number) || Number(number) === 0) return undefined
+  const spellings = unitNames
+    .filter(([unit]) => read(number + unit) !== undefined && (unit !== "ms" || !number.includes(".")))
+    .slice(0, 2).map(([unit, name]) => `"${number}${unit}" for ${name}`)
+  return spellings.length === 0
+    ? undefined
+    : `expected a duration with a unit, got ${number}. Write ${spellings.join(", or ")}`
+}
+
 /** In the code a duration is milliseconds, and "never" is Infinity. `also` is allowed besides the range. */
 export const duration = (least: string, most: string, also?: "0s" | "never"): ValueCodec<number, string> => {
   const [minimum, maximum] = [parseDuration(least) ?? NaN, parseDuration(most) ?? NaN]
   const special = also === "never" ? Infinity : also === "0s" ? 0 : NaN
   const [before, after] = [also === "0s" ? `"0s", or ` : "", also === "never" ? `, or "never"` : ""]
-  return codec(`${before}a duration from "${least}" to "${most}"${after} (a bare number is milliseconds)`, {
-    shape: { kind: "number", unit: "milliseconds", minimum, maximum, also },
-    read: (input) => {
-      const millis = amountOf(input, parseDuration)
-      return millis === special ? special : within(millis, minimum, maximum)
-    },
-    write: formatDuration
-  })
+  const read = (input: unknown) => {
+    const millis = typeof input === "string" ? parseDuration(input) : input === 0 ? 0 : undefined
+    return millis === special ? special : within(millis, minimum, maximum)
+  }
+  return codec(
+    `${before}a duration from "${least}" to "${most}"${after}`,
+    { shape: { kind: "number", unit: "milliseconds", minimum, maximum, also }, read, write: formatDuration },
+    (input) => unitError(read, input)
+  )
 }
 
 export const durationOrAuto = (least: string, most: string): ValueCodec<number | "auto", string> => {
   const { read, shape } = duration(least, most)
   return codec<number | "auto", string>(
-    `"auto", or a duration from "${least}" to "${most}" (a bare number is milliseconds)`,
+    `"auto", or a duration from "${least}" to "${most}"`,
     {
       shape,
       read: (input) => input === "auto" ? input : read(input),
       write: (value) => value === "auto" ? value : formatDuration(value)
-    }
+    },
+    (input) => unitError(read, input)
   )
 }
 

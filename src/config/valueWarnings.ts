@@ -3,46 +3,31 @@
 import { formatDuration } from "../base/std/Quantity.ts"
 import type { Catalog } from "./Catalog.ts"
 import { spaceAround } from "./Secret.ts"
-import { isTree, type Path, type SettingsSource, type Tree } from "./SettingsSource.ts"
+import { isDuration } from "./settingCodecs.ts"
+import type { SettingsSource, Tree } from "./SettingsSource.ts"
 import { leavesOf, settingAt } from "./stored/keys.ts"
+import type { StoredValues } from "./stored/Revision.ts"
+import { withoutUnit } from "./stored/withUnits.ts"
 import type { Setting } from "./table.ts"
 
-/** Returns the number if the value is a duration without a unit that looks like seconds. */
-export const likelySeconds = ({ codec: { shape }, default: standard }: Setting, value: unknown): number | undefined => {
-  if (shape.kind !== "number" || shape.unit !== "milliseconds" || typeof standard !== "number") return undefined
-  const number = typeof value === "string" && /^\s*\d+\s*$/.test(value) ? Number(value) : value
-  if (typeof number !== "number") return undefined
+/** True if the author of this duration without a unit has probably meant seconds. */
+const looksLikeSeconds = ({ codec: { shape }, default: standard }: Setting, number: number): boolean => {
+  if (!isDuration(shape) || typeof standard !== "number") return false
   // A default of 0 means "off", so it says nothing about usual values.
   const usual = standard || 30_000
   const isRoundInMillis = number % (usual > 3_600_000 ? 60_000 : 1_000) === 0
   const isRoundInSeconds = number > 1_000 && number % 600 === 0 && number * 1_000 <= shape.maximum
-  return !isRoundInMillis && (number < usual / 30 || isRoundInSeconds) ? number : undefined
+  return !isRoundInMillis && (number < usual / 30 || isRoundInSeconds)
 }
 
-function* unitWarnings(
-  originOf: SettingsSource["originOf"],
-  path: Path,
-  setting: Setting | undefined,
-  value: unknown
-): Iterable<string> {
-  if (setting === undefined) return
-  const number = likelySeconds(setting, value)
-  if (number !== undefined) {
-    yield `${originOf(path)}: ${path.join(".")}: ${number} has no unit, so it means ${number / 1_000} seconds. ` +
-      `Write "${formatDuration(number * 1_000)}" for ${number} seconds, or "${number}ms" to keep it`
-  }
-  if (setting.fields === undefined) return
-  for (const [index, table] of (Array.isArray(value) ? value : []).entries()) {
-    for (const field of isTree(table) ? Object.values(setting.fields) : []) {
-      yield* unitWarnings(originOf, [...path, String(index), field.key], field, table[field.key])
-    }
-  }
-}
-
-export const durationWarnings = (catalog: Catalog, { originOf, tree }: SettingsSource): ReadonlyArray<string> =>
-  [...leavesOf(catalog.withPresets(tree))].flatMap((
-    [key, value]
-  ) => [...unitWarnings(originOf, key.split("."), settingAt(catalog, key), value)])
+/** Only stored values can lack their unit (stored/withUnits.ts). */
+export const durationWarnings = (catalog: Catalog, values: StoredValues): ReadonlyArray<string> =>
+  [...values].flatMap(([key, value]) => withoutUnit(settingAt(catalog, key), key, value))
+    .filter(({ number, setting }) => looksLikeSeconds(setting, number))
+    .map(({ key, number }) =>
+      `stored: ${key}: ${number} was stored without a unit, so it means ${number / 1_000} seconds. ` +
+      `Set "${formatDuration(number * 1_000)}" for ${number} seconds, or "${number}ms" to keep it`
+    )
 
 /** Files and stored settings keep white space too. `leftoversOf` finds it in the environment and the flags. */
 export const secretWarnings = (catalog: Catalog, { originOf, tree }: SettingsSource): ReadonlyArray<string> =>

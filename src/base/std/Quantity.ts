@@ -25,13 +25,13 @@ const BYTES: ReadonlyMap<string, number> = new Map([
 ])
 
 /**
- * Returns the milliseconds of "10s", "1m30s", "1.5 hours", "never" (Infinity) or a plain number of milliseconds.
- * Returns undefined for any other text.
+ * Returns the milliseconds of "10s", "1m30s", "1.5 hours", "never" (Infinity) or "0". Returns undefined for any other
+ * text, also for any other number without a unit: some people mean seconds by it, and some milliseconds.
  */
 export const parseDuration = (text: string): number | undefined => {
   const trimmed = text.trim().toLowerCase()
   if (trimmed === "never") return Infinity
-  if (/^\d+$/.test(trimmed)) return Number(trimmed)
+  if (/^0+$/.test(trimmed)) return 0
   if (!/^(?:\d+(?:\.\d+)?\s*[a-z]+\s*)+$/.test(trimmed)) return undefined
   let millis = 0
   for (const [, amount, unit] of trimmed.matchAll(/(\d+(?:\.\d+)?)\s*([a-z]+)/g)) {

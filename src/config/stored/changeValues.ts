@@ -1,4 +1,5 @@
-// Applies `set` and `unset` to the stored values. It checks the keys and the size. withStored.ts checks the values. Pure.
+// Applies `set` and `unset` to the stored values. It checks the keys, the size, and that durations have a unit.
+// withStored.ts checks the values. Pure.
 import { Result, Schema } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { JsonError, readJson } from "../../base/platform/json/readJson.ts"
@@ -6,11 +7,12 @@ import type { Catalog } from "../Catalog.ts"
 import { suggestionFor } from "../decodeSettings.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
 import { parseToml } from "../parseToml.ts"
+import { unitError } from "../settingCodecs.ts"
 import { isTree } from "../SettingsSource.ts"
-import { likelySeconds } from "../valueWarnings.ts"
 import { isWithinTable, leavesOf, sectionOf, settingAt, tableOf } from "./keys.ts"
 import type { StoredValues } from "./Revision.ts"
 import { hasHiddenPart, shownValue, writtenValue } from "./shownValues.ts"
+import { withoutUnit } from "./withUnits.ts"
 
 export interface Change {
   /** Keys or whole tables. They are removed first. */
@@ -68,8 +70,16 @@ export const changeValues = (
     values.set(key, isSentBack ? present : normalized(catalog, key, parsed(catalog, key, value)))
     if (!isSentBack) setKeys.push(key)
   }
-  return isTooLarge(values) ? Result.fail([tooLarge]) : Result.succeed({ values, setKeys })
+  if (isTooLarge(values)) return Result.fail([tooLarge])
+  const errors = setKeys.flatMap((key) => unitErrors(catalog, key, values.get(key) ?? null))
+  return errors.length > 0 ? Result.fail(errors) : Result.succeed({ values, setKeys })
 }
+
+const unitErrors = (catalog: Catalog, key: string, value: Schema.Json): ReadonlyArray<KeyError> =>
+  withoutUnit(settingAt(catalog, key), key, value).map(({ key, number, setting: { codec } }) => ({
+    key,
+    message: unitError((input) => codec.read?.(input), number) ?? `expected a duration with a unit, got ${number}`
+  }))
 
 const isWellFormed = (key: string): boolean =>
   key.split(".").every((level) => /^[\w-]{1,64}$/.test(level) && level !== "__proto__")
@@ -101,9 +111,6 @@ const parsed = (catalog: Catalog, key: string, value: unknown): unknown => {
 /** Turns "5" into 5, and "a, b" into a list. Secrets and invalid values stay as they are. */
 const normalized = (catalog: Catalog, key: string, value: unknown): Schema.Json => {
   const setting = settingAt(catalog, key)
-  // With a unit, it would get no warning.
-  const doubtful = setting && likelySeconds(setting, value)
-  if (doubtful !== undefined) return String(doubtful)
   const isList = setting?.codec.shape.kind === "tables"
   const written = setting?.codec.isSecret === false && !isList ? writtenValue(setting, value) : undefined
   // The tables of the TOML parser have no prototype, unlike those that come back from the store.

@@ -7,6 +7,7 @@ import { hidden } from "../shownAddress.ts"
 import type { Setting } from "../table.ts"
 import { settingAt } from "./keys.ts"
 import { changedKeys, type StoredValues } from "./Revision.ts"
+import { withUnits } from "./withUnits.ts"
 
 const isJson = Schema.is(Schema.Json)
 
@@ -20,7 +21,9 @@ export const writtenValue = ({ codec }: Setting, value: unknown): Schema.Json | 
 
 export const shownValue = (catalog: Catalog, key: string, value: Schema.Json): Schema.Json => {
   const setting = settingAt(catalog, key)
-  const shown = withoutPasswords(setting?.codec.isSecret === false ? value : setting && writtenValue(setting, value))
+  const shown = withoutPasswords(
+    setting?.codec.isSecret === false ? withUnits(setting, value) : setting && writtenValue(setting, value)
+  )
   return isJson(shown) ? shown : hidden
 }
 

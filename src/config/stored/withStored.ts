@@ -1,7 +1,7 @@
 // Puts stored values beneath the file, the environment and the flags, and checks them together like a file.
 // A key of the file, the environment or a flag always wins over a stored one.
 import { Result } from "effect"
-import { catalogOf } from "../Catalog.ts"
+import { type Catalog, catalogOf } from "../Catalog.ts"
 import { decodeSettings, namesListeners } from "../decodeSettings.ts"
 import { confineStored } from "../guard/confineStored.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
@@ -11,8 +11,9 @@ import { assignmentSource, fileSource, type SettingsSource } from "../SettingsSo
 import { settingsWarnings } from "../settingsWarnings.ts"
 import { durationWarnings, secretWarnings } from "../valueWarnings.ts"
 import { workerSettings } from "../workerSettings.ts"
-import { isWithinTable } from "./keys.ts"
+import { isWithinTable, settingAt } from "./keys.ts"
 import type { StoredValues } from "./Revision.ts"
+import { withUnits } from "./withUnits.ts"
 
 /** The origin of a stored value, as `emqttd ctl settings` shows it. */
 export const storedOrigin = "stored"
@@ -33,6 +34,9 @@ export const storedSource = (values: StoredValues): SettingsSource => {
   return fileSource(storedOrigin, tree, new Map())
 }
 
+const sourceWithUnits = (catalog: Catalog, values: StoredValues): SettingsSource =>
+  storedSource(new Map([...values].map(([key, value]) => [key, withUnits(settingAt(catalog, key), value)])))
+
 /** True if the default WebSocket listener exists, although stored values name listeners. In a file they would close it. */
 export const keepsWebSocket = (base: LoadedSettings, values: StoredValues): boolean =>
   [...values.keys()].some((key) => isWithinTable(key, "listeners")) &&
@@ -48,7 +52,7 @@ export const withStored = (
   const values = valuesInEffect(base, all)
   if (values.size === 0 && base.needsStored === undefined) return Result.succeed(base)
   const catalog = catalogOf(base.settings)
-  const stored = storedSource(values)
+  const stored = sourceWithUnits(catalog, values)
   const sources = [...(keepsWebSocket(base, values) ? [webSocketSource] : []), stored, ...base.sources]
   const originOf: LoadedSettings["originOf"] = (path) => base.originOf(path) ?? stored.originOf(path)
   return decodeSettings(catalog, sources, { storedKeys: [...values.keys()] }).pipe(
@@ -59,7 +63,7 @@ export const withStored = (
       const warnings = [
         ...new Set([
           ...base.warnings,
-          ...durationWarnings(catalog, stored),
+          ...durationWarnings(catalog, values),
           ...secretWarnings(catalog, stored),
           ...settingsWarnings(settings)
         ])
