@@ -239,7 +239,9 @@ const checkMaintenance = ({ history, plan: { faults, final }, site, world }: Run
       .filter(({ alert }) =>
         `${alert.kind.name} ${alert.subject}` !== "queue_full historian0" || !site.flags["queue.max_bytes"]
       )
-      .filter(({ alert }) => alert.kind.name !== "reader_behind" || site.flags["streams.kept.max_age"] > world.now)
+      .filter(({ alert }) =>
+        alert.kind.name !== "reader_behind" || Number.parseInt(site.flags["streams.kept.max_age"]) > world.now
+      )
       .filter(({ alert, from, until }) => Math.min(until, world.now) - from >= (alert.kind.delayMillis ?? 0))
       .map(({ alert: { detail, kind }, node }) => ({
         kind: "alert",

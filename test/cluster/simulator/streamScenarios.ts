@@ -6,7 +6,7 @@ import type { Machine } from "./Machine.ts"
 import type { Stage } from "./Stage.ts"
 
 export const keepData = async (stage: Stage, heartbeatMillis = 10_000): Promise<void> => {
-  stage.a.site.flags = { "streams.kept.filters": ["data"], "cluster.heartbeat_interval": heartbeatMillis }
+  stage.a.site.flags = { "streams.kept.filters": ["data"], "cluster.heartbeat_interval": `${heartbeatMillis}ms` }
   for (const machine of stage.machines) await stage.restart(machine)
   await stage.world.advance(10_000)
 }

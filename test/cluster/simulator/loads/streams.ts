@@ -14,7 +14,7 @@ export const streams = (run: Run): Load => {
   const publishers = run.publishers.slice(1, 3)
   const maxAgeMillis = world.chance(0.2) ? 5_000 : 86_400_000
   site.flags["streams.kept.filters"] = publishers.map(({ id }) => `data/${id}`)
-  site.flags["streams.kept.max_age"] = maxAgeMillis
+  site.flags["streams.kept.max_age"] = `${maxAgeMillis}ms`
   const readers = run.addClients("reader", 2)
   for (const reader of readers) reader.topicFilter = "$stream/kept@earliest"
   const fresh = new Client("fresh0", site.network, site.names)
