@@ -32,7 +32,7 @@ const valueType = (setting: Setting): string => {
     case "choice":
       return union(shape.choices)
     case "number":
-      return shape.unit === "milliseconds" || shape.unit === "bytes" ? "string | number" : "number"
+      return shape.unit === "milliseconds" ? "string | 0" : shape.unit === "bytes" ? "string | number" : "number"
     case "list": {
       const list = `ReadonlyArray<${shape.choices === undefined ? "string" : union(shape.choices)}>`
       return setting === webSocketFields.path ? `string | ${list}` : list
