@@ -99,9 +99,21 @@ export const harmlessLimit: AlertKind = {
 export const setupProblem: AlertKind = {
   name: "setup_problem",
   severity: "info",
-  title: "The set-up is insecure, or a part of it has no effect",
+  title: "A part of the set-up has no effect",
   advice: "Correct what the message names, and run: emqttd ctl reload",
   manual: "docs/operate/troubleshoot.md#where-is-the-log",
+  ends: 86_400_000,
+  concern: "settings",
+  subjectField: "message"
+}
+
+/** A reload ends it, and raises it again if the cause is still there (manage/config/LiveSettings.ts). */
+export const insecureSetup: AlertKind = {
+  name: "insecure_setup",
+  severity: "warning",
+  title: "The set-up is insecure",
+  advice: "Correct what the message names, and run: emqttd ctl reload",
+  manual: "docs/operate/harden.md",
   ends: 86_400_000,
   concern: "settings",
   subjectField: "message"

@@ -2,7 +2,7 @@
 // and acl_query. A query is made once from the settings, and only its parameters differ between clients.
 import { Effect, type Scope } from "effect"
 import type { AuthSqlSettings } from "../../config/Settings.ts"
-import { setupProblem } from "../../metrics/generalAlerts.ts"
+import { insecureSetup } from "../../metrics/generalAlerts.ts"
 import {
   type Backend,
   type BackendFailure,
@@ -127,7 +127,7 @@ export const makeSqlBackend = (
     if (!spellsUserName) {
       host.log.warning("auth_query gives no column username: add it, or a client may write its name in several ways", {
         setting: `${table}.auth_query`
-      }, setupProblem)
+      }, insecureSetup)
     }
     const acl_query = aclQuery === "" ? originalAclQuery : aclQuery
     const templates = yield* parseTemplates(

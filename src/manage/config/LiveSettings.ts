@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { changedForRestart, withLiveTables } from "../../config/changedSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { insecureSetup } from "../../metrics/generalAlerts.ts"
 import type { Reloaded } from "../node/api.ts"
 import { reloadFailed } from "./alerts.ts"
 
@@ -61,7 +62,13 @@ export class LiveSettings {
           errors.push(...found.map((error) => `${part} not changed: ${error}`))
         })
       const change: SettingsChange = { former: this.current, next, isReload, errors, failedListeners: [], refuse }
+      const insecure = log.alerts.active.filter(({ kind }) => kind === insecureSetup).map((one) => ({ ...one }))
       for (const react of this.before) yield* react(change)
+      // Access control has read its files again, and has repeated each warning that still holds.
+      for (const { count, subject } of isReload && errors.length === 0 ? insecure : []) {
+        const now = log.alerts.active.find((one) => one.kind === insecureSetup && one.subject === subject)
+        if (now?.count === count) log.alerts.resolve(insecureSetup, subject)
+      }
       const needRestart = changedForRestart(atStart, next)
       for (const key of needRestart) log.always("warning", "setting changed: needs a restart", { key })
       this.current = withLiveTables(atStart, next)

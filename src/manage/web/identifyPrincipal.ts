@@ -32,7 +32,7 @@ import { mountpointFor } from "../../broker/session/mountpoint.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { callerIsTold, setupProblem } from "../../metrics/generalAlerts.ts"
+import { callerIsTold, insecureSetup } from "../../metrics/generalAlerts.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { inTenant, type Principal, refusalOfTenant } from "../Principal.ts"
 import type { Parts } from "../server/NodeParts.ts"
@@ -248,7 +248,7 @@ const principalOfBrowser = (
   if (login === undefined || withCookie !== undefined) return withCookie
   parts.counters.http_proxy_logins_refused_total++
   const fields = { reason: login.reason, peer: remote.address }
-  if (login.isUnsafe) parts.log.warning("the proxy passes on the login headers of its clients", fields, setupProblem)
+  if (login.isUnsafe) parts.log.warning("the proxy passes on the login headers of its clients", fields, insecureSetup)
   else parts.log.warning("login by proxy refused", fields, callerIsTold)
   return errorResponse(401, "ProxyLoginRefused", login.reason)
 }

@@ -2,7 +2,7 @@
 // the right password learns that its user is disabled or bound to another client id.
 import { Effect } from "effect"
 import { inTimeSlices } from "../../../base/otp/inSlices.ts"
-import { setupProblem } from "../../../metrics/generalAlerts.ts"
+import { insecureSetup } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { type Authenticator, type AuthResult, deny } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
@@ -68,10 +68,10 @@ export const makeAuthenticator: AuthenticatorFactory = Effect.fnUntraced(
     }
     if (errors.length > 0) return yield* Effect.fail(errors)
     for (const entry of security.warnings) {
-      log.warning("an entry of this file has no effect", { file: path, entry }, setupProblem)
+      log.warning("an entry of this file has no effect", { file: path, entry }, insecureSetup)
     }
     if (yield* isReadableByAll(path)) {
-      log.warning("password file can be read by everybody: chmod o-r", { file: path }, setupProblem)
+      log.warning("password file can be read by everybody: chmod o-r", { file: path }, insecureSetup)
     }
     return dynamicSecurityAuthenticator(`dynamic_security ${path}`, security.clients, passwords)
   }

@@ -2,7 +2,7 @@
 // checking a wrong password. The client gets the same response to both.
 import { Effect } from "effect"
 import { getOrInsert } from "../../../base/std/collections.ts"
-import { setupProblem } from "../../../metrics/generalAlerts.ts"
+import { insecureSetup } from "../../../metrics/generalAlerts.ts"
 import {
   type Authenticator,
   noPassword,
@@ -74,7 +74,7 @@ export const makeAuthenticator: AuthenticatorFactory = Effect.fnUntraced(functio
   })
   if (errors.length > 0) return yield* Effect.fail(errors)
   if (yield* isReadableByAll(path)) {
-    log.warning("password file can be read by everybody: chmod o-r", { file: path }, setupProblem)
+    log.warning("password file can be read by everybody: chmod o-r", { file: path }, insecureSetup)
   }
   return passwordFileAuthenticator(`password_file ${path}`, users, passwords)
 })

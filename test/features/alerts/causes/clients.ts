@@ -25,6 +25,7 @@ import { telemetryFailing } from "../../../../src/manage/node/alerts.ts"
 import {
   clientLimit,
   harmlessLimit,
+  insecureSetup,
   setupProblem,
   tenantQuota,
   upkeepFailed
@@ -175,6 +176,13 @@ export const causes: ReadonlyArray<Cause> = [{
   cause: atQuota(internet)
 }, {
   kind: setupProblem,
+  cause: async ({ start }) => {
+    await start(behindProxy("listeners.tcp.max_connections = 10_000_000"))
+    return { message: /^max_connections is more than the limit of open files allows/ }
+  },
+  applies: process.platform === "linux"
+}, {
+  kind: insecureSetup,
   cause: async ({ start }) => {
     await start((settings) => {
       const file = join(settings.node.dataDir, "passwd")
