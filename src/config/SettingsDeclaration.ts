@@ -19,6 +19,8 @@ export interface SettingsDeclaration {
   readonly withPresets?: (tree: Tree) => Tree
   /** Checks across keys and tables. `tree` shows which keys the sources set. Pure. */
   readonly errors?: (settings: Settings, tree: Tree) => ReadonlyArray<CrossError>
+  /** Finds the settings that ask for a protection which has no effect. Each is an error (ignoredSettings.ts). */
+  readonly ignored?: (settings: Settings) => ReadonlyArray<IgnoredSettings>
   /** Returns a line for each valid value that is probably a mistake. */
   readonly warnings?: (settings: Settings) => ReadonlyArray<string>
   /** The core checks the URLs and the certificates of these tables. */
@@ -67,6 +69,16 @@ export interface FileError extends KeyError {
 export interface CrossError {
   readonly paths: ReadonlyArray<Path>
   readonly message: string
+}
+
+export interface IgnoredSettings {
+  /** As in "listeners.devices". */
+  readonly table: string
+  readonly keys: ReadonlyArray<string>
+  /** Continues "has no effect, because". */
+  readonly because: string
+  /** The setting of the same table that makes them take effect. */
+  readonly remedy?: { readonly key: string; readonly value: boolean | string; readonly effect: string }
 }
 
 export interface DatabaseTable {

@@ -5,6 +5,7 @@ import { ascending } from "../base/std/collections.ts"
 import { type Catalog, catalogOf, settingsBy } from "./Catalog.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
+import { ignoredErrors } from "./ignoredSettings.ts"
 import { acmeErrors, httpErrors, listenerErrors } from "./listenerErrors.ts"
 import { type ListenerType, listenerTypes, usualPorts } from "./listenerTypes.ts"
 import { jwtErrors } from "./sections/authenticators/jwt.ts"
@@ -151,6 +152,7 @@ const streamErrors = ({ streams }: Settings): ReadonlyArray<CrossError> =>
 const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
   const found = [
     ...listenerErrors(settings),
+    ...ignoredErrors(settings),
     ...httpErrors(settings),
     ...acmeErrors(settings),
     ...clusterErrors(settings),

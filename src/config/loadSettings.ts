@@ -108,6 +108,8 @@ export const loadSettings = Effect.fn("loadSettings")(
       )
       : { ...options.membership, given }
     const sources = allSources(membership)
+    const misnamed = misnamedVariables(catalog, environment, originIn(sources))
+    if (misnamed.errors.length > 0) return yield* new SettingsInvalid({ errors: misnamed.errors })
     const decoded = decode(sources)
     if (Result.isFailure(decoded)) {
       const foreign = found.files.flatMap((file) => foreignError(file) ?? [])
@@ -129,7 +131,7 @@ export const loadSettings = Effect.fn("loadSettings")(
       warnings: [
         ...found.warnings,
         ...replacedTables(parsed),
-        ...doubtfulVariables(catalog, environment),
+        ...misnamed.warnings,
         ...[...leftovers].map(([key, cause]) => `${originIn(texts)(key.split("."))}: ${cause}`),
         ...secretWarnings(catalog, mergedSource(parsed)),
         ...settingsWarnings(decoded.success)
@@ -222,15 +224,28 @@ export const lostSettings = (inForce: LoadedSettings, next: LoadedSettings): str
 
 const variablePrefix = "EMQTTD_"
 
-/** Warns of each variable that separates its levels with one underscore, such as EMQTTD_LISTENERS_TCP_PORT. */
-export const doubtfulVariables = (catalog: Catalog, environment: Environment): ReadonlyArray<string> =>
-  Object.keys(environment).flatMap((name) => {
-    if (!name.startsWith(variablePrefix) || name.includes("__")) return []
+/** These tables decide who gets in. Kubernetes sets variables that end with _PORT for each service. */
+const protects = (path: Path): boolean =>
+  /^(?:access$|auth|jwt_issuers|listeners|http|cluster|sso|outbound|bans|tenants)/.test(path[0] ?? "") &&
+  !/(?:^|_)port$/.test(path.at(-1) ?? "")
+
+/**
+ * Finds each variable that separates its levels with one underscore, such as EMQTTD_LISTENERS_TCP_PORT. It is an error
+ * if a protection is missing by that. If a source sets the key, the variable may be the origin of its value.
+ */
+export const misnamedVariables = (catalog: Catalog, environment: Environment, originOf: SettingsSource["originOf"]) => {
+  const [errors, warnings]: [Array<string>, Array<string>] = [[], []]
+  for (const name of Object.keys(environment)) {
+    if (!name.startsWith(variablePrefix) || name.includes("__")) continue
     const path = intendedPath(catalog, name.slice(variablePrefix.length).toLowerCase())
-    return path === undefined
-      ? []
-      : [`${name} is not a setting and has no effect. Did you mean ${variablePrefix}${path.join("__").toUpperCase()}?`]
-  })
+    if (path === undefined) continue
+    const lines = protects(path) && originOf(path) === undefined ? errors : warnings
+    lines.push(
+      `${name} is not a setting and has no effect. Did you mean ${variablePrefix}${path.join("__").toUpperCase()}?`
+    )
+  }
+  return { errors, warnings }
+}
 
 /** Finds the setting whose variable would have this name if each `__` were written as `_`. */
 const intendedPath = ({ knownKeys }: Catalog, name: string): ReadonlyArray<string> | undefined => {

@@ -2,31 +2,17 @@
 import { declarationsOf } from "./Catalog.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
-import { isTlsType } from "./listenerTypes.ts"
 import { jwtWarnings } from "./sections/authenticators/jwt.ts"
 import type { Settings } from "./Settings.ts"
 import { firstPlaceholder } from "./TopicTemplate.ts"
 
 export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
-  ...plainListenerWarnings(settings),
   ...declarationsOf(settings).flatMap(({ warnings }) => warnings?.(settings) ?? []),
   ...placeholderWarnings(plainTopics(settings)),
   ...clusterWarnings(settings),
   ...jwtWarnings(settings),
   ...databaseWarnings(settings)
 ]
-
-/** The type defaults to "tcp", so it is easy to forget. It is no error, because released versions start with it. */
-const plainListenerWarnings = ({ listeners }: Settings): ReadonlyArray<string> =>
-  listeners.flatMap(
-    ({ ca, certificate, ciphers, clientCertificate, crl, enabled, key, name, sniCertificates, type }) => {
-      const asksForTls = [ca, certificate, ciphers, crl, key].some((value) => value !== "") ||
-        sniCertificates.length > 0 || clientCertificate !== "off"
-      if (!enabled || !asksForTls || isTlsType(type)) return []
-      return `listeners.${name} has TLS settings, but its type is "${type}": it neither encrypts nor checks client ` +
-        `certificates. Set type = "${type === "ws" ? "wss" : "tls"}"`
-    }
-  )
 
 const plainTopics = ({ access, connection, rewrite, streams }: Settings) => ({
   "access.refused_subscriptions": access.refusedSubscriptions,

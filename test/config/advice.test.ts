@@ -3,7 +3,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { catalog, decodeSettings } from "../../src/app/settings/catalog.ts"
 import { formatError } from "../../src/config/decodeSettings.ts"
-import { doubtfulVariables } from "../../src/config/loadSettings.ts"
+import type { Environment } from "../../src/config/environment.ts"
+import { misnamedVariables } from "../../src/config/loadSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 
 const errorsOf = (file: string, text: string): string => {
@@ -45,7 +46,9 @@ describe("text from a web page or a word processor", () => {
 })
 
 describe("an environment variable with one underscore between the levels", () => {
-  const meant = (name: string) => /Did you mean (\w+)\?$/.exec(doubtfulVariables(catalog, { [name]: "1" }).join())?.[1]
+  const linesOf = (environment: Environment) =>
+    Object.values(misnamedVariables(catalog, environment, () => undefined)).flat()
+  const meant = (name: string) => /Did you mean (\w+)\?$/.exec(linesOf({ [name]: "1" }).join())?.[1]
 
   it("is reported with the probable setting", () => {
     assert.strictEqual(meant("EMQTTD_LISTENERS_TCP_PORT"), "EMQTTD_LISTENERS__TCP__PORT")
@@ -57,7 +60,7 @@ describe("an environment variable with one underscore between the levels", () =>
 
   it("is ignored if it is not similar to a setting, like those that Kubernetes sets for a service", () => {
     const names = ["EMQTTD_CONFIG", "EMQTTD_PORT", "EMQTTD_SERVICE_HOST", "EMQTTD_PORT_1883_TCP_ADDR", "PATH"]
-    assert.deepStrictEqual(doubtfulVariables(catalog, Object.fromEntries(names.map((name) => [name, "1"]))), [])
-    assert.deepStrictEqual(doubtfulVariables(catalog, { EMQTTD_LISTENERS__TCP__PORT: "1" }), [])
+    assert.deepStrictEqual(linesOf(Object.fromEntries(names.map((name) => [name, "1"]))), [])
+    assert.deepStrictEqual(linesOf({ EMQTTD_LISTENERS__TCP__PORT: "1" }), [])
   })
 })

@@ -68,7 +68,7 @@ describe("valid settings", () => {
 [node]
 name = "n@h"
 memory_high_watermark = 0
-shutdown_timeout = 1500
+shutdown_timeout = "1500ms"
 [log]
 level = "debug"
 [listeners.tcp]
@@ -229,7 +229,7 @@ max_awaiting_pubrel = 100
       "emqttd.toml:9: listeners.tcp.port: expected a whole number from 0 to 65,535, got 70000",
       `emqttd.toml:10: listeners.tcp.type: expected "tcp", "tls", "ws" or "wss", got "quic"`,
       "emqttd.toml:16: listeners.fourth.port: 0.0.0.0:1885 is in use by listeners.third; give one of them another port, or set listeners.third.enabled = false",
-      `emqttd.toml:18: connection.connect_timeout: expected a duration from "100ms" to "10m" (a bare number is milliseconds), got 10`,
+      `emqttd.toml:18: connection.connect_timeout: expected a duration with a unit, got 10. Write "10s" for seconds, or "10m" for minutes`,
       `emqttd.toml:19: connection.max_packet_size: expected a size from 128 bytes to 268,435,460 bytes (a bare number is bytes), got "1XB"`,
       "emqttd.toml:20: connection.receive_maximum: 200 is more than session.max_awaiting_pubrel (100): a client could respect the first limit and exceed the second",
       "emqttd.toml:21: connection.max_inflight: unknown key; did you mean session.max_inflight?",

@@ -1,10 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, FileSystem, Result } from "effect"
-import { catalog, loadSettings } from "../../src/app/settings/catalog.ts"
+import { Effect, FileSystem } from "effect"
+import { loadSettings } from "../../src/app/settings/catalog.ts"
 import type { Environment } from "../../src/config/environment.ts"
 import type { Assignment } from "../../src/config/SettingsSource.ts"
-import { changeValues } from "../../src/config/stored/changeValues.ts"
-import { withStored } from "../../src/config/stored/withStored.ts"
 
 const load = (text: string, environment: Environment = {}, flags: ReadonlyArray<Assignment> = []) =>
   Effect.provide(
@@ -14,47 +12,6 @@ const load = (text: string, environment: Environment = {}, flags: ReadonlyArray<
 
 const warningsOf = (...given: Parameters<typeof load>) =>
   Effect.map(load(...given), ({ warnings }) => warnings.join("\n"))
-
-describe("a duration without a unit", () => {
-  const path = ["session", "persistent_expiry"]
-  const line = `session.persistent_expiry: 86400 has no unit, so it means 86.4 seconds. ` +
-    `Write "1d" for 86400 seconds, or "86400ms" to keep it`
-
-  it.effect("keeps its meaning, and gets a warning from each source", () =>
-    Effect.gen(function* () {
-      const { settings, warnings } = yield* load("[session]\npersistent_expiry = 86400")
-      assert.strictEqual(settings.session.persistentExpiryMillis, 86_400)
-      assert.deepStrictEqual(warnings, [`a.toml:2: ${line}`])
-      const variable = "EMQTTD_SESSION__PERSISTENT_EXPIRY"
-      assert.strictEqual(yield* warningsOf("", { [variable]: "86400" }), `${variable}: ${line}`)
-      assert.strictEqual(yield* warningsOf("", {}, [{ path, value: "86400", origin: "--set" }]), `--set: ${line}`)
-      const { values } = Result.getOrThrow(changeValues(catalog, new Map(), { set: { [path.join(".")]: 86_400 } }))
-      const stored = withStored(yield* load(""), values)
-      assert.deepStrictEqual(Result.getOrThrow(stored).warnings, [`stored: ${line}`])
-      assert.strictEqual(yield* warningsOf("[session]\npersistent_expiry = 86400", { [variable]: "1d" }), "")
-    }))
-
-  it.effect("gets a warning only if it looks like seconds", () =>
-    Effect.gen(function* () {
-      for (
-        const [text, isDoubtful] of [
-          ["session.persistent_expiry = 31536000", true],
-          ["session.max_expiry = 3600", true],
-          ["auth_jwt.leeway = 30", true],
-          ["authorization.cache_ttl = 300", true],
-          ["sys.interval = 3600", true],
-          ["zones.a.session.persistent_expiry = 3600", true],
-          ["[[shared.groups]]\nname = 'a'\nack_timeout = 1800", true],
-          ["session.persistent_expiry = 86400000", false],
-          ["session.persistent_expiry = '86400ms'", false],
-          ["sys.interval = 1000", false],
-          ["sys.interval = 0", false],
-          ["cluster.probe_timeout = 250", false],
-          ["store.gather = 5", false]
-        ] as const
-      ) assert.strictEqual((yield* warningsOf(text)).includes("has no unit"), isDoubtful, text)
-    }))
-})
 
 describe("a variable", () => {
   it.effect("gets a warning that names the cause, but not the value", () =>
@@ -75,6 +32,17 @@ describe("a variable", () => {
         assert.notMatch(warnings, /sesame/i)
       }
       assert.include(yield* warningsOf("", { EMQTTD_ACCESS__REFUSED_SUBSCRIPTIONS: `["a", "b"]` }), "is in brackets")
+    }))
+
+  it.effect("with one underscore between its levels is an error if a protection is missing by that", () =>
+    Effect.gen(function* () {
+      const environment = { EMQTTD_ACCESS_ANONYMOUS: "nowhere" }
+      const line = "EMQTTD_ACCESS_ANONYMOUS is not a setting and has no effect. Did you mean EMQTTD_ACCESS__ANONYMOUS?"
+      assert.deepStrictEqual((yield* Effect.flip(load("", environment))).errors, [line])
+      assert.strictEqual(yield* warningsOf(`access.anonymous = "nowhere"`, environment), line)
+      for (const name of ["EMQTTD_HTTP_PORT", "EMQTTD_LOG_LEVEL"]) {
+        assert.include(yield* warningsOf("", { [name]: "tcp://10.0.0.1:18083" }), `${name} is not a setting`)
+      }
     }))
 
   it.effect("gets no warning for what is usual or harmless", () =>

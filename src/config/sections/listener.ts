@@ -123,7 +123,8 @@ export const webSocketFields = {
 const fields = {
   type: setting("type", "Type", choice(listenerTypes), "tcp")`
     The protocol that clients use: "tcp" (MQTT over TCP), "tls" (over TLS), "ws" (over WebSocket) or "wss" (over
-    WebSocket and TLS). Default: the name of the listener if it is one of these, otherwise "tcp".`,
+    WebSocket and TLS). Default: the name of the listener if it is one of these, otherwise "tcp". A protection that the
+    type lacks, such as client_certificate with "tcp", is an error.`,
   address: setting("address", "Address", listenAddress, "0.0.0.0")`
     The address on which the broker accepts clients. "0.0.0.0" means all IPv4 interfaces, "::" all IPv6 and IPv4
     interfaces, and "127.0.0.1" only this machine.

@@ -44,10 +44,14 @@ export const keepsWebSocket = (base: LoadedSettings, values: StoredValues): bool
 
 const webSocketSource: SettingsSource = { tree: { listeners: { ws: {} } }, originOf: () => undefined }
 
-/** `base` has the file, the environment and the flags. A worker gets its own settings. */
+/**
+ * `base` has the file, the environment and the flags. A worker gets its own settings. With `isPart`, each value is
+ * checked only by itself.
+ */
 export const withStored = (
   base: LoadedSettings,
-  all: StoredValues
+  all: StoredValues,
+  { isPart = false } = {}
 ): Result.Result<LoadedSettings, ReadonlyArray<KeyError>> => {
   const values = valuesInEffect(base, all)
   if (values.size === 0 && base.needsStored === undefined) return Result.succeed(base)
@@ -55,7 +59,7 @@ export const withStored = (
   const stored = sourceWithUnits(catalog, values)
   const sources = [...(keepsWebSocket(base, values) ? [webSocketSource] : []), stored, ...base.sources]
   const originOf: LoadedSettings["originOf"] = (path) => base.originOf(path) ?? stored.originOf(path)
-  return decodeSettings(catalog, sources, { storedKeys: [...values.keys()] }).pipe(
+  return decodeSettings(catalog, sources, { isPart, storedKeys: [...values.keys()] }).pipe(
     Result.mapError((errors) => errors.map(({ message, path }): KeyError => ({ key: path, message }))),
     Result.flatMap((decoded) => confineStored(decoded, values.keys())),
     Result.map((confined) => {

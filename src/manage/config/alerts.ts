@@ -50,7 +50,7 @@ export const settingsDiffer: AlertKind = {
 
 export const settingsWarning: AlertKind = {
   name: "settings_warning",
-  severity: "info",
+  severity: "warning",
   title: "A setting probably does not do what was meant",
   advice: "Correct the setting that the message names. To see all warnings, run: emqttd check",
   manual: "docs/operate/configure.md#check-and-reload-the-config-file",
