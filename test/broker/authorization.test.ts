@@ -259,22 +259,6 @@ describe("Broker.reloadRules", () => {
     await broker.stop()
   })
 
-  it("a file without rules is named in the log, with what follows from it", async () => {
-    const broker = await startWith("% nothing yet\n")
-    const empty = path.join(directory, "empty")
-    fs.writeFileSync(empty, "# nothing yet\n")
-    const { settings } = broker.broker.services
-    const sources = [{ type: "mosquitto", path: empty }] as const
-    await Effect.runPromise(
-      broker.broker.reload({ ...settings, authorization: { ...settings.authorization, sources } })
-    )
-    const warnings = broker.lines.filter((line) => line.startsWith("this file has no access rules"))
-    expect(warnings).toHaveLength(2)
-    expect(warnings[0]).toContain(`"file":"${file}","no_match":"allow"`)
-    expect(warnings[1]).toContain(`"file":"${empty}","effect":"it denies everything"`)
-    await broker.stop()
-  })
-
   it("a broker whose rules have errors does not start", async () => {
     await expect(startWith("{allow, al}.\n{deny}.\n")).rejects.toThrow(`${file}:1: expected`)
     expect(defaultSettings.authorization.sources).toEqual([{ type: "default", path: "" }])

@@ -49,6 +49,8 @@ export interface DynamicSecurity {
   readonly hasPlaceholders: boolean
   /** Entries that have no effect, here as in Mosquitto. */
   readonly warnings: ReadonlyArray<string>
+  /** Those of the warnings that are about a denial. They are errors if the file is a source of access rules. */
+  readonly lostDenials: ReadonlyArray<string>
   /** Each begins with the name of the file. If there is one, the rest must not be used. */
   readonly errors: ReadonlyArray<string>
 }
@@ -61,13 +63,14 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
   }
   const root = new JsonPart(json instanceof JsonError ? {} : json, "", (error) => errors.push(`${file}: ${error}`))
   const warnings: Array<string> = []
+  const lostDenials: Array<string> = []
   const hasPlaceholders = /["/]%[uc]["/]/.test(text)
   const version = hasPlaceholders || /"(?:changeIndex|encoded_password|allowwildcardsubs)"/.test(text) ? "2.1" : "2.0"
 
   const roles = new Map<string, Role>()
   for (const [name, part] of named(root.list("roles"), "rolename")) {
     const allowsWildcards = part.boolean("allowwildcardsubs") ?? true
-    roles.set(name, { name, allowsWildcards, acls: aclsOf(part, version, warnings) })
+    roles.set(name, { name, allowsWildcards, acls: aclsOf(part, version, { lostDenials, warnings }) })
     yield
   }
   const rolesOf = (owner: JsonPart): ReadonlyArray<Role> =>
@@ -114,7 +117,17 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
     unsubscribe: access.boolean("unsubscribe") ?? false
   }
   const anonymousRoles = anonymous === undefined ? [] : groups.get(anonymous) ?? []
-  return { clients, roles: [...roles.values()], anonymousRoles, defaults, version, hasPlaceholders, warnings, errors }
+  return {
+    clients,
+    roles: [...roles.values()],
+    anonymousRoles,
+    defaults,
+    version,
+    hasPlaceholders,
+    warnings,
+    lostDenials,
+    errors
+  }
 }
 
 /** A repeated name is an error, because the versions of Mosquitto disagree about which entry counts. */
@@ -150,16 +163,20 @@ const references = (parts: ReadonlyArray<JsonPart>, key: string): ReadonlyArray<
 const inOrder = (all: ReadonlyArray<Reference>): ReadonlyArray<Reference> =>
   all.toSorted((a, b) => b.priority - a.priority || Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)))
 
-const aclsOf = (role: JsonPart, version: DynamicSecurity["version"], warnings: Array<string>): Role["acls"] => {
+const aclsOf = (
+  role: JsonPart,
+  version: DynamicSecurity["version"],
+  { lostDenials, warnings }: Record<"lostDenials" | "warnings", Array<string>>
+): Role["acls"] => {
   const found = new Map<string, Acl & { readonly type: AclType; readonly priority: number }>()
   for (const part of role.list("acls")) {
     const [given, topic] = [part.name("acltype"), part.name("topic")]
     if (given === undefined || topic === undefined) continue
     const type = aclTypes.find((one) => one.toLowerCase() === given.toLowerCase())
     if (type === undefined) {
-      const unknown = `there is no acltype ${JSON.stringify(given)}`
-      if (part.boolean("allow") === true) warnings.push(`${part.location}: ${unknown}`)
-      else part.error("acltype", `${unknown}, so this access rule would deny nothing`)
+      const warning = `${part.location}: there is no acltype ${JSON.stringify(given)}`
+      warnings.push(warning)
+      if (part.boolean("allow") !== true) lostDenials.push(warning)
       continue
     }
     if (!validateTopicFilter(topic)) part.error("topic", `${JSON.stringify(topic.slice(0, 60))} is not a topic filter`)

@@ -5,7 +5,7 @@ import { inTimeSlices, type Steps } from "../../base/otp/inSlices.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { type BackendType, isBackendType } from "../../config/sections/authorization.ts"
 import type { RuleSourceType, Settings } from "../../config/Settings.ts"
-import { setupProblem } from "../../metrics/generalAlerts.ts"
+import { insecureSetup } from "../../metrics/generalAlerts.ts"
 import type { RulesFactory } from "../authentication/AuthenticatorFactory.ts"
 import { authenticatorModules } from "../authenticators/authenticatorModules.ts"
 import type { SourceParts } from "../backends/Backend.ts"
@@ -19,6 +19,7 @@ import { parseMosquittoAcl } from "./parseMosquittoAcl.ts"
 import { parseTomlRules } from "./parseTomlRules.ts"
 import { formatRuleError, type ParsedRules, type RuleFile } from "./Rule.ts"
 import { builtIn } from "./RuleDatabase.ts"
+import { allowsAllError, emptyError, isEmpty, lineThatAllowsAll } from "./ruleFileErrors.ts"
 import { RuleSet } from "./RuleSet.ts"
 
 /** Each error is one line. */
@@ -78,28 +79,22 @@ export const loadRules = Effect.fn("loadRules")(function* (
       const security = yield* inTimeSlices(parseDynamicSecurity(file, text))
       files.push(new RoleSource(file, security, index === authorization.sources.length - 1))
       for (const error of security.errors) errors.push(error)
+      for (const denial of security.lostDenials) errors.push(`${file}: ${denial}, so this denial has no effect`)
       continue
     }
     const parsed = yield* inTimeSlices(parsers[type](file, text))
     files.push(yield* inTimeSlices(RuleSet.inSteps(parsed.rules)))
-    if (parsed.rules.rules.length === 0 && parsed.errors.length === 0) {
-      const effect = parsed.rules.dialect === "mosquitto"
-        ? { effect: "it denies everything" }
-        : { no_match: authorization.noMatch }
-      parts.log.warning("this file has no access rules", { file, ...effect }, setupProblem)
-    }
+    if (type !== "default" && isEmpty(parsed)) errors.push(emptyError(file, type))
+    const allowsAll = authorization.noMatch === "deny" ? lineThatAllowsAll(parsed) : undefined
+    if (allowsAll !== undefined) errors.push(allowsAllError(file, allowsAll))
     const line = lineWithSeparateAccent(text)
     if (line !== undefined) {
       const remedy = "type the name again: most clients send one character, which this rule does not match"
-      parts.log.warning("a letter and its accent are two characters", { file, line, remedy }, setupProblem)
+      parts.log.warning("a letter and its accent are two characters", { file, line, remedy }, insecureSetup)
     }
     for (const error of parsed.errors) errors.push(formatRuleError(file, error))
   }
   if (errors.length > 0) return yield* new RulesInvalid({ errors })
-  if (authorization.noMatch === "deny" && authorization.sources.some(({ type }) => type === "default")) {
-    const remedy = 'remove "default" from authorization.sources: it allows everything but $SYS'
-    parts.log.warning('authorization.no_match = "deny" has no effect', { remedy }, setupProblem)
-  }
   return new Authorization(files, authorization)
 })
 
@@ -118,5 +113,4 @@ export const defaultRulesName = "default rules"
 export const defaultRules = `{allow, {user, "dashboard"}, subscribe, ["$SYS/#"]}.
 {allow, {'or', [{ipaddr, "127.0.0.0/8"}, {ipaddr, "::1"}]}, pubsub, ["$SYS/#", "#"]}.
 {deny, all, subscribe, ["$SYS/#"]}.
-{allow, all}.
 `

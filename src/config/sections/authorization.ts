@@ -84,13 +84,13 @@ export const authorization = section({
   fields: {
     sources: setting("sources", "Sources of access rules", ruleSources, [{ type: "default" }])`
       Where the broker finds access rules, in the order in which it asks them. The first source with a matching access
-      rule decides. "default" allows everything, except that clients on other machines may not read $SYS. "built_in"
-      has the access rules of \`emqttd ctl acl\` and the dashboard. A file needs a path, as in { type = "mosquitto",
-      path = "/etc/emqttd/acl" }.
+      rule decides. "default" protects $SYS, and leaves all other topics to the next source. "built_in" has the access
+      rules of \`emqttd ctl acl\` and the dashboard. A file needs a path, as in { type = "mosquitto", path =
+      "/etc/emqttd/acl" }.
 
       The types of files are "toml" (docs/reference/access-rules.md), "mosquitto" (its acl_file), "dynamic_security"
       (the roles in its dynamic-security.json) and "acl_config" (acl.config of the Erlang emqttd). "inline" takes the
-      lines of an acl.config in the list "rules". The packages have a file with the default access rules as a start:
+      lines of an acl.config in the list "rules". The packages have a file to start from:
         sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }]
       In an environment variable, write "acl_config:/etc/emqttd/acl.config".
 
@@ -98,12 +98,13 @@ export const authorization = section({
       first if it is not in the list. ${quotedList(backendTypes, "and")} ask the server of their own table, such as
       [auth_postgres].
 
-      If a file has errors at the start, the broker lists them with their lines and exits with code 78. A reload reads
-      the files again, and keeps the old access rules if a file has errors. New access rules apply from the next
-      packet on, also to connected clients. Topics in access rules do not include the mount point of a listener.`,
+      If a file has errors at the start, the broker lists them with their lines and exits with code 78. A file without
+      access rules is an error too. A reload reads the files again, and keeps the old access rules if a file has errors.
+      New access rules apply from the next packet on, also to connected clients. Topics in access rules do not include
+      the mount point of a listener.`,
     noMatch: setting("no_match", "When no access rule matches", choice(["allow", "deny"]), "allow", "uniform")`
-      What the broker decides if no access rule matches: "allow" or "deny". The source "default" has an access rule
-      for every request, so "deny" takes effect only if you remove that source from authorization.sources.`,
+      What the broker decides if no access rule matches: "allow" or "deny". The broker refuses "deny" together with a
+      file that has an access rule which allows everything, because it would deny nothing.`,
     denyAction: setting(
       "deny_action",
       "When a message is denied",

@@ -7,9 +7,9 @@ import { rulesOf } from "./asking.ts"
 const shipped = fs.readFileSync(path.resolve(import.meta.dirname, "../../../etc/acl.config"), "utf8")
 
 describe("the default rules", () => {
-  it("are those of etc/acl.config", () => {
+  it("are those of etc/acl.config, without its last one that allows everything", () => {
     const rules = (text: string) => rulesOf("acl_config", text).rules.map((rule) => ({ ...rule, line: 0 }))
-    assert.strictEqual(rules(defaultRules).length, 4)
-    assert.deepStrictEqual(rules(defaultRules), rules(shipped))
+    assert.strictEqual(rules(defaultRules).length, 3)
+    assert.deepStrictEqual(rules(`${defaultRules}{allow, all}.`), rules(shipped))
   })
 })
