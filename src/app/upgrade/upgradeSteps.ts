@@ -1,8 +1,10 @@
 // The upgrade steps of this release. A feature declares its own.
 import type { UpgradeStep } from "../../manage/upgrade/UpgradeStep.ts"
 import { features } from "../features.ts"
+import { accessRuleSources } from "./steps/accessRuleSources.ts"
 import { databaseTls, httpResponses, tokenAudience } from "./steps/backEnds.ts"
 import { controlCharacters } from "./steps/controlCharacters.ts"
+import { ignoredProtection } from "./steps/ignoredProtection.ts"
 import { mountedResponseTopics } from "./steps/mountedResponseTopics.ts"
 
 export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
@@ -11,5 +13,7 @@ export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
   databaseTls,
   controlCharacters,
   mountedResponseTopics,
+  accessRuleSources,
+  ignoredProtection,
   ...(await Promise.all(features.map((feature) => feature.upgradeSteps?.() ?? []))).flat()
 ]
