@@ -150,8 +150,8 @@ describe("a subcommand that is missing", () => {
 
 describe("emqttd check", () => {
   it("says ok, and of which file", async () => {
-    write("empty.config", "%% none\n")
-    const source = `{ type = "acl_config", path = "empty.config" }`
+    write("accent.config", `{deny, all, publish, ["ku\u0308che"]}.\n`)
+    const source = `{ type = "acl_config", path = "accent.config" }`
     const file = write("good.toml", `[session]\nmax_inflight = 5\n[authorization]\nsources = [${source}]\n`)
     const [none, good] = await Promise.all([
       run(["check"], { cwd: directory, environment: { EMQTTD_LISTENERS_TCP_PORT: "1884" } }),
@@ -160,22 +160,13 @@ describe("emqttd check", () => {
     assert.deepInclude(none, { code: 0, stdout: "ok: no file, defaults\n" })
     assert.match(none.stderr, /^warning: EMQTTD_LISTENERS_TCP_PORT is not a setting.*EMQTTD_LISTENERS__TCP__PORT\?\n$/)
     assert.deepInclude(good, { code: 0, stdout: "ok: good.toml\n" })
-    assert.match(good.stderr, /^warning: this file has no access rules file=empty\.config .*no_match=allow\n$/)
+    assert.match(good.stderr, /^warning: a letter and its accent are two characters file=accent\.config .*\n$/)
   })
 
-  it.each(["client_certificate=required", "ciphers=HIGH"])("warns of %s on a listener without TLS", async (setting) => {
-    const { stderr } = await run(["check", "--set", `listeners.tcp.${setting}`], { cwd: directory })
-    assert.match(stderr, /^warning: listeners\.tcp has TLS settings, but its type is "tcp".*Set type = "tls"\n$/)
-  })
-
-  it('warns if the source "default" hides no_match = "deny"', async () => {
-    const deny = ["check", "--set", "authorization.no_match=deny"]
-    const [hidden, inForce] = await Promise.all([
-      run(deny, { cwd: directory }),
-      run([...deny, "--set", "authorization.sources=built_in"], { cwd: directory })
-    ])
-    assert.match(hidden.stderr, /^warning: authorization\.no_match = "deny" has no effect .*authorization\.sources/)
-    assert.deepInclude(inForce, { code: 0, stderr: "" })
+  it.each(["client_certificate=required", "ciphers=HIGH"])("refuses %s on a listener without TLS", async (setting) => {
+    const { code, stderr } = await run(["check", "--set", `listeners.tcp.${setting}`], { cwd: directory })
+    assert.strictEqual(code, 2)
+    assert.match(stderr, /has no effect, because the type is "tcp".*Set listeners\.tcp\.type = "tls"/)
   })
 
   it("looks at the tables of databases without asking any: their queries, what is needed", async () => {

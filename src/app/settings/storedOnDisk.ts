@@ -83,7 +83,8 @@ export const storeSettings = Effect.fnUntraced(function* (
 const invalidKeys = (sources: ReadonlyArray<SettingsSource>): ReadonlyArray<string> =>
   Result.match(decodeSettings(sources), { onSuccess: () => [], onFailure: (all) => all.map(({ path }) => path) })
 
-const canWait = (table: string): boolean => table.includes(".") && sectionOf(catalog, table)?.canWait === true
+const canWait = (table: string): boolean =>
+  /^http(?:$|_listeners\.)/.test(table) || (table.includes(".") && sectionOf(catalog, table)?.canWait === true)
 
 const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
   const incomplete = invalidKeys(sources).map((key) => tableOf(catalog, key))
@@ -92,6 +93,7 @@ const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
     settingsBy(settings, (_, kind) => {
       const isWhole = ({ name }: Named<object>) => !incomplete.includes(`${kind}.${name}`)
       if (kind === "listeners") return settings.listeners.map((one) => isWhole(one) ? one : { ...one, enabled: false })
+      if (kind === "http" && incomplete.includes(kind)) return { ...settings.http, enabled: false }
       const tables = settings[kind]
       return Array.isArray(tables) ? tables.filter(isWhole) : tables
     }))

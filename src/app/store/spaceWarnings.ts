@@ -28,7 +28,7 @@ const permissionWarnings = ({ node, store }: Settings): ReadonlyArray<string> =>
 const limitWarnings = (settings: Settings): ReadonlyArray<string> => {
   const { node, store: { engine, maxBytes }, streams } = settings
   if (maxBytes === 0 && streams.length === 0) return []
-  if (engine === "postgres") return maxBytes === 0 ? [] : ["store.max_size has no effect with PostgreSQL"]
+  if (engine === "postgres") return []
   const stores = Math.max(1, node.workers)
   const share = reachableBytes(settings) / stores
   const diskBytes = Math.max(0, share - reserveParts * reservePartOf(share))

@@ -102,18 +102,18 @@ export const planForAccessRules = (settings: Settings, { stored, total }: Stored
   const { noMatch, whenRevoked } = settings.authorization
   // The settings have resolved the paths of a stored list, but a change has to repeat them as they were written.
   const sources = readSources(stored.get(sourcesKey)) ?? settings.authorization.sources
-  // The default rules decide about everything, so the broker never asks a source that follows them.
+  // The default rules would decide about $SYS before the stored ones.
   if (sources.find(({ type }) => type === "built_in" || type === "default")?.type === "built_in") return nothingToDo
   const others = sources.filter(({ type }) => type !== "built_in")
-  const [next] = others
-  const allowsTheRest = next === undefined ? noMatch === "allow" : next.type === "default"
+  const isLast = others.every(({ type }) => type === "default")
+  const allowsTheRest = isLast && noMatch === "allow"
   const consequences = [
     `The broker asks ${
       total === 1 ? "the access rule" : `the ${total} access rules`
     } of its store first, for all clients except superusers.`,
     allowsTheRest
       ? "If no rule matches, a client may publish and subscribe as before. To forbid that, add a last rule that denies all topics."
-      : next === undefined
+      : isLast
       ? "If no rule matches, the request is denied, as before."
       : `If no rule matches, the other sources decide as before: ${listed(others.map(({ type }) => type))}.`,
     !checksUserNames(settings) &&

@@ -23,6 +23,7 @@ export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
     to.close(`listeners.${key.split(".")[1]}`, to.lineOf(key), `${message}; correct the file or its path`)
   }
   for (const { message, setting } of yield* tlsFindings(to.validSettings())) to.noteAbout(setting, message)
+  yield* fitNoMatch(to)
   // An authenticator may name a listener that is closed by now.
   for (const { key, message } of yield* accessErrors(to.validSettings())) {
     to.close(
@@ -34,6 +35,20 @@ export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
   yield* checkEach(to, settings, "message_rules", "rule")
   yield* checkEach(to, settings, "kafka_sources", "source")
   return to
+})
+
+/** The files of EMQX often end with {allow, all}. "deny" has no effect then, and emqttd refuses it. */
+const fitNoMatch = Effect.fnUntraced(function* (to: Conversion) {
+  const settings = to.validSettings()
+  if (settings.authorization.noMatch === "allow") return
+  const errorsWith = (noMatch: "allow" | "deny") =>
+    Effect.map(
+      accessErrors({ ...settings, authorization: { ...settings.authorization, noMatch } }),
+      (errors) => errors.filter(({ key }) => key === "authorization.sources").length
+    )
+  if ((yield* errorsWith("deny")) === 0 || (yield* errorsWith("allow")) > 0) return
+  to.set("authorization.no_match", "allow")
+  to.noteAbout("authorization.sources", `an access rule allows everything, so no_match is "allow" in place of "deny"`)
 })
 
 /** Lets a feature check each of its named tables alone, and leaves out those with an error. */

@@ -1,9 +1,10 @@
 // Declares the settings of message rules and sinks, and exports what another feature needs to add a type of sink.
+import { ignoredIn } from "../../../config/ignoredSettings.ts"
 import { isRuleZone, ruleZone } from "../../../config/sessionIds.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
 import { messageRuleDefaults, messageRules } from "./messageRules.ts"
-import { type SinkSettings, sinksSection, typeOfSink } from "./sinks.ts"
+import { type SinkSettings, sinksSection, tableOfSink, typeOfSink } from "./sinks.ts"
 
 export { qosOrPlaceholder, retainOrPlaceholder } from "./messageRules.ts"
 export type { SinkDeclarations, SinkSettings } from "./sinks.ts"
@@ -33,6 +34,8 @@ const ofZone: SettingsDeclaration["ofZone"] = (settings, zone) => {
   }
 }
 
+const ofTls = ["tls", "ca", "certificate", "key"] as const
+
 const hasRules = ({ message_rules }: Settings): boolean => message_rules.length > 0
 
 export const settings: SettingsDeclaration = {
@@ -50,6 +53,12 @@ export const settings: SettingsDeclaration = {
   },
   databases: ({ sinks }) =>
     sinks.map((sink) => ({ kind: typeOfSink(sink).database, table: `sinks.${sink.name}`, values: sink })),
+  ignored: ({ sinks }) =>
+    sinks.filter(({ type, url }) => type === "http" && /^http:/i.test(url)).flatMap((values) =>
+      ignoredIn({ table: `sinks.${values.name}`, fields: tableOfSink(values).fields, values }, ofTls, {
+        because: "the url begins with http:// instead of https://"
+      })
+    ),
   ofZone,
   fileChecks: { isNeeded: hasRules, load: () => import("./fileChecks.ts") },
   losses: { isNeeded: hasRules, load: () => import("./foreseeLosses.ts") }

@@ -84,7 +84,7 @@ const emqx4 = (source: Source, folder: string): ReadonlyArray<Pair> => [
 const mosquitto = (source: Source, folder: string): ReadonlyArray<Pair> => [
   ["max_inflight_messages", source.inflight],
   ["allow_anonymous", String(!source.needsLogin)],
-  ...when(source.needsLogin, ["password_file", `${folder}/${source.rules || "rules"}`]),
+  ...when(source.needsLogin, ["password_file", `${folder}/${source.rules.replace("rules", "") || "passwords"}`]),
   ...when(source.rules, ["acl_file", `${folder}/${source.rules}`]),
   ...source.listeners.flatMap(({ address, id, mountpoint, port, type }): ReadonlyArray<Pair> => [
     ["listener", `${port} ${address}`],
@@ -172,7 +172,8 @@ const seeds = only ? [Number(only)] : Array.from({ length: hasManySeeds ? 150 : 
 it.each(formats)("$file grants no more than its source, and can start", async ({ file, head, pairsOf, write }) => {
   const ports = [await freePort(), await freePort()]
   const folder = new ImportFolder()
-  folder.write("rules", "")
+  folder.write("passwords", "")
+  folder.write("rules", pairsOf === mosquitto ? "pattern deny a" : `{deny, all, pubsub, ["a"]}.`)
   folder.write("damaged", "{nonsense")
   let run = ""
   try {

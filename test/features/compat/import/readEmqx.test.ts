@@ -50,7 +50,7 @@ describe("files of EMQX", () => {
     assert.deepStrictEqual(codes, [1, 0, 0])
   })
 
-  const installed5 = { "etc/emqx.conf": `node { data_dir = "data" }`, "etc/acl.conf": "{allow, all}." }
+  const installed5 = { "etc/emqx.conf": `node { data_dir = "data" }`, "etc/acl.conf": `{allow, all, pubsub, ["a"]}.` }
   const installed4 = { "etc/emqx.conf": `${open4}acl_nomatch = allow\nplugins.loaded_file = data/loaded_plugins` }
   it.each([
     ["no data directory", installed5, "nowhere", "deny", /cluster\.hocon.*Copy it/],
@@ -66,6 +66,13 @@ describe("files of EMQX", () => {
       { ...installed5, "data/configs/app.config": "" },
       "anywhere",
       "deny",
+      /^(?:.*listeners\.\w+ is disabled.*\n)*$/
+    ],
+    [
+      "an acl.conf that allows everything",
+      { ...installed5, "etc/acl.conf": "{allow, all}.", "etc/cluster.hocon": "" },
+      "anywhere",
+      "allow",
       /^(?:.*listeners\.\w+ is disabled.*\n)*$/
     ],
     ["no acl.conf", { "emqx.conf": installed5["etc/emqx.conf"], "cluster.hocon": "" }, "anywhere", "deny", /acl\.conf/],

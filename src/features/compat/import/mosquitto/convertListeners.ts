@@ -116,7 +116,9 @@ const convertTls = (to: Conversion, options: Options, set: Set): boolean => {
   for (const [option, key] of tlsFiles) {
     const line = options.last(option)
     if (line === undefined) continue
-    if (option !== "capath" || options.peek("cafile") === undefined) set(key, line.value, line)
+    if (option === "crlfile" && options.flag("require_certificate", true) !== true) {
+      to.note(line, "without require_certificate, no client is checked against this list")
+    } else if (option !== "capath" || options.peek("cafile") === undefined) set(key, line.value, line)
     else to.note(line, "only cafile counts. Add the CAs and intermediates of this directory to that file")
   }
   const version = options.last("tls_version")
