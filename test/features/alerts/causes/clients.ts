@@ -177,10 +177,10 @@ export const causes: ReadonlyArray<Cause> = [{
 }, {
   kind: setupProblem,
   cause: async ({ start }) => {
-    await start(behindProxy("listeners.tcp.max_connections = 10_000_000"))
-    return { message: /^max_connections is more than the limit of open files allows/ }
-  },
-  applies: process.platform === "linux"
+    const node = await start(forAll(`quotas.users = [{ name = "ann", connections = 5 }]`))
+    await connectFrom(node, lan, { clientId: "meter", username: "ann" })
+    return { message: /^quotas of a user not applied/ }
+  }
 }, {
   kind: insecureSetup,
   cause: async ({ start }) => {
