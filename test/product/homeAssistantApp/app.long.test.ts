@@ -193,7 +193,7 @@ describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "B
     }
     put("share/own/a.conf", `max_queued_messages 0\nacl_file ${container.share}/acl\n`)
     assert.match(await refusal(), /cannot start: .*a\.conf:2: acl_file/)
-    put("share/acl", "")
+    put("share/acl", "pattern readwrite #")
     await ended((await start(options)).child, "SIGKILL")
     fs.rmSync(`${container.share}/own`, { recursive: true })
     assert.match(await refusal(), /access rules of .*a\.conf:2 would be lost/)
