@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import * as path from "node:path"
 import { parseDynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
 import { readText } from "../../../access/readText.ts"
+import { ownRules } from "../../../access/rules/Authorization.ts"
 import { parsers } from "../../../access/rules/loadRules.ts"
 import { denyAll, isEmpty, lineThatAllowsAll } from "../../../access/rules/ruleFileErrors.ts"
 import { inTimeSlices } from "../../../base/otp/inSlices.ts"
@@ -29,12 +30,15 @@ const sourcesLine = ({ originOf, settings }: LoadedSettings, sources: ReadonlyAr
   return `authorization.sources = ${tomlValue(written)}`
 }
 
-/** A file that cannot be read is an error in every release, and has its own message. */
+/** Undefined for a source without a file, and for an unreadable file, which is an error in every release. */
 const textOf = ({ path, rules }: RuleSource) =>
   rules !== undefined ? Effect.succeed(rules.join("\n")) : readText("authorization.sources", path).pipe(
     Effect.orElseSucceed(() => undefined),
     Effect.provide(NodeFileSystem.layer)
   )
+
+/** The only other type of file has roles. */
+const isRuleText = (type: string): type is keyof typeof denyAll => Object.hasOwn(denyAll, type)
 
 const afterDefault = (loaded: LoadedSettings, source: RuleSource): Decision | undefined => {
   const { noMatch, sources } = loaded.settings.authorization
@@ -57,7 +61,7 @@ const afterDefault = (loaded: LoadedSettings, source: RuleSource): Decision | un
     choices: [
       { line: sourcesLine(loaded, [...others, source]), effect: "applies their access rules" },
       // The access rules of a token come first if the list lacks them.
-      ...later.some(({ type }) => type === "jwt") ? [] : [asBefore]
+      ...later.some(({ type }) => type === ownRules.file) ? [] : [asBefore]
     ]
   }
 }
@@ -74,14 +78,13 @@ const decisionAbout = Effect.fnUntraced(function* (
   const file = source.path || "the source inline"
   const closed = "so all MQTT listeners stay closed."
   const without = sourcesLine(loaded, sources.filter((one) => one !== source))
-  if (type === "dynamic_security") {
+  if (!isRuleText(type)) {
     const [denial] = (yield* inTimeSlices(parseDynamicSecurity(file, text))).lostDenials
     return denial === undefined ? undefined : {
       loss: `A denial in ${file} has no effect, ${closed}`,
       choices: [{ line: denial, effect: "correct or remove this entry, and run: emqttd ctl reload" }]
     }
   }
-  if (type !== "acl_config" && type !== "inline" && type !== "mosquitto" && type !== "toml") return undefined
   const parsed = yield* inTimeSlices(parsers[type](file, text))
   if (isEmpty(parsed)) {
     return {
