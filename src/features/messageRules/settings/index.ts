@@ -34,6 +34,10 @@ const ofZone: SettingsDeclaration["ofZone"] = (settings, zone) => {
   }
 }
 
+/** The core checks the URLs of databases. */
+const isPlainWebService = (sink: SinkSettings): boolean =>
+  /^http:/i.test(sink.url) && typeOfSink(sink).database === undefined && "url" in typeOfSink(sink).fields
+
 const ofTls = ["tls", "ca", "certificate", "key"] as const
 
 const hasRules = ({ message_rules }: Settings): boolean => message_rules.length > 0
@@ -54,7 +58,7 @@ export const settings: SettingsDeclaration = {
   databases: ({ sinks }) =>
     sinks.map((sink) => ({ kind: typeOfSink(sink).database, table: `sinks.${sink.name}`, values: sink })),
   ignored: ({ sinks }) =>
-    sinks.filter(({ type, url }) => type === "http" && /^http:/i.test(url)).flatMap((values) =>
+    sinks.filter(isPlainWebService).flatMap((values) =>
       ignoredIn({ table: `sinks.${values.name}`, fields: tableOfSink(values).fields, values }, ofTls, {
         because: "the url begins with http:// instead of https://"
       })
