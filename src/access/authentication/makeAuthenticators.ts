@@ -1,6 +1,7 @@
 // Makes the authenticators from the settings, in the order of the chain. Either all are made, or none and every error
 // is reported. Their connections and files are closed with the scope.
 import { Data, Effect } from "effect"
+import { checksUserNames } from "../../config/anonymousAccess.ts"
 import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
 import { Counters } from "../../metrics/Counters.ts"
 import { EventLog } from "../../metrics/EventLog.ts"
@@ -27,15 +28,6 @@ export class AuthenticationInvalid
  */
 const withOwnAuthentication = ({ listeners }: Settings) =>
   listeners.filter(({ authentication }) => authentication.length > 0)
-
-/**
- * Says whether anything on this node checks user names. If names are not checked, the access rules for a name apply to
- * every client that gives it. If names are checked, an unchecked client must not get the rights of a checked one.
- */
-export const checksUserNames = ({ auth_scram, authentication, listeners }: Settings): boolean =>
-  [authentication.links, ...listeners.map((one) => one.authentication)].flat().some((type) => type !== "anonymous") ||
-  auth_scram.mechanisms.length > 0 ||
-  listeners.some(({ certificateAs, enabled }) => enabled && certificateAs.startsWith("user_name"))
 
 /**
  * The listeners share one authenticator for each type, so a file is read once and a database has one pool of

@@ -4,7 +4,7 @@
 import { isLoopback } from "../../base/platform/addresses.ts"
 import type { AnonymousAccess } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { allow, type Authenticator, deny, ignore } from "../authentication/Authenticator.ts"
+import { allow, type Authenticator, type Deny, deny, ignore, noUserName } from "../authentication/Authenticator.ts"
 
 /**
  * `alone` means that the chain has no other authenticator, so clients with a user name are let in too. `takesNames`
@@ -16,6 +16,7 @@ export const anonymousAuthenticator = (
   takesNames = alone
 ): Authenticator => {
   const keptOut = deny(ReasonCode.NotAuthorized, addressRefusal(anonymous))
+  const withoutName: Deny = { ...keptOut, cause: "no_user_name" }
   const lets = (address: string): boolean =>
     anonymous === "anywhere" || (anonymous === "loopback" && isLoopback(address))
   return {
@@ -24,6 +25,7 @@ export const anonymousAuthenticator = (
     check: ({ address, userName }) => {
       if (userName !== undefined && !alone) return ignore
       if (lets(address)) return takesNames && userName !== undefined ? { ...allow, userName } : allow
+      if (anonymous === "nowhere" && userName === undefined) return alone ? withoutName : noUserName
       return alone ? keptOut : ignore
     },
     // When an authenticator begins to check names, clients with an unchecked name have to connect again.

@@ -21,6 +21,7 @@ import { formatRuleError, type ParsedRules, type RuleFile } from "./Rule.ts"
 import { builtIn } from "./RuleDatabase.ts"
 import { allowsAllError, emptyError, isEmpty, lineThatAllowsAll } from "./ruleFileErrors.ts"
 import { RuleSet } from "./RuleSet.ts"
+import { withLocalReaders } from "./withLocalReaders.ts"
 
 /** Each error is one line. */
 export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly errors: ReadonlyArray<string> }> {
@@ -83,7 +84,8 @@ export const loadRules = Effect.fn("loadRules")(function* (
       continue
     }
     const parsed = yield* inTimeSlices(parsers[type](file, text))
-    files.push(yield* inTimeSlices(RuleSet.inSteps(parsed.rules)))
+    const all = type === "default" ? withLocalReaders(parsed.rules, settings) : parsed.rules
+    files.push(yield* inTimeSlices(RuleSet.inSteps(all)))
     if (type !== "default" && isEmpty(parsed)) errors.push(emptyError(file, type))
     const allowsAll = authorization.noMatch === "deny" ? lineThatAllowsAll(parsed) : undefined
     if (allowsAll !== undefined) errors.push(allowsAllError(file, allowsAll))
@@ -109,8 +111,6 @@ const noRules: RuleFile = { file: builtIn, rules: [], dialect: "first_match" }
 /** The name of the default rules in decisions. */
 export const defaultRulesName = "default rules"
 
-/** A copy of etc/acl.config, for a node without such a file. Other machines may do everything but read `$SYS`. */
-export const defaultRules = `{allow, {user, "dashboard"}, subscribe, ["$SYS/#"]}.
-{allow, {'or', [{ipaddr, "127.0.0.0/8"}, {ipaddr, "::1"}]}, pubsub, ["$SYS/#", "#"]}.
-{deny, all, subscribe, ["$SYS/#"]}.
+/** They only protect `$SYS`, and leave all other topics to the next source. */
+export const defaultRules = `{deny, all, subscribe, ["$SYS/#"]}.
 `

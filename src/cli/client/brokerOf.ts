@@ -12,6 +12,7 @@ import type { Warn } from "../../base/terminal/StandardOutput.ts"
 import { nearest } from "../../config/suggest.ts"
 import type { BrokerAccess, BrokerTls } from "../../manage/mqttClient/BrokerAccess.ts"
 import type { ClientSession } from "../../manage/mqttClient/BrokerClient.ts"
+import { withOwnerLogin } from "../../manage/mqttClient/OwnerLogin.ts"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
@@ -23,6 +24,7 @@ import {
   propertyNames
 } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
+import { adminSockets } from "./adminSockets.ts"
 import { asBytes, asText, type ClientArguments, UsageError } from "./ClientArguments.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
 
@@ -144,13 +146,15 @@ export const brokerOf = (args: ClientArguments<BrokerOption>, warn: Warn, url?: 
   const port = args.integer("port", 1, 65_535) ?? url?.port
   const tls = tlsOf(args, url?.isSecure === true || port === 8883, warn)
   const path = args.text("unix")
-  return {
+  const broker = {
     host: path === undefined ? args.text("host") ?? url?.host ?? "localhost" : `unix:${path}`,
     port: port ?? (tls === undefined ? 1883 : 8883),
     tls: path === undefined ? tls : undefined,
     username: args.text("username") ?? url?.username,
     password: args.bytes("password") ?? url?.password
   }
+  if (args.has("anonymous")) return broker
+  return withOwnerLogin(broker, () => adminSockets(args.text("data"), args.text("config")))
 }
 
 const versions: ReadonlyMap<string, ProtocolVersion> = new Map<string, ProtocolVersion>([

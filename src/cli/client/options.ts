@@ -17,6 +17,13 @@ const brokerOptions = {
   unix: { names: ["--unix"], value: "FILE", help: "Connect to a Unix socket instead of host and port" },
   username: { names: ["-u", "--username"], value: "NAME", help: "User name" },
   password: { names: ["-P", "--pw"], value: "PASSWORD", help: "Password" },
+  data: {
+    names: ["--data"],
+    value: "DIRECTORY",
+    help: "Data directory of the broker on this machine, to log in without a password (as for emqttd ctl)"
+  },
+  config: { names: ["--config"], value: "FILE", help: "Config file that names this data directory" },
+  anonymous: { names: ["--anonymous"], help: "Do not log in through the data directory" },
   caFile: {
     names: ["--cafile"],
     value: "FILE",

@@ -45,9 +45,9 @@ const portAdvice = {
 /** The CONNACK reason codes of MQTT 3 and 5 that point to a wrong user name or password. */
 const unauthorized = [4, 5, 0x86, 0x87]
 
-const textOf = ({ failure, message, address }: BrokerFailed): string => {
+const textOf = ({ address, advice: otherLogin, failure, message }: BrokerFailed): string => {
   if (failure._tag === "Refused" && unauthorized.includes(failure.reasonCode)) {
-    return `${message}. -u NAME and -P PASSWORD say who you are`
+    return `${message}. -u NAME and -P PASSWORD say who you are${otherLogin === undefined ? "" : `. ${otherLogin}`}`
   }
   if (failure._tag === "WrongPort") return `${message}. ${portAdvice[failure.expects]}`
   if (failure._tag !== "Unreachable" || !advice.has(failure.code)) return message

@@ -78,8 +78,9 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
   const given = flags.user === undefined ? yield* askFeatures(steps, base, ofFlags) : ofFlags
 
   const tls = hosts.length === 0 ? undefined : yield* prepareTls(base, uploads, hosts, flags.keyType ?? "ecdsa")
-  const { settings, stored } = yield* tryValues(base, { ...acme, ...given, ...tls?.set })
-  const forUsers = planForUsers(settings, { total: userNames.length + 1, names: [user, ...userNames] })
+  const { originOf, settings, stored } = yield* tryValues(base, { ...acme, ...given, ...tls?.set })
+  const users = { total: userNames.length + 1, names: [user, ...userNames] }
+  const forUsers = planForUsers(settings, users, originOf(["access", "anonymous"]) !== undefined)
   const forRules = planForAccessRules(settings, { total: ruleCount, stored })
   const isFree = (key: string): boolean => fixedAt(base, key) === undefined
   const wanted: Values = { ...acme, ...given, ...tls?.set, ...forUsers.set, ...forRules.set }

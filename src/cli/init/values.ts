@@ -14,7 +14,8 @@ export type Values = Readonly<Record<string, Schema.Json>>
 export const withValues = (base: LoadedSettings, set: Values) =>
   Result.gen(function* () {
     const { values } = yield* changeValues(catalog, new Map(), { set })
-    return { settings: (yield* withStored(base, values)).settings, stored: valuesInEffect(base, values) }
+    const { originOf, settings } = yield* withStored(base, values)
+    return { settings, originOf, stored: valuesInEffect(base, values) }
   }).pipe(Result.mapError((errors) => errors.map(errorLine)))
 
 /** Like `withValues`, but an error ends the command. */

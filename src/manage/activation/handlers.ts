@@ -18,8 +18,9 @@ export const handlers: Handlers<typeof ActivationApi, Parts<"builtIn" | "current
     const isActiveForTenants = node.builtIn.tenants.size > 0 && auth_users.key === "user_name" &&
       links.every((type) => type === "anonymous") &&
       listeners.some(({ authentication, enabled }) => enabled && authentication.length === 0)
+    const isAnonymousSet = node.nodeSettings.inForce.loaded.originOf(["access", "anonymous"]) !== undefined
     return Effect.succeed({
-      ...activationOf(node, planForUsers(node.currentSettings, { total: users.size, names })),
+      ...activationOf(node, planForUsers(node.currentSettings, { total: users.size, names }, isAnonymousSet)),
       ...isActiveForTenants && { active_for_tenants: true }
     })
   },

@@ -1,8 +1,8 @@
 // Finds the change of settings that makes the broker use the users or the access rules of its store, and says who gets
 // in after it. Pure. The page, `emqttd ctl` and `emqttd init` show these sentences.
 // A plan removes no authenticator and no source of access rules.
-import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
 import { isLoopback } from "../../base/platform/addresses.ts"
+import { authenticatorsOf, checksUserNames } from "../../config/anonymousAccess.ts"
 import { isTlsType } from "../../config/listenerTypes.ts"
 import { readSources, writeSource } from "../../config/sections/authorization.ts"
 import type { AnonymousAccess, ListenerSettings, Settings } from "../../config/Settings.ts"
@@ -24,9 +24,11 @@ const listenersNamed = (listeners: ReadonlyArray<ListenerSettings>): string =>
   `the ${listeners.length === 1 ? "listener" : "listeners"} ${listed(listeners.map(({ name }) => name))}`
 
 const withoutName: { readonly [Access in AnonymousAccess]: string } = {
-  loopback: "Clients without a user name get in only from the broker's own machine.",
+  loopback:
+    "Clients without a user name get in only from the broker's own machine, or through a tunnel that ends there.",
   anywhere: `Clients without a user name still get in from everywhere, because access.anonymous is "anywhere".`,
-  nowhere: "Clients without a user name are refused."
+  nowhere:
+    "Clients without a user name are refused, also on the broker's machine. There, emqttd pub and sub need no password."
 }
 
 export const namesShown = 5
@@ -46,10 +48,8 @@ const usersNamed = ({ names, total }: StoredUsers): string => {
   return `${total === 1 ? "The user" : "The users"} ${listed([...quoted, ...more])}`
 }
 
-const chainOf = ({ authentication }: Settings, listener: ListenerSettings) =>
-  listener.authentication.length > 0 ? listener.authentication : authentication.links
-
-export const planForUsers = (settings: Settings, users: StoredUsers): Plan => {
+/** `isAnonymousSet` says whether a source of the settings has `access.anonymous`. */
+export const planForUsers = (settings: Settings, users: StoredUsers, isAnonymousSet: boolean): Plan => {
   const open = settings.listeners.filter(({ enabled }) => enabled)
   const common = open.filter(({ authentication }) => authentication.length === 0)
   // A listener with authenticators of its own keeps them, unless users could log in nowhere else.
@@ -58,7 +58,7 @@ export const planForUsers = (settings: Settings, users: StoredUsers): Plan => {
   const chains = changesOwnLists
     ? open.map(({ authentication, name }) => [`listeners.${name}.authentication`, authentication] as const)
     : [["authentication.links", settings.authentication.links] as const]
-  const inUse = [...chains.map(([, chain]) => chain), ...open.map((listener) => chainOf(settings, listener))]
+  const inUse = [...chains.map(([, chain]) => chain), ...open.map((listener) => authenticatorsOf(settings, listener))]
   if (inUse.flat().includes("users")) return nothingToDo
 
   const remote = changed.filter(({ address }) => !isLoopback(address))
@@ -66,12 +66,13 @@ export const planForUsers = (settings: Settings, users: StoredUsers): Plan => {
   const unchanged = open.filter((listener) => !changed.includes(listener))
   const former = new Set(chains.flatMap(([, chain]) => chain))
   const hadAnonymous = former.delete("anonymous")
+  const anonymous = isAnonymousSet ? settings.access.anonymous : "nowhere"
   const from = remote.length === 0 ? "the broker's own machine" : `every machine that reaches ${listenersNamed(remote)}`
   const consequences = [
     `${usersNamed(users)} can log in with a password from ${from}.`,
     settings.http.enabled && changed.some(({ name }) => name === settings.http.usersOf) &&
     "The same password lets a user publish and receive over the HTTP API.",
-    hadAnonymous && withoutName[settings.access.anonymous],
+    hadAnonymous && withoutName[anonymous],
     former.size === 0
       ? "Clients with another user name or a wrong password are refused."
       : `Other clients are still checked by ${

@@ -22,6 +22,15 @@ export interface BrokerAccess {
   readonly tls: BrokerTls | undefined
   readonly username: string | undefined
   readonly password: string | Uint8Array | undefined
+  /** For a client without credentials on the broker's machine (OwnerLogin.ts). */
+  readonly owner?: {
+    /** Returns a connected socket, or undefined if the client has to use the port. Rejects with a BrokerFailed. */
+    open(): Promise<Socket | undefined>
+    /** True once the client has got in this way. */
+    readonly isUsed: boolean
+    /** What the user can do if `open` has not found the broker. */
+    readonly advice: string | undefined
+  }
 }
 
 /** The socket is not connected yet. Wait for `connect`, or for `secureConnect` with TLS. */

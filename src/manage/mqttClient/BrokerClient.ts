@@ -22,6 +22,7 @@ import { FrameReader } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { Output } from "../../mqtt/Output.ts"
 import { type AcknowledgementType, noMaximumPacketSize, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
+import { Property } from "../../mqtt/Properties.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
@@ -139,9 +140,12 @@ export class BrokerClient {
   /** Rejects with a BrokerFailed. */
   static async connect(broker: BrokerAccess, session: ClientSession, watch: ClientWatch = {}): Promise<BrokerClient> {
     const { password, username } = broker
-    const socket = socketTo(broker)
+    // An authentication method is a login of its own.
+    const hasMethod = session.properties.some(([identifier]) => identifier === Property.AuthenticationMethod)
+    const own = hasMethod ? undefined : await broker.owner?.open()
+    const socket = own ?? socketTo(broker)
     const client = new BrokerClient(hostPort(broker.host, broker.port), socket, session, watch)
-    client.isConnected = false
+    client.isConnected = own !== undefined
     const hasTls = broker.tls !== undefined
     socket.once(hasTls ? "secureConnect" : "connect", () => client.isConnected = true)
     socket.setTimeout(timeoutMillis, () => {
@@ -157,7 +161,7 @@ export class BrokerClient {
     const code = await client.logIn(encodeConnect({ ...session, username, password }))
     if (code !== 0) {
       void client.close()
-      throw client.refusal(code)
+      throw Object.assign(client.refusal(code), { advice: broker.owner?.advice })
     }
     if (session.keepAliveSeconds > 0) {
       client.keepAlive = setInterval(() => {

@@ -18,6 +18,8 @@ export type Failure =
 export class BrokerFailed extends Error {
   readonly failure: Failure
   readonly address: string
+  /** For a refusal: how else the client could log in. */
+  readonly advice?: string | undefined
 
   constructor(message: string, failure: Failure = { _tag: "Lost" }, address = "") {
     super(message)

@@ -133,6 +133,9 @@ export const bench = async (args: BenchArguments, warn: Warn): Promise<number> =
   const seconds = args.integer("seconds", 1, 2_000_000) ?? 10
   const load = new Load(request)
   await load.connect()
+  if (request.broker.owner?.isUsed === true) {
+    warn("the clients use the admin socket, so this measures one worker without TCP or access rules. Add -u and -P")
+  }
   const { cores, elapsed, limit, receivedPerSecond, sentPerSecond } = await measure(load, seconds)
   const { connections, failures, latencies } = load
   const lost = Math.max(0, load.expected - load.received)

@@ -16,6 +16,7 @@ import { NodeClient } from "../../../manage/ctl/NodeClient.ts"
 import { ListenersApi } from "../../../manage/listeners/api.ts"
 import type { BrokerAccess } from "../../../manage/mqttClient/BrokerAccess.ts"
 import { BrokerClient } from "../../../manage/mqttClient/BrokerClient.ts"
+import { withOwnerLogin } from "../../../manage/mqttClient/OwnerLogin.ts"
 import { reasonText } from "../../../manage/mqttClient/BrokerFailed.ts"
 import { adminSocketPath } from "../../../manage/server/socket.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -89,7 +90,9 @@ export const copyRetained = Effect.fnUntraced(function* (settings: Settings, ask
   const source = yield* connected(from)
   const found = yield* talking(() => findRetained(source, topic))
   const messages = yield* talking(() => withOwnQoS(source, found.messages))
-  const target = yield* node === undefined ? stoppedNode(settings) : runningNode(node, topic)
+  const target = yield* node === undefined
+    ? stoppedNode(settings)
+    : runningNode(withOwnerLogin(node, () => [adminSocketPath(settings) ?? []].flat()), topic)
   const chosen = [...messages.values()].filter((message) => replace || !target.topics.has(message.topic))
   const refused = yield* target.put(chosen)
   const summary = {
