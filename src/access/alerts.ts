@@ -21,6 +21,17 @@ export const clientsLockedOut: AlertKind = {
   ]
 }
 
+export const localClientRefused: AlertKind = {
+  name: "local_client_refused",
+  severity: "warning",
+  title: "A client on the broker's machine has no login",
+  advice: "If the client is yours, give it a user: emqttd ctl users add NAME. If it is a stranger behind a tunnel or " +
+    "a proxy, end this alert with: emqttd ctl config set access.anonymous=nowhere. The value loopback would admit both.",
+  manual: "docs/start/secure.md#allow-or-disable-anonymous-access",
+  ends: "check",
+  concern: "refused"
+}
+
 export const strangersRefused: AlertKind = {
   name: "strangers_refused",
   severity: "info",

@@ -2,6 +2,7 @@
 // No error hides another. Invalid values are removed and the rest is decoded again, including the checks across tables.
 import { Record, Result, Schema, SchemaIssue } from "effect"
 import { ascending } from "../base/std/collections.ts"
+import { withDefaultAnonymous } from "./anonymousAccess.ts"
 import { type Catalog, catalogOf, settingsBy } from "./Catalog.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
@@ -202,7 +203,9 @@ export const decodeSettings = (
   const invalid = new Set<string>()
   for (;;) {
     const hasPacketSize = valueAt(given, ["connection", "max_packet_size"]) !== undefined
-    const decoded = hasPacketSize ? decode(catalog, tree) : Result.map(decode(catalog, tree), fitPacketSize)
+    const fitted = hasPacketSize ? decode(catalog, tree) : Result.map(decode(catalog, tree), fitPacketSize)
+    const hasAnonymous = valueAt(given, ["access", "anonymous"]) !== undefined
+    const decoded = hasAnonymous ? fitted : Result.map(fitted, withDefaultAnonymous)
     if (Result.isFailure(decoded)) {
       const found = errorsOf(catalog, decoded.failure, tree).filter(({ path }) => path.length > 0)
       if (found.length === 0) return Result.fail([{ origin: undefined, path: "", message: decoded.failure.message }])

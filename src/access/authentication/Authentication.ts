@@ -33,6 +33,7 @@ import {
   deny,
   type Ignore,
   ignore,
+  ownerLogin,
   type Verdict
 } from "./Authenticator.ts"
 import type { FailureGuard } from "./FailureGuard.ts"
@@ -175,6 +176,7 @@ export class Authentication {
    * one.
    */
   stillAllows(by: string, who: AdmittedClient): boolean {
+    if (by === ownerLogin.by) return true
     const { tenant, userName } = who
     // Only the store has qualified names.
     const asKnown = tenant && userName && !isStoredLogin(by)

@@ -100,6 +100,9 @@ export const noUserName: Ignore = { _tag: "Ignore", cause: "no_user_name" }
 /** An allow without a user name, because none was checked. */
 export const allow: Allow = { _tag: "Allow", superuser: false }
 
+/** The login of a client that has come through the admin socket. No chain is asked, and no setting revokes it. */
+export const ownerLogin: Verdict = { _tag: "Allow", superuser: true, by: "data_directory" }
+
 /**
  * Returns the user name that counts for access rules, mount points, bans and sessions. A name that the client only
  * claims does not count. Otherwise a client that is let in without a password could take the rights of any user.

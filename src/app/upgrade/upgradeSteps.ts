@@ -5,6 +5,7 @@ import { accessRuleSources } from "./steps/accessRuleSources.ts"
 import { databaseTls, httpResponses, tokenAudience } from "./steps/backEnds.ts"
 import { controlCharacters } from "./steps/controlCharacters.ts"
 import { ignoredProtection } from "./steps/ignoredProtection.ts"
+import { localLogins, sysReaders } from "./steps/localClients.ts"
 import { mountedResponseTopics } from "./steps/mountedResponseTopics.ts"
 
 export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
@@ -15,5 +16,7 @@ export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
   mountedResponseTopics,
   accessRuleSources,
   ignoredProtection,
+  localLogins,
+  sysReaders,
   ...(await Promise.all(features.map((feature) => feature.upgradeSteps?.() ?? []))).flat()
 ]

@@ -82,6 +82,8 @@ export interface TcpSocket {
   readonly peerCertificate?: PeerCertificate | undefined
   /** The key of the only tenant whose clients may log in. The test client in a tenant's dashboard has it. */
   readonly onlyTenant?: string | undefined
+  /** True if the client has come through the admin socket, which only the owner of the broker can open. */
+  readonly isOwner?: boolean
 }
 
 /** Passes each call on to another socket. WebSockets and the sockets behind a PROXY header extend it. */

@@ -27,7 +27,9 @@ export const access = section({
       "uniform"
     )`
       Which clients may connect without a user name: "loopback" (only clients on this machine), "anywhere" or
-      "nowhere". On a network that you do not control, "anywhere" lets everybody use the broker.
+      "nowhere". The default is "loopback" until the broker has any authentication, and then "nowhere". With
+      "loopback", the clients of a tunnel or a TCP proxy on this machine need no login either. On a network that you
+      do not control, "anywhere" lets everybody use the broker.
 
       The setting applies if authentication.links has "anonymous". Other clients get CONNACK 0x87 Not authorized (3.x:
       5), and the log says so. If "anonymous" is the only entry of authentication.links, the broker checks no user

@@ -5,8 +5,8 @@ import { section, setting } from "../table.ts"
 export const sys = section({
   explanation: `
     The broker publishes information about itself under "$SYS/brokers" (docs/reference/sys.md). No client can publish
-    there. Access rules decide who may read it. Without a rule file, these are clients on this machine and the user
-    "dashboard".`,
+    there. Access rules decide who may read it. By default these are superusers, emqttd sub on this machine, and the
+    clients that access.anonymous = "loopback" admits.`,
   fields: {
     intervalMillis: setting("interval", "Report interval", duration("1s", "24h", "0s"), "1m", "live")`
       Time between two reports of statistics and counters, {range}. "0s" = only the messages about clients, and no alarms.`,

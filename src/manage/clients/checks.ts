@@ -1,5 +1,6 @@
 // Finds the clients that are locked out, are denied their work, or keep reconnecting.
-import { accessDenied, clientsLockedOut, strangersRefused } from "../../access/alerts.ts"
+import { accessDenied, clientsLockedOut, localClientRefused, strangersRefused } from "../../access/alerts.ts"
+import { isLoopback } from "../../base/platform/addresses.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import { counted, someOf, truncated } from "../../base/std/text.ts"
 import { clientLoop, clientsReconnecting, clientStuck, controlCharacter } from "../../broker/connection/alerts.ts"
@@ -79,6 +80,27 @@ function* ofRefusals(node: Parts<"clusteredNode" | "monitor" | "recorders" | "se
       `Last reason: ${briefRefusal(withoutToken(last.info))}`,
     count: others.length,
     since: others[0]?.at
+  }
+}
+
+/** One refusal counts, because a script tries only once. An operator who has set `access.anonymous` expects them. */
+function* ofLocalRefusals(node: Parts<"nodeSettings" | "recorders" | "services">): Iterable<Finding> {
+  const { originOf, settings } = node.nodeSettings.inForce.loaded
+  if (settings.access.anonymous !== "nowhere" || originOf(["access", "anonymous"]) !== undefined) return
+  const all = node.recorders.troubles.refused.recent(node.services.scheduler.now).filter(({ address, info }) =>
+    info.cause === "no_user_name" && isLoopback(address)
+  )
+  if (all.length === 0) return
+  const names = [...new Set(all.flatMap(({ clientId }) => shownClient(clientId) || []))]
+  yield {
+    kind: localClientRefused,
+    subject: thisNode,
+    message: `The broker has refused ${counted(all.length, "local connection")} without a user name${
+      names.length === 0 ? "" : `: ${someNames(names)}`
+    }. It has authentication, so local clients have to log in too.`,
+    count: all.length,
+    since: all[0]?.at,
+    clientId: all.at(-1)?.clientId || undefined
   }
 }
 
@@ -201,9 +223,10 @@ function* ofControlCharacters({ currentSettings, services }: Parts<"currentSetti
 }
 
 export const checks: ReadonlyArray<
-  AlertCheck<Parts<"clusteredNode" | "currentSettings" | "monitor" | "recorders" | "services">>
+  AlertCheck<Parts<"clusteredNode" | "currentSettings" | "monitor" | "nodeSettings" | "recorders" | "services">>
 > = [
   { kinds: [clientsLockedOut, strangersRefused], find: ofRefusals },
+  { kinds: [localClientRefused], find: ofLocalRefusals },
   { kinds: [accessDenied], find: ofDenials },
   { kinds: [clientLoop, clientsReconnecting, clientStuck], find: ofLostConnections },
   { kinds: [controlCharacter], find: ofControlCharacters }

@@ -94,6 +94,7 @@ const asOwner = (node: Needs) => {
     const route = `${request.method} ${new URL(request.url).pathname}`
     // A member gets all stored secrets. So only this socket has a route to invitations.
     if (route === "POST /invite") return (await import("../cluster/invite.ts")).respondToInvite(node, request)
+    if (route === "GET /mqtt") return (await import("./ownerConnection.ts")).ownerConnection(node, request)
     // For cli/ctl/quickStatus.ts. A worker knows only a part of the status.
     if (route === "GET /quick-status" && node.services.settings.node.worker === 0) {
       await Effect.runPromise(noticeDisplacedFiles(node.engine, node.services.journal))

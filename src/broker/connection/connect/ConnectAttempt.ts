@@ -8,7 +8,7 @@ import {
   credentialsKey,
   type Verdict
 } from "../../../access/authentication/Authentication.ts"
-import { checkedUserName, type Credentials } from "../../../access/authentication/Authenticator.ts"
+import { checkedUserName, type Credentials, ownerLogin } from "../../../access/authentication/Authenticator.ts"
 import { withToken } from "../../../access/rules/clientClaims.ts"
 import type { Subject } from "../../../access/rules/Rule.ts"
 import type { Identity } from "../../../access/tenants/TenantGate.ts"
@@ -26,7 +26,7 @@ import { requireToken, tokenMethod, TokenRenewal } from "./TokenRenewal.ts"
 
 export interface Connecting {
   readonly services: ConnectionServices
-  readonly socket: Pick<TcpSocket, "remoteAddress" | "onlyTenant" | "peerCertificate">
+  readonly socket: Pick<TcpSocket, "remoteAddress" | "isOwner" | "onlyTenant" | "peerCertificate">
   /** That of its listener. */
   readonly trust?: ClientTrust | undefined
   /** Set if the listener refuses this client. */
@@ -208,6 +208,7 @@ export class ConnectAttempt {
   private ask(): AuthStep {
     const { connect, connection: { services }, credentials } = this
     this.names = credentials
+    if (this.connection.socket.isOwner === true) return ownerLogin
     const chain = chainFor(services.authentication, this.listener.name)
     const isToken = credentials.isToken === true
     if (isToken && chain.verifiesTokens) this.enhanced = new TokenRenewal(this.connection, credentials)
