@@ -13,7 +13,7 @@ const settingsWith = (values: Readonly<Record<string, unknown>>): Settings =>
 
 describe("the plan for users", () => {
   const plan = (values: Readonly<Record<string, unknown>>) =>
-    planForUsers(settingsWith(values), { total: 1, names: ["ann"] })
+    planForUsers(settingsWith(values), { total: 1, names: ["ann"] }, "access.anonymous" in values)
 
   it("says who gets in with the default settings", () => {
     assert.deepStrictEqual(plan({}), {
@@ -21,7 +21,7 @@ describe("the plan for users", () => {
       consequences: [
         `The user "ann" can log in with a password from every machine that reaches the listeners tcp and ws.`,
         "The same password lets a user publish and receive over the HTTP API.",
-        "Clients without a user name get in only from the broker's own machine.",
+        "Clients without a user name are refused, also on the broker's machine. There, emqttd pub and sub need no password.",
         "Clients with another user name or a wrong password are refused.",
         "Passwords cross the network unencrypted on the listeners tcp and ws."
       ],

@@ -22,24 +22,23 @@ export const blocks: ReadonlyArray<Block> = [
     type: "default",
     rules: "",
     questions: `
-      c1 - 127.0.0.1 pub0 allow 2: a a/b /a a/ $SYS/x $SYS
-      c1 - 127.0.0.1 sub0 allow 2: # +/# a/# $SYS/# $SYS/+/x $SYS $share/g/# $queue/# $local/# $local/$SYS/# $share/g/$SYS/#
-      c1 - ::ffff:127.0.0.1 sub0 allow 2: # $SYS/#
-      c1 - 127.0.0.2 sub0 allow 2: # $SYS/#
-      c1 - ::1 sub0 allow 2: # $SYS/#
-      c1 - ::2 sub0 deny 3: $SYS/#
+      c1 - 127.0.0.1 pub0 none: a a/b /a a/ $SYS/x $SYS
+      c1 - 127.0.0.1 sub0 none: # +/# a/# $share/g/# $queue/# $local/#
+      c1 - 127.0.0.1 sub0 deny 1: $SYS/# $SYS/+/x $SYS $local/$SYS/# $share/g/$SYS/#
+      c1 - ::1 sub0 deny 1: $SYS/#
+      c1 - ::2 sub0 deny 1: $SYS/#
       c1 - 10.0.0.1 pub0 none: a a/b $SYS/x $other/x
       c1 - 10.0.0.1 sub0 none: # +/# a a/# +/a +/+ a/+/# /# + $other/# $SYSTEM/# SYS/#
-      c1 - 10.0.0.1 sub0 deny 3: $SYS/# $SYS $SYS/+ $SYS/a/# $SYS/+/+/x
+      c1 - 10.0.0.1 sub0 deny 1: $SYS/# $SYS $SYS/+ $SYS/a/# $SYS/+/+/x
       c1 - 10.0.0.1 sub2 none: $share/g/# $share/g/+/# $queue/# $queue/+/#
-      c1 - 10.0.0.1 sub2 deny 3: $share/g/$SYS/# $share/g/$SYS/a $queue/$SYS/#
+      c1 - 10.0.0.1 sub2 deny 1: $share/g/$SYS/# $share/g/$SYS/a $queue/$SYS/#
       c1 - 10.0.0.1 sub1 none: $local/# $local/+/# $local/$share/g/# $local/$queue/#
-      c1 - 10.0.0.1 sub1 deny 3: $local/$SYS/# $local/$share/g/$SYS/x
-      c1 dashboard 10.0.0.1 sub0 allow 1: $SYS/# $SYS/a $SYS $SYS/+ $share/g/$SYS/#
+      c1 - 10.0.0.1 sub1 deny 1: $local/$SYS/# $local/$share/g/$SYS/x
+      c1 dashboard 10.0.0.1 sub0 deny 1: $SYS/# $SYS/a $SYS $SYS/+ $share/g/$SYS/#
       c1 dashboard 10.0.0.1 sub0 none: # +/#
       c1 dashboard 10.0.0.1 pub0 none: $SYS/a a
-      dashboard - 10.0.0.1 sub0 deny 3: $SYS/#
-      c1 Dashboard 10.0.0.1 sub0 deny 3: $SYS/#
+      dashboard - 10.0.0.1 sub0 deny 1: $SYS/#
+      c1 Dashboard 10.0.0.1 sub0 deny 1: $SYS/#
     `
   },
   {
