@@ -8,6 +8,7 @@ import {
   accessDenied,
   authenticatorFailing,
   clientsLockedOut,
+  localClientRefused,
   strangersRefused
 } from "../../../../src/access/alerts.ts"
 import { exportTelemetry } from "../../../../src/features/telemetry/exportTelemetry.ts"
@@ -65,6 +66,13 @@ export const causes: ReadonlyArray<Cause> = [{
     }
     const end = () => connectFrom(inner, lan, login("pump-1", "pump", password))
     return { message: /^1 client cannot connect: pump-1\. Why: wrong password/, count: 1, end }
+  }
+}, {
+  kind: localClientRefused,
+  cause: async (scene) => {
+    const inner = await scene.start(behindProxy(`authentication.links = ["users", "anonymous"]`))
+    await refusedFrom(inner, "127.0.0.1", { clientId: "backup-script" })
+    return { message: /1 local connection without a user name: backup-script\./, count: 1, end: waitingOut(scene) }
   }
 }, {
   kind: deviceListFull,
