@@ -35,7 +35,9 @@ const populate = async ({ api, connect }: StartedBroker): Promise<void> => {
 }
 
 export const startExampleFleet = async (): Promise<StartedBroker> => {
-  const broker = await startBroker(`node.name = "emqttd@market"\nauthentication.links = ["users", "anonymous"]`)
+  const broker = await startBroker(
+    `node.name = "emqttd@market"\naccess.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]`
+  )
   await populate(broker).catch((error) => broker.stop().then(() => Promise.reject(error)))
   return broker
 }

@@ -30,7 +30,7 @@ describe("emqttd acl test", () => {
     [[...good, "--user", "eve", "--address", "10.0.0.1", "publish", "plant/a"], "deny: acl.config:2"],
     [[...good, "--listener", "tls", "--qos", "2", "publish", "big/a"], "deny: rules.toml:1"],
     [[...good, "--listener", "tls", "--qos", "1", "--retain", "publish", "big/a"], "allow: default rules:2"],
-    [[...good, "--address", "11.0.0.1", "--client", "c", "subscribe", "$share/g/$SYS/#"], "deny: default rules:3"],
+    [[...good, "--address", "11.0.0.1", "--client", "c", "subscribe", "$share/g/$SYS/#"], "deny: default rules:1"],
     [
       ["--set", "authorization.sources=", "--set", "authorization.no_match=deny", "subscribe", "a"],
       `deny: authorization.no_match = "deny"`

@@ -38,7 +38,7 @@ describe.skipIf(terminalMissing !== undefined)("a new user or access rule", () =
       assert.strictEqual(await getsIn("stranger", "any"), isStrangerIn)
     }
     assert.deepStrictEqual([await getsIn("di", "secret"), await getsIn("di", "wrong")], [true, false])
-    assert.isTrue((await broker.connect("local")).connected)
+    assert.isFalse(await broker.connect("local").then(() => true, () => false))
   })
 
   it("names the location if the file sets the key, and takes effect once the key is free", async () => {
@@ -51,7 +51,7 @@ describe.skipIf(terminalMissing !== undefined)("a new user or access rule", () =
     const added = await ctl("acl add allow pubsub open/# --enable")
     assert.deepInclude(added, { code: 0, stdout: "added: rule 2\n" })
     assert.include(added.stderr, "asks the 2 access rules of its store first")
-    const client = await broker.connect("thief")
+    const client = await broker.connect("thief", { username: "di", password: "secret" })
     assert.strictEqual(await client.publishAsync("vault/door", "", { qos: 1 }).catch(({ code }) => code), 0x87)
   })
 })

@@ -65,7 +65,11 @@ describe("the fields of emqttd ctl … --json", () => {
     let peer: EmqttdProcess
     let peerAddress = ""
     beforeAll(async () => {
-      const settings = ["authentication.links=users,anonymous", "authorization.sources=built_in,default"]
+      const settings = [
+        "access.anonymous=loopback",
+        "authentication.links=users,anonymous",
+        "authorization.sources=built_in,default"
+      ]
       const listen = ["--host", "127.0.0.1", "--port", "0", "--set", "listeners.ws.enabled=false"]
       const clustered = async () => ["--cluster-listen", `127.0.0.1:${await freePort()}`]
       node = new EmqttdProcess([

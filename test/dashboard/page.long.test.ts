@@ -24,6 +24,7 @@ describe("the dashboard", patient, () => {
     broker = await startBroker(
       `
 authentication.links = ["users", "anonymous"]
+access.anonymous = "loopback"
 http.frame_ancestors = ["http://127.0.0.1:${framePort}"]
 plugins.directory = "plugins"
 message_rules.all = { sql = 'SELECT * FROM "r"', sink = "log" }

@@ -23,6 +23,7 @@ beforeAll(async () => {
   address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
   broker = await startHttpBroker(fromToml(`
     authentication.links = ["users", "anonymous"]
+    access.anonymous = "loopback"
     outbound.allow = ["127.0.0.1"]
     streams.kept.filters = ["kept/#"]`))
 })

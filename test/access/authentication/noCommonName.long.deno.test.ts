@@ -30,6 +30,7 @@ it.skipIf(opensslMissing).for(
   const path = (name: string) => JSON.stringify(files.file(name))
   const inner = await startInnerBroker(fromToml(`
 http.enabled = false
+access.anonymous = "loopback"
 [listeners.tls]
 address = "127.0.0.1"
 port = 0

@@ -36,7 +36,7 @@ const away = async (node, client, id: string) => {
 describe("the removal of a device", () => {
   let node: DurableBroker
   afterEach(() => node?.stop())
-  const start = async (toml = `authentication.links = ["users", "anonymous"]`) => {
+  const start = async (toml = `access.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]`) => {
     node = await new DurableBroker((settings) => {
       const { dataDir } = settings.node
       writeFileSync(join(dataDir, "passwords"), `ann:${hashOfSecret}\n`, { mode: 0o600 })

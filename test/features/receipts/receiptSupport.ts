@@ -8,7 +8,9 @@ import { fromToml } from "../../support/fromToml.ts"
 import { startHttpBroker } from "../../support/httpBroker.ts"
 
 export const start = async (toml = "", links = `["users", "anonymous"]`) => {
-  const node = await startHttpBroker(fromToml(`authentication.links = ${links}\n${toml}`))
+  const node = await startHttpBroker(
+    fromToml(`access.anonymous = "loopback"\nauthentication.links = ${links}\n${toml}`)
+  )
   onTestFinished(() => node.stop())
   return node
 }

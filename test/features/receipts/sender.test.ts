@@ -12,6 +12,7 @@ import { as, clientId, forged, namesIn, nextSender, nextSenders, user, will } fr
 const toml = `
   authentication.links = ["users", "anonymous"]
   connection.refuse_control_characters = false
+  access.anonymous = "loopback"
   receipts.verified_topics = ["v/#", "tenants/+/v/#"]
   receipts.trusted_bridges = ["edge", "bridge:cloud", "acme/edge"]
   shared.groups = [{ name = "g", dead_letter_topic = "dead" }, { name = "out", dead_letter_topic = "tenants/acme" }]

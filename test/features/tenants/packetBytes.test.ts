@@ -10,7 +10,9 @@ import { addTenant, loginOf } from "./support.ts"
 import { ask, ok } from "./walkApi.ts"
 
 const start = async (toml: string) => {
-  const node = await startHttpBroker(fromToml(`authentication.links = ["users", "anonymous"]\n${toml}`))
+  const node = await startHttpBroker(
+    fromToml(`access.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]\n${toml}`)
+  )
   onTestFinished(node.stop)
   for (const name of ["acme", "zeta"]) await addTenant(node, name, ["a"])
   await until("the recorder", () => node.broker.services.ledger.traffic.recorder.value !== undefined)

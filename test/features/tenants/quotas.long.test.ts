@@ -19,7 +19,9 @@ type Node = Parameters<typeof adminCall>[0]
 
 const start = async (toml: string) => {
   const inner = await startHttpBroker(
-    fromToml(`listeners.ws.enabled = false\nauthentication.links = ["users", "anonymous"]\n${toml}`)
+    fromToml(
+      `listeners.ws.enabled = false\naccess.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]\n${toml}`
+    )
   )
   onTestFinished(() => inner.stop())
   await addTenant(inner, "acme", ["a", "b"])

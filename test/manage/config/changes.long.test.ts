@@ -37,6 +37,7 @@ const revision = (): number => node.broker.nodeSettings.revisions.latest.number
 
 describe("a change", () => {
   it("is one revision, applies at once, and appears in the history with its author", async () => {
+    await change({ set: { "access.anonymous": "loopback" } })
     const [before, port] = [revision(), await freePort()]
     const { body } = await change({ revision: before, set: { ...listener("b", port), "limits.message_rate": "500" } })
     assert.strictEqual(body.revision, before + 1)
@@ -77,7 +78,7 @@ describe("a change", () => {
 
   it("says in a dry run which listeners close and how many clients go, and then does that", async () => {
     const port = await freePort()
-    await change({ set: listener("b", port) })
+    await change({ set: { ...listener("b", port), "access.anonymous": "loopback" } })
     const onB = await (await TestClient.open(port, 5)).connect({ clientId: "on-b" })
     const anonymous = await node.connect(5)
     const ann = await node.connect(5, { username: "ann", password: Buffer.from("secret") })
@@ -122,7 +123,7 @@ describe("a change", () => {
     assert.deepStrictEqual([status, body.code], [409, "cannot_apply"])
     assert.strictEqual(revision(), before)
     assert.deepStrictEqual(openListeners(node), ["b", "c", "tcp"])
-    assert.strictEqual(node.broker.currentSettings.access.anonymous, "loopback")
+    assert.strictEqual(node.broker.currentSettings.access.anonymous, "nowhere")
   })
 
   it("wins once if several HTTP clients have seen the same revision, and takes turns if they name none", async () => {

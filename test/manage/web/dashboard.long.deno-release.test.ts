@@ -203,7 +203,7 @@ describe("the broker behind the dashboard", () => {
     assert.isTrue((await (await ask("action=subscribe&topic=$SYS/%23")).json()).allowed)
     assert.deepStrictEqual(await (await ask("action=subscribe&topic=$SYS/%23&address=192.0.2.7")).json(), {
       allowed: false,
-      by: "default rules:3"
+      by: "default rules:1"
     })
     for (const query of ["publish&topic=%23", "subscribe&topic=a%23", "publish&topic=a&address=x"]) {
       assert.strictEqual((await ask(`action=${query}`)).status, 400)

@@ -17,6 +17,8 @@ beforeAll(async () => {
   port = await freePort()
   const files = certificates()
   broker = await BrokerProcess.start(`
+[access]
+anonymous = "loopback"
 [listeners.tls]
 address = "127.0.0.1"
 port = ${port}

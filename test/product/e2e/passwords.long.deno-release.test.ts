@@ -46,7 +46,9 @@ describe("a file of mosquitto_passwd", () => {
     mosquittoPasswd("-c", "-b", "users", "ann", "sesame-1")
     mosquittoPasswd("-H", "sha512", "-b", "users", "bob", "sesame-2")
     const broker = await BrokerProcess.start(
-      `[authentication]\nlinks = ["password_file", "anonymous"]\n[auth_password_file]\npath = "${at("users")}"\n` +
+      `[access]\nanonymous = "loopback"\n[authentication]\nlinks = ["password_file", "anonymous"]\n[auth_password_file]\npath = "${
+        at("users")
+      }"\n` +
         `[log]\nlevel = "debug"\nformat = "logfmt"\n`
     )
     ends.push(() => void broker.stop())

@@ -138,6 +138,7 @@ describe("secrets in the settings", () => {
             ...planted(web, away),
             node: { data_dir: "data" },
             log: { level: "debug" },
+            access: { anonymous: "loopback" },
             plugins: { directory: "plugins" },
             http: { port: httpPort, keys_file: "keys" },
             listeners: {

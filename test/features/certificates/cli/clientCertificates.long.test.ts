@@ -93,7 +93,12 @@ describe.skipIf(mosquittoMissing ?? opensslMissing)("client certificates", () =>
     )
     const wss = { type: "wss", certificate, key, ca: other.ca_file, client_certificate: "optional" }
     const values = Object.entries({ ...wss, certificate_as: "user_name_cn", authentication: "anonymous" })
-    await ctl("config", "set", ...values.map(([name, value]) => `listeners.ws.${name}=${value}`))
+    await ctl(
+      "config",
+      "set",
+      "access.anonymous=loopback",
+      ...values.map(([name, value]) => `listeners.ws.${name}=${value}`)
+    )
     const urls = [`mqtts://127.0.0.1:${port}`, `wss://127.0.0.1:${port + 2}/mqtt`]
     const meters = await Promise.all([...urls, ...urls, ...urls].map((url) => connect(url, "meter")))
     const reasons: Array<number | undefined> = []

@@ -11,7 +11,7 @@ describe("the page of devices", patient, () => {
   beforeAll(async () => {
     if (chromiumMissing !== undefined) return
     browser = await startBrowser()
-    broker = await startBroker(`authentication.links = ["users", "anonymous"]`)
+    broker = await startBroker(`access.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]`)
     const { users: [{ password }] } = await broker.api("POST", "users/generate", { names: ["fleet"] })
     for (const id of ["meter-2", "meter-1"]) {
       const client = await broker.connect(id, { username: "fleet", password })

@@ -14,7 +14,7 @@ describe.skipIf(chromiumMissing !== undefined)("receipts in the dashboard", pati
   beforeAll(async () => {
     ;[browser, broker] = await Promise.all([
       startBrowser(),
-      startBroker(`authentication.links = ["users", "anonymous"]`)
+      startBroker(`access.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]`)
     ])
     ui = await openPage(browser, broker.url, await broker.loginLink())
     await ui.page.getByRole("navigation").waitFor()

@@ -7,6 +7,7 @@ import { chromiumMissing, startBrowser } from "../../../dashboard/startBrowser.t
 
 const password = "long enough"
 const settings = `authentication.links = ["users", "anonymous"]
+access.anonymous = "loopback"
 tenant_quotas.sessions = 70
 [streams.kept]
 filters = ["#"]

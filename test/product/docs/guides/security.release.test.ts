@@ -56,7 +56,7 @@ it("Secure the broker", canRunGuides, async () => {
   assert.include(await refusal(guide, `${publish} -h ${outside}`), "not authorized")
   assert.include(await refusal(guide, `${overTls} -u ann -P wrong`), "wrong user name or password")
   await guide.run()
-  assert.include(await refusal(guide, publish), "not authorized")
+  assert.include(await refusal(guide, `${publish} --anonymous`), "not authorized")
   assert.include(await refusal(guide, `${publish} -h ${outside} -u bob -P PASSWORD`), "cannot connect")
   await guide.shell(`${overTls} -u bob -P PASSWORD`)
 })
