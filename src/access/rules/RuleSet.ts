@@ -94,12 +94,7 @@ export class RuleSet {
   put(rule: Rule, rank: number): void {
     const { effect, line, who } = rule
     const topics = topicsOf(rule)
-    const decision = {
-      allowed: effect === "allow",
-      file: this.file,
-      line,
-      by: line === 0 ? this.file : `${this.file}:${line}`
-    }
+    const decision = { allowed: effect === "allow", file: this.file, line, by: `${this.file}:${line}` }
     if (rule.isBinding) return this.binding.put(rule, rank, decision)
     const packets = packetsOf(rule)
     const names = tableNamesOf(who)
