@@ -17,7 +17,8 @@ import { overviewTexts } from "./texts.ts"
 
 const t = texts.firstStart
 
-const commandsFor = ({ flags, isWebSocket, needsUser, url }: Entrance, user: string | undefined) => {
+const commandsFor = ({ flags: general, isWebSocket, needsUser, url }: Entrance, user: string | undefined) => {
+  const flags = general.map((word, at) => general[at - 1] === "-u" ? user ?? word : word)
   const publish = (...more: ReadonlyArray<string>) =>
     commandText(["mosquitto_pub", ...flags, ...more, "-t", "hello/world", "-m", "hi", "-r"])
   const commands = [
