@@ -73,7 +73,8 @@ it("the session of a service waits for a forgotten grant", async () => {
 
 it("alarms, and the dead letters, presence events and history of tenants are behind the fence", async () => {
   const node = await startWith(`authentication.links = ["users", "anonymous"]
-access.anonymous = "loopback"
+    access.anonymous = "loopback"
+    authorization.sources = []
     shared.groups = [{ name = "g", dead_letter_topic = "dead" }]
     streams.all.filters = ["#"]`)
   await addTenantUser(node, "acme", "dev")

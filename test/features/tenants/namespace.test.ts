@@ -14,6 +14,7 @@ beforeAll(async () => {
   node = await startHttpBroker((settings) => ({
     ...settings,
     node: { ...settings.node, name: "n" },
+    authorization: { ...settings.authorization, sources: [] },
     sparkplug: { ...settings.sparkplug, retainBirths: true },
     shared: {
       ...settings.shared,

@@ -40,7 +40,7 @@ include_dir /etc/mosquitto/conf.d
   const output = await guide.run()
   assert.include(output, "home/lamp kept")
   assert.notInclude(output, "CLOSED")
-  await expect(guide.shell("emqttd pub -t home/a -m 1")).rejects.toThrow("ends with 5")
+  await expect(guide.shell("emqttd pub --anonymous -t home/a -m 1")).rejects.toThrow("ends with 5")
   await expect(guide.shell("emqttd pub -u ann -P wrong -t home/a -m 1")).rejects.toThrow("ends with 4")
   assert.include(await guide.shell("emqttd pub -V 5 -q 1 -u ann -P PASSWORD -t a -m 1 || true"), "not authorized")
 })
@@ -62,7 +62,7 @@ authorization { no_match = deny, sources = [{ type = file, path = "data/authz/ac
     "no client can connect: users and a second HTTP service are not converted; write authentication.links"
   )
   assert.include(output, "plant/valve kept")
-  await expect(guide.shell("emqttd pub -t plant/a -m 1")).rejects.toThrow("ends with 5")
+  await expect(guide.shell("emqttd pub --anonymous -t plant/a -m 1")).rejects.toThrow("ends with 5")
   assert.include(await guide.shell("emqttd pub -V 5 -q 1 -u ann -P PASSWORD -t a -m 1 || true"), "not authorized")
 })
 

@@ -54,7 +54,7 @@ it("the bridge carries messages through an outage and a crash, and brings comman
   assert.match(output, /^cloud +\S+ +\S+ +\S+ +3 .*waiting/m)
   assert.include(output, [1, 2, 3].map((n) => `plant-1/sensors/hall ${n}\n`).join(""))
   await guide.shell(`
-    emqttd pub -p 1884 -t plant-1/commands/pump -m on -q 1 -r
+    emqttd pub -p 1884 -u ann -P PASSWORD -t plant-1/commands/pump -m on -q 1 -r
     prints 'commands/pump on' "emqttd sub -t 'commands/#' -v -C 1"`)
   assert.match(await guide.shell("echo wrong > cloud-password; emqttd bridge test cloud || echo $?"), /FAILED[^]*69\n$/)
 })

@@ -19,7 +19,11 @@ it("gives true answers on connections, passwords and permissions", canRunGuides,
   await guide.shell(/emqttd ctl config set .*/.exec(output)![0])
   await guide.shell(withTls)
 
-  const browser = await mqtt.connectAsync(`ws://127.0.0.1:${await guide.expose(8083)}/mqtt`, { reconnectPeriod: 0 })
+  const browser = await mqtt.connectAsync(`ws://127.0.0.1:${await guide.expose(8083)}/mqtt`, {
+    username: "ann",
+    password: "PASSWORD",
+    reconnectPeriod: 0
+  })
   onTestFinished(() => void browser.end(true))
   browser.publish("cmd/#", "on")
   await eventually("the end of the connection", () => !browser.connected)
