@@ -41,6 +41,7 @@ it.for([
   await guide.shell(`emqttd init --user homeassistant --hosts 127.0.0.1
     emqttd
     file() { emqttd ctl files list | grep -o "$1-[0-9a-f]*\\.pem"; }
+    emqttd ctl config set access.anonymous=loopback
     emqttd ctl config set listeners.wss.certificate="$(file server)" listeners.wss.key="$(file server-key)"`)
   const home = await HomeAssistant.start(guide)
   const zigbee = await mqtt.connectAsync(`mqtt://127.0.0.1:${await guide.expose(1883)}`, { reconnectPeriod: 0 })

@@ -138,7 +138,7 @@ describe.each(formats)("the .$format under systemd", canEnclose, ({ format, inst
   it("upgrades the last release under load, asks nothing, and keeps an edited settings file", async () => {
     await run(`${install} ${former}; systemctl stop emqttd
       echo ${login.password} | emqttd init --user ${login.username} --hosts localhost
-      printf '[session]\\nmax_inflight = 17\\n' >>${settings}; systemctl start emqttd`)
+      printf '[access]\\nanonymous = "nowhere"\\n[session]\\nmax_inflight = 17\\n' >>${settings}; systemctl start emqttd`)
     const edited = await run(`cat ${settings}`)
     await losesNothing(enclosure, () => run(`${install} ${next}`))
     assert.strictEqual(await runningVersion(), `emqttd ${packageJson.version}`)
