@@ -4,7 +4,7 @@ import { existsSync, statSync } from "node:fs"
 import { resolve } from "node:path"
 import { isWindows } from "../../base/platform/windows/isWindows.ts"
 import { tryOr } from "../../base/std/errors.ts"
-import { defaultAdminSocket } from "../../config/socketOfEnvironment.ts"
+import { defaultAdminSocket, nodeOfEnvironment } from "../../config/socketOfEnvironment.ts"
 
 const systemFolder = "/etc/emqttd"
 const systemFile = `${systemFolder}/emqttd.toml`
@@ -14,12 +14,11 @@ const isSharedFolder = (): boolean => !isWindows && tryOr(() => (statSync(".").m
 
 /** `data` and `config` are the values of the flags. */
 export async function* adminSockets(data: string | undefined, config: string | undefined): AsyncGenerator<string> {
-  const { EMQTTD_ADMIN__SOCKET: socket, EMQTTD_CONFIG: fileOfEnvironment, EMQTTD_NODE__DATA_DIR: directory } =
-    process.env
+  const { dataDir, file: fileOfEnvironment, socket } = nodeOfEnvironment()
   const isShared = isSharedFolder()
-  const named = config ?? (fileOfEnvironment || undefined)
+  const named = config ?? fileOfEnvironment
   const file = named ?? [...isShared ? [] : ["emqttd.toml"], ...isWindows ? [] : [systemFile]].find(existsSync)
-  const usual = data ?? (directory || (file === systemFile ? "/var/lib/emqttd" : isShared ? undefined : "data"))
+  const usual = data ?? dataDir ?? (file === systemFile ? "/var/lib/emqttd" : isShared ? undefined : "data")
   const first = usual === undefined ? undefined : resolve(usual, defaultAdminSocket)
   if (first !== undefined) yield first
   if (file === undefined && (isShared || (socket === undefined && !existsSync(systemFolder)))) return

@@ -34,7 +34,7 @@ export interface BrokerAccess {
 }
 
 /** The socket is not connected yet. Wait for `connect`, or for `secureConnect` with TLS. */
-export const socketTo = ({ host, port, tls }: BrokerAccess): Socket => {
+export const socketTo = ({ host, port, tls }: Pick<BrokerAccess, "host" | "port" | "tls">): Socket => {
   const path = unixPath(host)
   if (path !== undefined) return connectTcp({ path })
   if (tls === undefined) return connectTcp({ host, port, noDelay: true })

@@ -2,7 +2,7 @@
 // whether that broker has the port, and then speaks MQTT on that socket (server/ownerConnection.ts). So the right to
 // open the socket is the proof, and nothing about it is ever sent to a port.
 import { once } from "node:events"
-import { connect, type Socket } from "node:net"
+import type { Socket } from "node:net"
 import { resolve } from "node:path"
 import { isLoopback } from "../../base/platform/addresses.ts"
 import { hostPort, unixPath } from "../../base/platform/hostPort.ts"
@@ -74,7 +74,7 @@ class OwnerLogin {
 
 const connectTo = async (file: string): Promise<Socket> => {
   if (isWindows) return (await import("../../base/platform/windows/pipeFile.ts")).connectToPipe(file)
-  const socket = connect({ path: file })
+  const socket = socketTo({ host: `unix:${file}`, port: 0, tls: undefined })
   await once(socket, "connect")
   return socket
 }

@@ -132,3 +132,12 @@ it("a client with TLS options still checks the certificate", async () => {
   assert.deepInclude(await client(`${pub} --cafile emqttd-ca.crt`), { code: 0, stderr: "" })
   assert.strictEqual((await client(`${pub} --tls-use-os-certs`)).code, 1)
 })
+
+it("copy retained needs no password for the running node", async () => {
+  const [source, target] = [await setUp(`access.anonymous = "loopback"`), await setUp()]
+  await Promise.all([source.start(), target.start()])
+  await source.client("pub -q 1 -r -t a -m kept")
+  const copied = await run(["copy", "retained", "--from", `127.0.0.1:${source.port}`], { cwd: target.folder })
+  assert.strictEqual(copied.code, 0, copied.stderr)
+  assert.strictEqual((await target.client("sub -t a -C 1")).stdout, "kept\n")
+})
