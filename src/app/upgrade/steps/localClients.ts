@@ -80,7 +80,8 @@ export const localLogins: UpgradeStep = {
 /** The packages replace this file at an upgrade, unless the operator has changed it. */
 const packagedRules = "/etc/emqttd/acl.config"
 
-const withoutComments = (text: string): string => text.replace(/^%.*|\s/gm, "")
+/** Leaves out what has no effect on `$SYS`: comments, spaces and a last rule that allows the rest. */
+const essenceOf = (text: string): string => text.replace(/^%.*|\s/gm, "").replace(/\{allow,all\}\.$/, "")
 
 /** A file that cannot be read is an error of the settings, which `emqttd check` reports by itself. */
 const textOf = ({ path, rules }: RuleSource) =>
@@ -107,7 +108,7 @@ const findDefaults = Effect.fnUntraced(function* ({ loaded: { settings }, store 
       })
     } else if (type === "inline" || type === "acl_config" || type === "toml") {
       const text = yield* textOf(source)
-      if (path === packagedRules && withoutComments(text) === withoutComments(defaultRules)) return { index, earlier }
+      if (path === packagedRules && essenceOf(text) === essenceOf(defaultRules)) return { index, earlier }
       for (const rule of atOnce(parsers[type](path, text)).rules.rules) earlier.push(rule)
     }
   }
