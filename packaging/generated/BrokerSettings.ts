@@ -12,11 +12,11 @@ export interface BrokerSettings {
     /** The directory of all stored data. The packages set it to /var/lib/emqttd. The broker creates the directory if it is missing, readable only for its own user. If it is full or not writable, the broker does not start, and exits with code 74. */
     readonly data_dir?: string | undefined
     /** The time that the broker has for stopping. After SIGTERM or SIGINT the broker disconnects its clients (MQTT 5: DISCONNECT 0x8B Server shutting down) and writes its state to disk. After this time the process ends anyway. "0s" to "10m". It must be shorter than the time limit of your service manager (systemd: TimeoutStopSec, 90 s; Docker: 10 s). */
-    readonly shutdown_timeout?: string | number | undefined
+    readonly shutdown_timeout?: string | 0 | undefined
     /** Time between SIGTERM and the end of the listeners. During this time /readyz already fails, but clients can still connect. So a load balancer can notice that this node stops. "0s" to "10m"; it comes before shutdown_timeout. */
-    readonly shutdown_delay?: string | number | undefined
+    readonly shutdown_delay?: string | 0 | undefined
     /** If the event loop hangs for this time, the broker logs which actor was running and kills itself, so that its service manager starts it again. "1s" to "1h", or "never" for use with a debugger. Under systemd the time is at most half of WatchdogSec. */
-    readonly watchdog?: string | number | undefined
+    readonly watchdog?: string | 0 | undefined
     /** The share of memory above which the broker takes no new clients. It is a share of the memory that this process may use: the container's limit, or the machine's memory. Above it new clients get CONNACK 0x89 Server busy (3.x: 3). Connected clients stay, and clients may resume their sessions. 0 to 1; 0 = off. Lower it if other programs need memory on the same machine. On Linux, mapped files such as the executable do not count. With workers it applies to the sum of their memory. */
     readonly memory_high_watermark?: number | undefined
     /** The number of processes that serve clients on the same ports, 1 to 256. One process uses one core, so raise this if that core is busy and the machine has more. The workers form a cluster. They communicate over sockets in node.data_dir. If the cluster also has other machines, they use the port of cluster.listen and the ports above it. The first worker stores its data in node.data_dir, and the others in its folders worker-2, worker-3 and so on. A worker that ends is started again. Each listener needs a fixed port, not 0. */
@@ -108,9 +108,9 @@ export interface BrokerSettings {
     /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. They also count for queue.max_memory. */
     readonly stream_buffer?: string | number | undefined
     /** A client has this time to send a request, "100ms" to "10m". Then it gets 408. */
-    readonly request_timeout?: string | number | undefined
+    readonly request_timeout?: string | 0 | undefined
     /** A connection without requests is closed after this time, "1s" to "1h". */
-    readonly idle_timeout?: string | number | undefined
+    readonly idle_timeout?: string | 0 | undefined
   } | undefined
   /** A table [http_listeners.NAME] opens the API on another address. It has the keys of [http] from `enabled` to `ciphers`, with the same defaults. */
   readonly http_listeners?: Named<{
@@ -161,7 +161,7 @@ export interface BrokerSettings {
     /** The format of the lines of the log: "auto", "pretty", "logfmt" or "json". "auto" is pretty on a terminal and logfmt otherwise. Use "json" for Loki, Vector or jq. The log always goes to stderr. */
     readonly format?: "auto" | "pretty" | "logfmt" | "json" | undefined
     /** The time from the first line about a repeated event to its first summary, "0s" to "1h". Each further summary takes twice as long, up to a day. "0s" logs every event, and then a client in a loop can fill the disk. */
-    readonly repeat_interval?: string | number | undefined
+    readonly repeat_interval?: string | 0 | undefined
   } | undefined
   /** The broker keeps the latest events of each client in memory: why it was refused or disconnected, what it subscribed to, what was denied or dropped. `emqttd ctl events ID` shows them. A restart forgets them. Beyond each of these limits the oldest events go first. */
   readonly history?: {
@@ -174,7 +174,7 @@ export interface BrokerSettings {
   } | undefined
   /** Each table [listeners.<name>] opens one address. The listener `tcp` exists by default. The listener `ws` exists as long as neither this file nor the environment nor a flag mentions a listener. Tables with the name or type tls, ws or wss use the default port of that type. To close a listener, set enabled = false. Names have lower-case letters, digits, - and _. After SIGHUP the broker reads this file and the certificates again. It starts, stops and changes the listeners that differ. Other listeners and their clients are not affected. Clients of a removed listener get 0x98 Administrative action. */
   readonly listeners?: Named<{
-    /** The protocol that clients use: "tcp" (MQTT over TCP), "tls" (over TLS), "ws" (over WebSocket) or "wss" (over WebSocket and TLS). Default: the name of the listener if it is one of these, otherwise "tcp". */
+    /** The protocol that clients use: "tcp" (MQTT over TCP), "tls" (over TLS), "ws" (over WebSocket) or "wss" (over WebSocket and TLS). Default: the name of the listener if it is one of these, otherwise "tcp". A protection that the type lacks, such as client_certificate with "tcp", is an error. */
     readonly type?: "tcp" | "tls" | "ws" | "wss" | undefined
     /** The address on which the broker accepts clients. "0.0.0.0" means all IPv4 interfaces, "::" all IPv6 and IPv4 interfaces, and "127.0.0.1" only this machine. With "0.0.0.0" the broker also listens on ::1 if the machine has IPv6, because "localhost" often means that address. "unix:/run/emqttd/mqtt.sock" is a Unix socket, whose clients count as local. The broker replaces a socket file that no process uses. */
     readonly address?: string | undefined
@@ -191,18 +191,18 @@ export interface BrokerSettings {
     /** Connections that the kernel holds until the broker accepts them, 1 to 65,535, but at most net.core.somaxconn. Further clients have to wait. */
     readonly backlog?: number | undefined
     /** The idle time after which the kernel probes a connection. It checks whether the client's host still responds. If there is no response for the same time again, the connection is closed. "10s" to "2h"; "0s" = never. This finds clients that have vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection. */
-    readonly tcp_keep_alive?: string | number | undefined
+    readonly tcp_keep_alive?: string | 0 | undefined
     /** Whether this listener accepts clients. */
     readonly enabled?: boolean | undefined
     /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. "0s" = connection.connect_timeout. */
-    readonly connect_timeout?: string | number | undefined
+    readonly connect_timeout?: string | 0 | undefined
     /** Networks whose clients may connect, such as ["10.0.0.0/8", "fd00::/8"]. Others are disconnected at once. Empty = all may connect. */
     readonly allow?: ReadonlyArray<string> | undefined
     /** Networks whose clients are disconnected at once. It takes precedence over allow. */
     readonly deny?: ReadonlyArray<string> | undefined
     /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c or ${clientid} is the client id, %u or ${username} the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #, or would make the prefix begin with $, as the user $SYS would with "%u/". */
     readonly mountpoint?: string | undefined
-    /** Whether the Response Topic of MQTT 5 gets the mount point too. Then a reply reaches the client that has asked, and no client can aim it at another mount point. Leave it off if your services add the prefix themselves. */
+    /** Whether the Response Topic of MQTT 5 gets the mount point too. Then a reply reaches the client that has asked, and no client can aim it at another mount point. Switch it off only if your services add the prefix themselves. */
     readonly mount_response_topic?: boolean | undefined
     /** The zone whose limits apply to these clients; see [zones]. */
     readonly zone?: string | undefined
@@ -211,7 +211,7 @@ export interface BrokerSettings {
     /** Whether each connection begins with a PROXY header. true: a proxy in front of this listener sends a PROXY header, version 1 or 2, before all other bytes, also before TLS. The broker then uses the client address in that header. A connection with a missing or invalid header is closed. */
     readonly proxy_protocol?: boolean | undefined
     /** Time limit for the PROXY header, "100ms" to "10m". After it the connection is closed. */
-    readonly proxy_protocol_timeout?: string | number | undefined
+    readonly proxy_protocol_timeout?: string | 0 | undefined
     /** A file with the broker's certificate, followed by its chain. A TLS listener without a certificate and a key uses the certificate of [acme]. The format is PEM, DER, PKCS #7, or PKCS #12 without a passphrase. The broker reads the certificate, key and CA files again whenever they change, and at a reload. If the new certificate and key are invalid, it keeps the old ones and logs why. If they are unreadable or invalid at the start, the broker exits with code 78. */
     readonly certificate?: string | undefined
     /** A file with the private key of the certificate. */
@@ -237,7 +237,7 @@ export interface BrokerSettings {
     /** Data in one TLS record that the broker sends, 512 bytes to "16KiB". Lower it for devices with a small TLS buffer, such as "1KiB" for an ESP8266: the broker does not see a client's request for small records. Larger messages still arrive, in several records. With Deno the broker does not start if this is below 16KiB. */
     readonly max_record_size?: string | number | undefined
     /** Time limit for a TLS handshake, "100ms" to "10m". After it the connection is closed. */
-    readonly handshake_timeout?: string | number | undefined
+    readonly handshake_timeout?: string | 0 | undefined
     /** TLS handshakes at the same time, or connections that wait for their PROXY header, 1 to 1,000,000. A further connection is closed, so that connected clients keep their service. */
     readonly max_handshakes?: number | undefined
     /** The path of the URL, as in ws://host:8083/mqtt, or a list of paths. MQTT.js asks for "/" if its URL has no path. A request for another path gets HTTP 404, and a request without WebSocket gets 426. Both responses explain what this port is. */
@@ -251,7 +251,7 @@ export interface BrokerSettings {
     /** Size of the HTTP request that opens a WebSocket, cookies included, 512 bytes to "64KiB". A larger one gets HTTP 431. The request must be complete within connect_timeout. */
     readonly ws_max_header_size?: string | number | undefined
     /** The broker sends a WebSocket ping after this time without sending anything, "1s" to "1h"; "0s" = never. Proxies close silent connections, nginx after 60 s. */
-    readonly ws_ping_interval?: string | number | undefined
+    readonly ws_ping_interval?: string | 0 | undefined
     /** Whether a proxy tells the broker the address of each client. true: a proxy in front of this listener writes the client's address at the end of X-Forwarded-For. The broker uses it for access.anonymous, access rules and the log; allow and deny still apply to the proxy. A request without such an address gets HTTP 400. false: the client counts as having the proxy's address. If the proxy runs on this machine and names a remote client (X-Forwarded-For, X-Real-IP or Forwarded), the client's address is 0.0.0.0, so it does not count as local. */
     readonly trust_forwarded_for?: boolean | undefined
   }> | undefined
@@ -278,7 +278,7 @@ export interface BrokerSettings {
     /** A program that sets and deletes TXT records, and its first arguments. It gets three more: "present" or "cleanup", the name of the record, and its value. It runs without a shell and has five minutes. */
     readonly dns_command?: ReadonlyArray<string> | undefined
     /** Time for new TXT records to reach all name servers, "1s" to "30m"; "0s" = the command waits itself. */
-    readonly dns_wait?: string | number | undefined
+    readonly dns_wait?: string | 0 | undefined
     /** The key id for external account binding (EAB), which some CAs require. */
     readonly eab_key_id?: string | undefined
     /** The HMAC key for external account binding, in base64url as the CA shows it. */
@@ -302,7 +302,7 @@ export interface BrokerSettings {
     } | undefined
     readonly connection?: {
       /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Raise it for satellite links. */
-      readonly connect_timeout?: string | number | undefined
+      readonly connect_timeout?: string | 0 | undefined
       /** The largest packet that a client may send. The broker disconnects a client that sends a larger one. Each client can make the broker hold this amount of memory. The range is 128 bytes to 268,435,460 bytes, which is MQTT's own limit. MQTT 5 clients are told the value. A larger packet gets DISCONNECT 0x95 Packet too large (3.x: closed) as soon as its header is read. In a cluster and with workers, cluster.max_frame must be larger, and the default is 256 KiB less than cluster.max_frame. */
       readonly max_packet_size?: string | number | undefined
       /** The largest CONNECT, 128 bytes to 268,435,460 bytes, and at most max_packet_size. While authentication is slow, unknown clients can use this amount of memory times overload.max_handshakes. A client with a larger CONNECT is disconnected as soon as its header is read, and the log has a line. Raise it if wills and passwords of 64 KiB each are needed. */
@@ -317,7 +317,7 @@ export interface BrokerSettings {
       readonly max_topic_levels?: number | undefined
       /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same responses as with max_topic_levels. */
       readonly max_topic_length?: number | undefined
-      /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
+      /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). Subscribers do not get retained messages that have them. */
       readonly refuse_control_characters?: boolean | undefined
       /** Topic aliases that an MQTT 5 client may set, -1 to 65,535. 0 = none. -1 = automatic: 64 are accepted, but not offered to a client with a persistent session, because Paho for Java repeats messages with the aliases of its old connection. Any other value is offered to all clients. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
       readonly topic_alias_maximum?: number | undefined
@@ -344,17 +344,17 @@ export interface BrokerSettings {
     } | undefined
     readonly session?: {
       /** How long the broker keeps the session of an offline MQTT 3.1 or 3.1.1 client, "1s" to "3650d" or "never". After this time it deletes the client's subscriptions and queued messages. Only clients that connect with clean session 0 have such a session. session.max_expiry also limits this time. MQTT 5 clients choose the time themselves. A new value applies to existing sessions too: after you lower it to "7d", those of offline clients have at most 7 more days. */
-      readonly persistent_expiry?: string | number | undefined
+      readonly persistent_expiry?: string | 0 | undefined
       /** The longest time for which the broker keeps the session of an offline client, "0s" to "3650d" or "never" for no limit. An MQTT 5 client that requests a longer Session Expiry Interval gets this value. */
-      readonly max_expiry?: string | number | undefined
+      readonly max_expiry?: string | 0 | undefined
       /** How many QoS 1 and 2 messages the broker sends to one client before it waits for an acknowledgement, 0 to 65,535; 0 = automatic. Further messages wait in the queue. Raise it for a fast client on a link with a long round trip. A client gets at most this many messages for each round trip, and never more than its own Receive Maximum. With 0, the broker uses the Receive Maximum of an MQTT 5 client, up to 1,024. It uses 32 for MQTT 3 clients, and for clients that send no Receive Maximum or 65,535. It raises those 32 up to 1,024 for a client that pauses and then acknowledges all messages at once, as a collector does after it has written a batch. */
       readonly max_inflight?: number | undefined
       /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. Exchanges of earlier connections do not count. If a session has more than this at a reconnect, the broker forgets and counts those that its last connection left untouched. */
       readonly max_awaiting_pubrel?: number | undefined
       /** When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that repeat late. */
-      readonly await_pubrel_timeout?: string | number | undefined
+      readonly await_pubrel_timeout?: string | 0 | undefined
       /** The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
-      readonly retry_interval?: string | number | undefined
+      readonly retry_interval?: string | 0 | undefined
       /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
       readonly max_subscriptions?: number | undefined
       /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. At this number the session runs before any other publisher. If over 500,000 arrive at once, and over twice this number, further ones are dropped and counted. */
@@ -378,7 +378,7 @@ export interface BrokerSettings {
     /** Keeps a separate history for each tenant. The filters are then topics as tenants see them, and all limits apply to each tenant. Tenants can read only such streams. */
     readonly per_tenant?: boolean | undefined
     /** How long the stream keeps a message, "1s" to "3650d". With "never", only max_bytes limits the stream. */
-    readonly max_age?: string | number | undefined
+    readonly max_age?: string | 0 | undefined
     /** The largest size of the stream, "1MiB" to "16TiB", on each node. Above it, the broker deletes the oldest messages. The workers of a node share this size. */
     readonly max_bytes?: string | number | undefined
     /** Subscriptions that read the stream, 1 to 10,000,000, on one node or worker, including those of absent clients. Further ones are refused with 0x97. Other users and addresses have a reserve of 10% if one takes all. */
@@ -409,7 +409,7 @@ export interface BrokerSettings {
     /** Passes on only results that differ from the last one of the same topic. */
     readonly on_change?: boolean | undefined
     /** At most one result for each topic in this time, "10ms" to "30d". "0s" = all results. */
-    readonly every?: string | number | undefined
+    readonly every?: string | 0 | undefined
     /** Messages that may wait for the sink, 1 to 100,000,000. Then when_full applies. */
     readonly queue_messages?: number | undefined
     /** The size of the messages that may wait, "64KiB" to "16TiB". Then when_full applies. */
@@ -417,7 +417,7 @@ export interface BrokerSettings {
     /** Which message is dropped when the queue is full: "drop_oldest", "drop_newest", or "drop_oldest_qos0_first". Dropped messages are counted. */
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
     /** A message that has waited longer is dropped, "1s" to "3650d". "never" = it is kept. */
-    readonly max_age?: string | number | undefined
+    readonly max_age?: string | 0 | undefined
     /** The longest list that FOREACH takes, 1 to 100,000. A message with a longer list has no results and counts as too_large. */
     readonly max_elements?: number | undefined
     /** The size of all results of one message, "1KiB" to "128MiB". Above it, the rule drops them and counts one too_large. */
@@ -490,22 +490,22 @@ export interface BrokerSettings {
     /** The size of the results in one request, "1KiB" to "64MiB". A larger result goes alone. */
     readonly batch_bytes?: string | number | undefined
     /** How long a result waits for others to make a batch, "1ms" to "1m". "0s" = not at all. */
-    readonly batch_time?: string | number | undefined
+    readonly batch_time?: string | 0 | undefined
     /** Time limit for one request, "100ms" to "10m". */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Connections at the same time, 1 to 64. */
     readonly pool_size?: number | undefined
     /** The first pause after a failure, "100ms" to "1h". It grows with each further failure. */
-    readonly retry_min?: string | number | undefined
+    readonly retry_min?: string | 0 | undefined
     /** The longest pause between two attempts, "100ms" to "1d". */
-    readonly retry_max?: string | number | undefined
+    readonly retry_max?: string | 0 | undefined
   }> | undefined
   /** Plugins are files in TypeScript or JavaScript that change, drop or refuse messages, clients and subscriptions (docs/guides/plugins.md). A reload loads all of them again. */
   readonly plugins?: {
     /** The directory of the plugins. "" = there are none. The broker runs each file in it that ends with .ts, .js or .mjs, so nobody else may write there. */
     readonly directory?: string | undefined
     /** Time limit for each call of a hook, "1ms" to "1m". */
-    readonly time_limit?: string | number | undefined
+    readonly time_limit?: string | 0 | undefined
     /** Clients about which the plugins are asked at the same time, 1 to 10,000. Others wait for their turn, as for an authenticator (authentication.timeout). Raise it if onConnect waits for a slow service. */
     readonly connects_at_a_time?: number | undefined
     /** How many messages of one client go to a plugin in a thread together, 1 to 1,000. Further messages wait for the next batch. With a slow plugin, a smaller number lets other clients wait less. */
@@ -560,23 +560,23 @@ export interface BrokerSettings {
     /** Whether the certificate must have the name of the remote broker. false: accepts a certificate for another name. Its CA is still checked. */
     readonly verify_name?: boolean | undefined
     /** The bridge sends something at least this often, "5s" to "18h". If the remote broker does not respond, the bridge connects again. */
-    readonly keep_alive?: string | number | undefined
+    readonly keep_alive?: string | 0 | undefined
     /** Time limit for each step of connecting: name, TCP, TLS, response to CONNECT. "100ms" to "10m". */
-    readonly connect_timeout?: string | number | undefined
+    readonly connect_timeout?: string | 0 | undefined
     /** The remote broker has this time to acknowledge a message, "1s" to "1h". After it, the bridge connects again and repeats the message. */
-    readonly answer_timeout?: string | number | undefined
+    readonly answer_timeout?: string | 0 | undefined
     /** The pause before the second attempt to connect, "100ms" to "1h". Later pauses are longer, up to retry_max, and vary at random, so that not all bridges come back at once. */
-    readonly retry_min?: string | number | undefined
+    readonly retry_min?: string | 0 | undefined
     /** The longest pause between two attempts, "100ms" to "1d". */
-    readonly retry_max?: string | number | undefined
+    readonly retry_max?: string | 0 | undefined
     /** Whether each connection begins a new session at the remote broker. true: the remote broker keeps no messages for the bridge while it is not connected. Outgoing messages wait here in any case. */
     readonly clean_start?: boolean | undefined
     /** How long a remote MQTT 5 broker keeps messages for the disconnected bridge, "0s" to "3650d" or "never" (for ever). Some services keep them for a shorter time. */
-    readonly session_expiry?: string | number | undefined
+    readonly session_expiry?: string | 0 | undefined
     /** A lazy bridge connects when this many messages wait, 1 to 10,000,000. */
     readonly lazy_messages?: number | undefined
     /** A lazy bridge disconnects after this time without a message, "1s" to "1d". */
-    readonly lazy_idle?: string | number | undefined
+    readonly lazy_idle?: string | 0 | undefined
     /** The local user whose access rules apply to the messages that the bridge publishes and receives here. "" = it may use all topics of its table. */
     readonly user?: string | undefined
     /** Connections to the remote broker, 1 to 64, each with its own client id. The messages of one publisher stay on one connection and in order. Raise it if one connection is too slow. */
@@ -585,7 +585,7 @@ export interface BrokerSettings {
     readonly max_hops?: number | undefined
     /** Whether messages keep their retain flag on the way out. false: messages and the status go to the remote broker without RETAIN, for brokers that refuse it. */
     readonly outgoing_retain?: boolean | undefined
-    /** Whether the Response Topic of MQTT 5 gets the prefixes of the topics too. Then a reply finds its way back, and the remote broker cannot aim it outside of local_prefix. Leave it off if your services change the prefix themselves. */
+    /** Whether the Response Topic of MQTT 5 gets the prefixes of the topics too. Then a reply finds its way back, and the remote broker cannot aim it outside of local_prefix. Switch it off only if your services change the prefix themselves. */
     readonly map_response_topic?: boolean | undefined
     /** A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none. */
     readonly local_status_topic?: string | undefined
@@ -610,7 +610,7 @@ export interface BrokerSettings {
       /** The beginning of the topic at the remote broker, as in "plant-1/". */
       readonly remote_prefix?: string | undefined
       /** A message that has waited longer for the remote broker is dropped, "1s" to "3650d". "never" = it is kept. Set it for commands that are dangerous when they are late. Not for "in": see session_expiry. */
-      readonly max_age?: string | number | undefined
+      readonly max_age?: string | 0 | undefined
     }> | undefined
   }> | undefined
   /** A Kafka source publishes the records of a Kafka topic as MQTT messages (docs/guides/kafka.md). Each table [kafka_sources.NAME] is one source. NAME has 1 to 64 letters, digits, - and _. In a cluster one node reads, and another one takes over. A reload applies changes. */
@@ -662,13 +662,13 @@ export interface BrokerSettings {
     /** Whether each message is retained. A tombstone then clears the retained message of its topic. It may be a placeholder; a record without that part is not retained. */
     readonly publish_retain?: boolean | string | undefined
     /** How long the source waits for a connected subscriber whose queue fills up, "100ms" to "1h". A subscriber that takes too few messages in this time is left behind, and its queue may overflow. "0s" = the source never waits. */
-    readonly subscriber_wait?: string | number | undefined
+    readonly subscriber_wait?: string | 0 | undefined
     /** How long clients get to subscribe again after a start of the node or a takeover, "1s" to "10m". All records wait for the first third of this time. Then a record waits only if nobody has subscribed to its topic. "0s" = no record waits. */
-    readonly start_wait?: string | number | undefined
+    readonly start_wait?: string | 0 | undefined
     /** The source skips a record whose timestamp is older than this, "1s" to "3650d". Any other message expires at that age, also in a queue or as a retained message. */
-    readonly max_age?: string | number | undefined
+    readonly max_age?: string | 0 | undefined
     /** Time limit for one request, "100ms" to "10m". */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Records that cannot become a message and that the source keeps, 1 to 100,000. Then it drops the oldest and raises an alert. */
     readonly max_dead_letters?: number | undefined
     /** The size of the dead letters that the source keeps, "64KiB" to "1GiB". Of a record above an eighth of this size, it keeps only the partition and the offset. */
@@ -688,7 +688,7 @@ export interface BrokerSettings {
     readonly management_ports?: boolean | undefined
   } | undefined
   readonly access?: {
-    /** Which clients may connect without a user name: "loopback" (only clients on this machine), "anywhere" or "nowhere". On a network that you do not control, "anywhere" lets everybody use the broker. The setting applies if authentication.links has "anonymous". Other clients get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If "anonymous" is the only entry of authentication.links, the broker checks no user name or password, so these clients may also send any name (docs/reference/authentication.md). */
+    /** Which clients may connect without a user name: "loopback" (only clients on this machine), "anywhere" or "nowhere". The default is "loopback" until the broker has any authentication, and then "nowhere". With "loopback", the clients of a tunnel or a TCP proxy on this machine need no login either. On a network that you do not control, "anywhere" lets everybody use the broker. The setting applies if authentication.links has "anonymous". Other clients get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If "anonymous" is the only entry of authentication.links, the broker checks no user name or password, so these clients may also send any name (docs/reference/authentication.md). */
     readonly anonymous?: "loopback" | "anywhere" | "nowhere" | undefined
     /** Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The response is SUBACK 0x80 in all versions. */
     readonly refused_subscriptions?: ReadonlyArray<string> | undefined
@@ -702,7 +702,7 @@ export interface BrokerSettings {
     /** The limit of handshakes for one address (IPv6: for one /64 network), 0 to 1,000,000; 0 = no limit. Keep it below max_handshakes, so that one address cannot keep out all others. A load balancer without PROXY protocol counts as one address. */
     readonly max_handshakes_per_address?: number | undefined
     /** Delay of the event loop, averaged over about 400 ms: "10ms" to "1m"; "0s" = off. Above it: CONNACK 0x89 Server busy (3.x: 3). */
-    readonly max_event_loop_lag?: string | number | undefined
+    readonly max_event_loop_lag?: string | 0 | undefined
     /** How an overloaded broker sends MQTT 5 clients to another server. If connection.server_reference is set, they get "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember) instead of 0x97 or 0x89. "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
     readonly redirect?: "use_another_server" | "server_moved" | "none" | undefined
   } | undefined
@@ -714,8 +714,10 @@ export interface BrokerSettings {
     readonly on_failure?: "deny" | "ignore" | undefined
     /** What happens to connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address their listener no longer allows, and those whose certificate has expired or is no longer trusted. */
     readonly when_revoked?: "disconnect" | "keep" | undefined
+    /** Time between two look-ups of a connected client in a database, LDAP or an HTTP service, "1s" to "30d", or "never". A client whose user was removed or has a new password is disconnected, and one that the HTTP service denies a subscription loses it. A look-up that fails changes nothing (docs/reference/authentication.md). */
+    readonly recheck_interval?: string | 0 | undefined
     /** Time limit for the response of one authenticator, "100ms" to "5m". A busy authenticator may first queue a client for half of this time, at most 5 s. A client that would wait longer gets CONNACK 0x89 Server busy (3.x: 3) at once. listeners.*.connect_timeout limits all authenticators together. */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Clients that may wait for a response at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
     /** Passwords checked at the same time, 0 to 64, each on its own thread. 0 = one for each core that the broker may use, divided among the workers. Set a number to leave cores to other programs. */
@@ -727,17 +729,17 @@ export interface BrokerSettings {
     /** Clients whose correct password is remembered, 0 to 1,000,000 (0 = none), about 300 bytes each. If such a client reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores only a keyed hash of the password, and forgets it at a reload. */
     readonly cache_size?: number | undefined
     /** How long a correct password is remembered, "1s" to "1d", or "0s" (not at all). For this time a user that was removed in a database can still connect. */
-    readonly cache_ttl?: string | number | undefined
+    readonly cache_ttl?: string | 0 | undefined
     /** How long the broker rejects the same wrong password without checking it again, "1s" to "1m", or "0s" (not at all). A password that was corrected in a database works after this time. */
-    readonly refusal_ttl?: string | number | undefined
+    readonly refusal_ttl?: string | 0 | undefined
     /** The number of different wrong passwords after which an address has to pause, 0 to 10,000; 0 = any number. They count within failure_window, and for IPv6 per /64 network. Its clients then get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
     readonly failures_per_address?: number | undefined
     /** The limit of wrong passwords for one client id, from any address, 0 to 10,000. */
     readonly failures_per_client_id?: number | undefined
     /** The time in which wrong passwords are counted, "1s" to "1d". */
-    readonly failure_window?: string | number | undefined
+    readonly failure_window?: string | 0 | undefined
     /** How long further attempts are rejected, "1s" to "1d". */
-    readonly failure_pause?: string | number | undefined
+    readonly failure_pause?: string | 0 | undefined
     /** Addresses with wrong passwords to remember, and the same number of client ids, 100 to 1,000,000. Above it the oldest are forgotten. */
     readonly failures_remembered?: number | undefined
     /** The clients that may take over an existing session, with or without a connected client. "anyone": every client that may connect with this client id, as the standard says. "same_user": only clients with the same user name as the session's client (or without one, if it had none). Others get CONNACK 0x85 Client Identifier not valid (3.x: 2), and the session does not change. */
@@ -747,7 +749,7 @@ export interface BrokerSettings {
   readonly auth_jwt?: {
     /** The URL of the identity provider, exactly as its tokens name it. The claim "iss" must be one of these. Empty = any. Without a secret and other keys, the broker finds the keys of each by OpenID Connect Discovery. */
     readonly issuer?: ReadonlyArray<string> | undefined
-    /** The name that the provider gives to the broker in its tokens. The claim "aud" must have one of these. Empty = any, so the provider's tokens for other applications log in too. */
+    /** The name that the provider gives to the broker in its tokens. The claim "aud" must have one of these. Empty = a token with "aud" is rejected. */
     readonly audience?: ReadonlyArray<string> | undefined
     /** A PEM file with a public key or a certificate. Set at most one of this, jwks_file and jwks_url. */
     readonly public_key_file?: string | undefined
@@ -784,17 +786,17 @@ export interface BrokerSettings {
     /** Whether the secret is written in base64. */
     readonly secret_base64?: boolean | undefined
     /** Time between two downloads of the JWKS, "1s" to "1d". The clients of a key that it no longer has are disconnected. */
-    readonly jwks_refresh?: string | number | undefined
+    readonly jwks_refresh?: string | 0 | undefined
     /** The shortest time between two downloads that tokens with unknown keys cause, "1s" to "1h". While the broker has no keys, it is 1 s. */
-    readonly jwks_cooldown?: string | number | undefined
+    readonly jwks_cooldown?: string | 0 | undefined
     /** If the keys could not be downloaded for this time, they are no longer trusted. "1m" to "30d", or "never". Until then they outlast a reload and a restart. */
-    readonly jwks_max_age?: string | number | undefined
+    readonly jwks_max_age?: string | 0 | undefined
     /** Time limit for one download, "100ms" to "1m". */
-    readonly jwks_timeout?: string | number | undefined
+    readonly jwks_timeout?: string | 0 | undefined
     /** The accepted algorithms: HS256, HS384, HS512, RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA, Ed25519. Empty = all for which there is a secret or a key. "none" is never accepted. */
     readonly algorithms?: ReadonlyArray<string> | undefined
     /** Tolerance for the times in a token, because clocks differ: "exp" and "nbf" may be off by "0s" to "10m". */
-    readonly leeway?: string | number | undefined
+    readonly leeway?: string | 0 | undefined
     /** Whether a token needs an expiry time: the claim "exp". The connection ends when the token expires (MQTT 5: DISCONNECT 0xA0). */
     readonly require_exp?: boolean | undefined
     /** Limit of a token's length in bytes, 256 to 65,535. A longer one is rejected without being read. */
@@ -804,7 +806,7 @@ export interface BrokerSettings {
   readonly jwt_issuers?: Named<{
     /** The URL of the identity provider, exactly as its tokens name it. The claim "iss" must be one of these. Empty = any. Without a secret and other keys, the broker finds the keys of each by OpenID Connect Discovery. */
     readonly issuer?: ReadonlyArray<string> | undefined
-    /** The name that the provider gives to the broker in its tokens. The claim "aud" must have one of these. Empty = any, so the provider's tokens for other applications log in too. */
+    /** The name that the provider gives to the broker in its tokens. The claim "aud" must have one of these. Empty = a token with "aud" is rejected. */
     readonly audience?: ReadonlyArray<string> | undefined
     /** A PEM file with a public key or a certificate. Set at most one of this, jwks_file and jwks_url. */
     readonly public_key_file?: string | undefined
@@ -835,25 +837,25 @@ export interface BrokerSettings {
   }> | undefined
   /** The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent sign. Values are escaped as their context requires. */
   readonly auth_http?: {
-    /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. "ok" is the same as "allow". */
+    /** The URL that decides whether a client may connect. 200 with an empty body or "ok" allows, and 4xx denies; the body "ignore" asks the next authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. A body that the broker does not understand is a failure (docs/reference/authentication.md#http). */
     readonly auth_req?: string | undefined
     /** How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body). */
     readonly auth_req_method?: "post" | "get" | "json" | undefined
     /** The names and values of the parameters. */
     readonly auth_req_params?: string | undefined
-    /** How the broker reads the responses of the service. "auto": as auth_req describes. "emqx4": only status 200 allows, and only the body "ignore" counts. "emqx5": only status 204, or 200 with the JSON "result" "allow", allows. "deny" denies, and any other response asks the next authenticator. */
-    readonly response_format?: "auto" | "emqx4" | "emqx5" | undefined
+    /** How the broker reads the responses of the service. "auto": as auth_req describes. "status": the same, but 2xx with an unknown body allows, so the service must refuse with 4xx. "go_auth": only the text "ok" or the JSON {"ok": true} allows, as in mosquitto-go-auth. "emqx4": status 200 allows with any body but "ignore". "emqx5": only status 204, or 200 with the JSON "result" "allow", allows. "deny" denies, and any other response asks the next authenticator. */
+    readonly response_format?: "auto" | "status" | "go_auth" | "emqx4" | "emqx5" | undefined
     /** The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the response names no tenant or several. */
     readonly tenant_field?: string | undefined
     /** The tenants that these logins may name. "*" = any. A login without a tenant reaches all tenants with "(operator)", and none with "(none)". Empty = "*" and "(none)" (docs/reference/tenants.md#access-across-tenants). */
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
-    /** The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request. */
+    /** The URL that tells whether a client is a superuser. Sent after an "allow". A response that would allow a login means yes, unless it has "is_superuser": false. "" = no request. */
     readonly super_req?: string | undefined
     /** How the superuser request is sent: as in auth_req_method. */
     readonly super_req_method?: "post" | "get" | "json" | undefined
     /** The parameters of the superuser request. */
     readonly super_req_params?: string | undefined
-    /** The URL that decides whether a client may publish or subscribe. For { type = "http" } in authorization.sources. 200 allows, 4xx denies, and "ignore" asks the next source. */
+    /** The URL that decides whether a client may publish or subscribe. For { type = "http" } in authorization.sources. The responses are those of auth_req, and "ignore" asks the next source. */
     readonly acl_req?: string | undefined
     /** How the access request is sent: as in auth_req_method. */
     readonly acl_req_method?: "post" | "get" | "json" | undefined
@@ -866,7 +868,7 @@ export interface BrokerSettings {
     /** Whether requests to a nearby service use the proxy. false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service. */
     readonly proxy_nearby?: boolean | undefined
     /** Time limit for one response, "100ms" to "1m". */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Requests at the same time, 1 to 1,000. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
     /** Requests that may wait, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). For a further request of the rule source, acl_on_failure applies. */
@@ -876,7 +878,7 @@ export interface BrokerSettings {
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
     /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the service is back. */
-    readonly breaker_rest?: string | number | undefined
+    readonly breaker_rest?: string | 0 | undefined
     /** What happens if the rule source gets no response: "deny" or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
   } | undefined
@@ -928,14 +930,14 @@ export interface BrokerSettings {
     readonly tls?: boolean | undefined
     /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. This file and a client certificate turn on TLS. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
     /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
@@ -943,7 +945,7 @@ export interface BrokerSettings {
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
     /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
-    readonly breaker_rest?: string | number | undefined
+    readonly breaker_rest?: string | 0 | undefined
     /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
@@ -954,14 +956,14 @@ export interface BrokerSettings {
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
-    /** The query for the access rules of a client. For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    /** The query for the access rules of a client. For { type = "postgres" } in authorization.sources. Sent when a client first publishes or subscribes, and after each acl_refresh. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
     readonly acl_query?: string | undefined
     /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
     /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
-    /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
-    readonly acl_refresh?: string | number | undefined
+    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The client loses the subscriptions that they deny. If the reading fails, the old rules stay in force. */
+    readonly acl_refresh?: string | 0 | undefined
   } | undefined
   /** The authenticator and the rule source "mysql": the same as [auth_postgres], for MySQL and MariaDB. */
   readonly auth_mysql?: {
@@ -973,14 +975,14 @@ export interface BrokerSettings {
     readonly tls?: boolean | undefined
     /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. This file and a client certificate turn on TLS. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
     /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
@@ -988,7 +990,7 @@ export interface BrokerSettings {
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
     /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
-    readonly breaker_rest?: string | number | undefined
+    readonly breaker_rest?: string | 0 | undefined
     /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
@@ -999,14 +1001,14 @@ export interface BrokerSettings {
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
-    /** The query for the access rules of a client. For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    /** The query for the access rules of a client. For { type = "mysql" } in authorization.sources. Sent when a client first publishes or subscribes, and after each acl_refresh. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
     readonly acl_query?: string | undefined
     /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
     /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
-    /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
-    readonly acl_refresh?: string | number | undefined
+    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The client loses the subscriptions that they deny. If the reading fails, the old rules stay in force. */
+    readonly acl_refresh?: string | 0 | undefined
   } | undefined
   /** The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the keys of the Erlang emqttd. The commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument. */
   readonly auth_redis?: {
@@ -1018,14 +1020,14 @@ export interface BrokerSettings {
     readonly tls?: boolean | undefined
     /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. This file and a client certificate turn on TLS. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
     /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
@@ -1033,7 +1035,7 @@ export interface BrokerSettings {
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
     /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
-    readonly breaker_rest?: string | number | undefined
+    readonly breaker_rest?: string | 0 | undefined
     /** Returns the password, or a list with password and salt. If the response is empty, the next authenticator is asked. */
     readonly auth_cmd?: string | undefined
     /** The format of the stored password: as in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt". */
@@ -1044,14 +1046,14 @@ export interface BrokerSettings {
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
     /** The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a superuser. "" = no request. */
     readonly super_cmd?: string | undefined
-    /** The command for the access rules of a client. For { type = "redis" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both). */
+    /** The command for the access rules of a client. For { type = "redis" } in authorization.sources. Sent when a client first publishes or subscribes, and after each acl_refresh. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both). */
     readonly acl_cmd?: string | undefined
     /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
     /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
-    /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
-    readonly acl_refresh?: string | number | undefined
+    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The client loses the subscriptions that they deny. If the reading fails, the old rules stay in force. */
+    readonly acl_refresh?: string | 0 | undefined
   } | undefined
   /** The authenticator "ldap": the broker checks a password by logging in to the directory with it. dn and search_filter may have %u, %c, %a, %C and %d. Each is escaped, so it can only be a value. */
   readonly auth_ldap?: {
@@ -1063,14 +1065,14 @@ export interface BrokerSettings {
     readonly start_tls?: boolean | undefined
     /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. This file and a client certificate turn on TLS. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
     /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
-    readonly timeout?: string | number | undefined
+    readonly timeout?: string | 0 | undefined
     /** Number of connections, 1 to 256. */
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
@@ -1078,7 +1080,7 @@ export interface BrokerSettings {
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
     /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
-    readonly breaker_rest?: string | number | undefined
+    readonly breaker_rest?: string | 0 | undefined
     /** The entry whose password is checked, such as "uid=%u,ou=people,dc=example,dc=org". "" = the broker searches for the entry. If dn is set, the broker cannot distinguish an unknown name from a wrong password, so it asks no further authenticator. */
     readonly dn?: string | undefined
     /** The search begins at this entry and includes all entries below it. */
@@ -1123,7 +1125,7 @@ export interface BrokerSettings {
     /** The scopes that a login asks for besides openid. Some providers give a refresh token only for "offline_access". */
     readonly scopes?: ReadonlyArray<string> | undefined
     /** Time after which the broker asks the provider about a person again, "1s" to "8h". A login stops working if the provider has not confirmed it for three times as long. */
-    readonly recheck?: string | number | undefined
+    readonly recheck?: string | 0 | undefined
     /** Whether browsers may also log in with a local account or an API key. The link of `emqttd ctl dashboard` always works. */
     readonly local_logins?: boolean | undefined
     /** The audience that an access token needs for the API. "" = the API accepts no tokens of the provider. */
@@ -1134,9 +1136,9 @@ export interface BrokerSettings {
     readonly api_clients?: ReadonlyArray<string> | undefined
   } | undefined
   readonly authorization?: {
-    /** Where the broker finds access rules, in the order in which it asks them. The first source with a matching access rule decides. "default" allows everything, except that clients on other machines may not read $SYS. "built_in" has the access rules of `emqttd ctl acl` and the dashboard. A file needs a path, as in { type = "mosquitto", path = "/etc/emqttd/acl" }. The types of files are "toml" (docs/reference/access-rules.md), "mosquitto" (its acl_file), "dynamic_security" (the roles in its dynamic-security.json) and "acl_config" (acl.config of the Erlang emqttd). "inline" takes the lines of an acl.config in the list "rules". The packages have a file with the default access rules as a start: sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }] In an environment variable, write "acl_config:/etc/emqttd/acl.config". "jwt" takes access rules from the client's token or from the response of an HTTP service. The broker asks it first if it is not in the list. "http", "postgres", "mysql" and "redis" ask the server of their own table, such as [auth_postgres]. If a file has errors at the start, the broker lists them with their lines and exits with code 78. A reload reads the files again, and keeps the old access rules if a file has errors. New access rules apply from the next packet on, also to connected clients. Topics in access rules do not include the mount point of a listener. */
+    /** Where the broker finds access rules, in the order in which it asks them. The first source with a matching access rule decides. "default" protects $SYS, and leaves all other topics to the next source. "built_in" has the access rules of `emqttd ctl acl` and the dashboard. A file needs a path, as in { type = "mosquitto", path = "/etc/emqttd/acl" }. The types of files are "toml" (docs/reference/access-rules.md), "mosquitto" (its acl_file), "dynamic_security" (the roles in its dynamic-security.json) and "acl_config" (acl.config of the Erlang emqttd). "inline" takes the lines of an acl.config in the list "rules". For example: sources = [{ type = "toml", path = "/etc/emqttd/rules.toml" }, { type = "default" }] In an environment variable, write "toml:/etc/emqttd/rules.toml, default". "jwt" takes access rules from the client's token or from the response of an HTTP service. The broker asks it first if it is not in the list. "http", "postgres", "mysql" and "redis" ask the server of their own table, such as [auth_postgres]. If a file has errors at the start, the broker lists them with their lines and exits with code 78. A file without access rules is an error too. A reload reads the files again, and keeps the old access rules if a file has errors. New access rules apply from the next packet on, also to connected clients. Topics in access rules do not include the mount point of a listener. */
     readonly sources?: ReadonlyArray<{ readonly type: "default" | "inline" | "acl_config" | "mosquitto" | "dynamic_security" | "toml" | "built_in" | "jwt" | "http" | "postgres" | "mysql" | "redis"; readonly path?: string }> | undefined
-    /** What the broker decides if no access rule matches: "allow" or "deny". The source "default" has an access rule for every request, so "deny" takes effect only if you remove that source from authorization.sources. */
+    /** What the broker decides if no access rule matches: "allow" or "deny". The broker refuses "deny" together with a file that has an access rule which allows everything, because it would deny nothing. */
     readonly no_match?: "allow" | "deny" | undefined
     /** The reaction to a denied PUBLISH. "ignore": the message is neither delivered nor retained. MQTT 5 clients get PUBACK or PUBREC 0x87 Not authorized with QoS 1 and 2, and 3.x clients get their usual acknowledgement. "disconnect": the client is disconnected (MQTT 5: DISCONNECT 0x87). A denied SUBSCRIBE gets 0x87 (3.1.1: 0x80) for that filter. A denied will is not published. */
     readonly deny_action?: "ignore" | "disconnect" | undefined
@@ -1149,7 +1151,7 @@ export interface BrokerSettings {
     /** Topics for which a connection remembers the decision, 0 to 65,536. About 100 bytes each. */
     readonly cache_size?: number | undefined
     /** How long a connection keeps a response of the HTTP source, "0s" to "1d". A reload deletes these responses. */
-    readonly cache_ttl?: string | number | undefined
+    readonly cache_ttl?: string | 0 | undefined
   } | undefined
   /** How fast clients may connect and publish. SIGHUP also changes these limits for connected clients. */
   readonly limits?: {
@@ -1252,15 +1254,15 @@ export interface BrokerSettings {
     /** The number of disconnects after which a client id is banned. A client id is banned for flapping_ban after this number of disconnects within flapping_window, 0 to 100,000; 0 = off. 15 is a good value unless many clients reconnect all the time. The ban applies to every client that uses the same client id. */
     readonly flapping_disconnects?: number | undefined
     /** The time in which disconnects are counted, "1s" to "1d". */
-    readonly flapping_window?: string | number | undefined
+    readonly flapping_window?: string | 0 | undefined
     /** How long a flapping client stays banned, "1s" to "3650d". */
-    readonly flapping_ban?: string | number | undefined
+    readonly flapping_ban?: string | 0 | undefined
     /** Client ids whose disconnects are counted, 16 to 10,000,000, about 200 bytes each. Above it the one with the oldest disconnect is forgotten. */
     readonly flapping_tracked?: number | undefined
   } | undefined
   readonly connection?: {
     /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Raise it for satellite links. */
-    readonly connect_timeout?: string | number | undefined
+    readonly connect_timeout?: string | 0 | undefined
     /** The largest packet that a client may send. The broker disconnects a client that sends a larger one. Each client can make the broker hold this amount of memory. The range is 128 bytes to 268,435,460 bytes, which is MQTT's own limit. MQTT 5 clients are told the value. A larger packet gets DISCONNECT 0x95 Packet too large (3.x: closed) as soon as its header is read. In a cluster and with workers, cluster.max_frame must be larger, and the default is 256 KiB less than cluster.max_frame. */
     readonly max_packet_size?: string | number | undefined
     /** The largest CONNECT, 128 bytes to 268,435,460 bytes, and at most max_packet_size. While authentication is slow, unknown clients can use this amount of memory times overload.max_handshakes. A client with a larger CONNECT is disconnected as soon as its header is read, and the log has a line. Raise it if wills and passwords of 64 KiB each are needed. */
@@ -1275,7 +1277,7 @@ export interface BrokerSettings {
     readonly max_topic_levels?: number | undefined
     /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same responses as with max_topic_levels. */
     readonly max_topic_length?: number | undefined
-    /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
+    /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). Subscribers do not get retained messages that have them. */
     readonly refuse_control_characters?: boolean | undefined
     /** Topic aliases that an MQTT 5 client may set, -1 to 65,535. 0 = none. -1 = automatic: 64 are accepted, but not offered to a client with a persistent session, because Paho for Java repeats messages with the aliases of its old connection. Any other value is offered to all clients. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
     readonly topic_alias_maximum?: number | undefined
@@ -1302,17 +1304,17 @@ export interface BrokerSettings {
   } | undefined
   readonly session?: {
     /** How long the broker keeps the session of an offline MQTT 3.1 or 3.1.1 client, "1s" to "3650d" or "never". After this time it deletes the client's subscriptions and queued messages. Only clients that connect with clean session 0 have such a session. session.max_expiry also limits this time. MQTT 5 clients choose the time themselves. A new value applies to existing sessions too: after you lower it to "7d", those of offline clients have at most 7 more days. */
-    readonly persistent_expiry?: string | number | undefined
+    readonly persistent_expiry?: string | 0 | undefined
     /** The longest time for which the broker keeps the session of an offline client, "0s" to "3650d" or "never" for no limit. An MQTT 5 client that requests a longer Session Expiry Interval gets this value. */
-    readonly max_expiry?: string | number | undefined
+    readonly max_expiry?: string | 0 | undefined
     /** How many QoS 1 and 2 messages the broker sends to one client before it waits for an acknowledgement, 0 to 65,535; 0 = automatic. Further messages wait in the queue. Raise it for a fast client on a link with a long round trip. A client gets at most this many messages for each round trip, and never more than its own Receive Maximum. With 0, the broker uses the Receive Maximum of an MQTT 5 client, up to 1,024. It uses 32 for MQTT 3 clients, and for clients that send no Receive Maximum or 65,535. It raises those 32 up to 1,024 for a client that pauses and then acknowledges all messages at once, as a collector does after it has written a batch. */
     readonly max_inflight?: number | undefined
     /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. Exchanges of earlier connections do not count. If a session has more than this at a reconnect, the broker forgets and counts those that its last connection left untouched. */
     readonly max_awaiting_pubrel?: number | undefined
     /** When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that repeat late. */
-    readonly await_pubrel_timeout?: string | number | undefined
+    readonly await_pubrel_timeout?: string | 0 | undefined
     /** The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
-    readonly retry_interval?: string | number | undefined
+    readonly retry_interval?: string | 0 | undefined
     /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
     readonly max_subscriptions?: number | undefined
     /** Sessions with and without a connected client, 0 to 100,000,000, on this node. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
@@ -1340,7 +1342,7 @@ export interface BrokerSettings {
       /** The name of the shared group. Required. It is "workers" for $share/workers/jobs, and "$queue" for $queue/jobs. A * at the end stands for any text. */
       readonly name?: string | undefined
       /** How long a member may leave its oldest job unacknowledged, "1s" to "7d". Then the broker disconnects it with 0x83, and its QoS 1 jobs return to the group. */
-      readonly ack_timeout?: string | number | undefined
+      readonly ack_timeout?: string | 0 | undefined
       /** How often a QoS 1 job may be delivered without an acknowledgement, 0 to 1,000,000. 0 = no limit. Then it becomes a dead letter. */
       readonly max_deliveries?: number | undefined
       /** Where jobs go that have failed too often, or that a member has rejected. The broker appends /GROUP/REASON/ATTEMPTS/ORIGINAL_TOPIC. Without a subscriber, the job stays in the group's queue and raises an alert. So does a job at max_deliveries if this is "". */
@@ -1367,13 +1369,13 @@ export interface BrokerSettings {
     /** Bytes of all retained messages together, with topics and properties, "0B" to "1TiB". Above it messages are treated as with max_messages. The same happens when they take half of the memory that node.memory_high_watermark allows. In memory, each takes 768 bytes more, plus 96 per topic level. */
     readonly max_total?: string | number | undefined
     /** How long a message without a Message Expiry Interval is retained, "1s" to "3650d" or "never" (for ever). A change applies to the messages that come after it, and to all after a restart. */
-    readonly expiry?: string | number | undefined
+    readonly expiry?: string | 0 | undefined
     /** Retained messages that may wait to be handled, 16 to 1,048,576. Above it messages are treated as with max_messages. */
     readonly mailbox_capacity?: number | undefined
   } | undefined
   readonly will?: {
     /** The longest Will Delay Interval, "0s" to "3650d" or "never" (any). A longer one is reduced to it. */
-    readonly max_delay?: string | number | undefined
+    readonly max_delay?: string | 0 | undefined
   } | undefined
   /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/reference/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. If one publisher fills max_messages or max_bytes, the others have a reserve of up to 15% (docs/reference/limits.md). */
   readonly delayed?: {
@@ -1434,7 +1436,7 @@ export interface BrokerSettings {
     /** The number of offline devices to remember, 0 to 10,000,000, on each worker, under 300 bytes each. 0 = as many as fit into 5% of its memory. One user or address gets half of them. At the limit, ids that were seen only once give way, and then new ids are not remembered. Named devices are always remembered. No client is refused. */
     readonly max_devices?: number | undefined
     /** How long an offline device stays in the list, "1h" to "3650d". Named and watched devices stay for ever. An id that has connected only once, for less than ten minutes, stays for 25 hours at most. */
-    readonly forget_after?: string | number | undefined
+    readonly forget_after?: string | 0 | undefined
   } | undefined
   /** Tenants: isolated topics and client ids for each customer. `emqttd ctl tenants add NAME` makes one (docs/reference/tenants.md). */
   readonly tenants?: {
@@ -1472,15 +1474,15 @@ export interface BrokerSettings {
     /** A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted. "" = sslmode and sslrootcert in url decide (docs/reference/databases.md). */
     readonly ca?: string | undefined
     /** If the store hangs, is locked or cannot be reached, clients that need it wait for this time, "1s" to "10m". Then they are refused, and /readyz fails. Choose more than a restart or a failover of your database takes. */
-    readonly refuse_after?: string | number | undefined
+    readonly refuse_after?: string | 0 | undefined
     /** If the store cannot save changes (full disk, unreachable database), the broker tries again after this time, "100ms" to "10m". Until it succeeds, QoS 1 and 2 messages that must be stored are rejected. */
-    readonly retry_interval?: string | number | undefined
+    readonly retry_interval?: string | 0 | undefined
     /** The largest size of the SQLite database, "0B" to "1TiB"; "0B" = only the disk limits it. Near the limit, streams delete their oldest messages. At the limit, the broker refuses messages that it would have to store. The publisher then gets 0x97 Quota exceeded, or is disconnected if it uses MQTT 3. This lasts until clients have received enough of the stored messages (docs/operate/store.md). With workers, each has its own database with this limit. */
     readonly max_size?: string | number | undefined
     /** How long a PUBACK may wait so that the messages of many publishers share one commit, "0s" to "100ms". The broker commits at once if it is quiet, or if the wait would slow a client down (docs/concepts/durability.md). No message is acknowledged before it is safe. "0s" commits each message as soon as possible. */
-    readonly commit_delay?: string | number | undefined
+    readonly commit_delay?: string | 0 | undefined
     /** How long the broker delays writes, to spare a memory card. A crash loses the delayed changes, but no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 wait for five minutes, and only the last value of each topic is written. A new or deleted topic waits 2 s at most. With a time, "0s" to "10m", all retained messages with QoS 0 wait that long. So do subscribers' PUBACKs, wills and QoS 0 history, up to 10 s. "0s" writes each retained message at once. */
-    readonly gather?: string | number | undefined
+    readonly gather?: string | 0 | undefined
     /** Changes that wait in memory while the previous batch is written, "1MiB" to "1GiB". That batch may need the same amount again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total). */
     readonly max_pending?: string | number | undefined
     /** Acknowledgements to or from one client that may wait for the store, 1 to 65,535 each way. At this number the broker stops reading from the client, and its keep alive does not expire (connections_held_total). */
@@ -1491,7 +1493,7 @@ export interface BrokerSettings {
     /** The directory for scheduled backups. Choose another disk, so that the backups survive a failure of the store's disk. With "", the default, the broker makes no scheduled backups. A relative path starts in node.data_dir. To end a schedule without an alert, set "" instead of deleting the line. */
     readonly directory?: string | undefined
     /** The time between two backups, "1s" to "365d". It continues across restarts. A failed backup is retried after one minute, and then with a back-off of up to one hour. */
-    readonly interval?: string | number | undefined
+    readonly interval?: string | 0 | undefined
     /** The number of backups to keep, 1 to 1,000. The node deletes its oldest backup after it has verified a new one. It deletes no other files. */
     readonly keep?: number | undefined
   } | undefined
@@ -1500,7 +1502,7 @@ export interface BrokerSettings {
     /** An address that the broker requests as long as its health is not failing. A service such as Healthchecks or Uptime Kuma tells you when the requests stop. ${node} stands for the name of the node. "" = no heartbeat. "file://PATH" = a file with it. */
     readonly heartbeat_url?: string | undefined
     /** Time between two requests, "1s" to "1d". */
-    readonly heartbeat_interval?: string | number | undefined
+    readonly heartbeat_interval?: string | 0 | undefined
     /** The address at which the readers of notifications reach the dashboard. Notifications then link to it and to its manual. "" = they link to the public manual. */
     readonly dashboard_url?: string | undefined
     /** The name of this broker in the titles of notifications, such as "Cabin". "" = the name of the node, if you have set one. */
@@ -1566,9 +1568,9 @@ export interface BrokerSettings {
     /** The client ids or topic filters that the watch leaves out. */
     readonly except?: ReadonlyArray<string> | undefined
     /** A device that has no connection for this long raises an alert, "1s" to "365d". */
-    readonly offline_for?: string | number | undefined
+    readonly offline_for?: string | 0 | undefined
     /** A device or topic without a message for this long raises an alert, "1s" to "365d". */
-    readonly no_message_for?: string | number | undefined
+    readonly no_message_for?: string | 0 | undefined
     /** The severity of the watch's alerts. Each channel has a minimum severity, and "info" leaves health ok. */
     readonly severity?: "info" | "warning" | "error" | undefined
     /** The number of topics that the watch knows, 1 to 100,000, about 200 bytes each. Further ones are not watched, and raise an alert. */
@@ -1598,7 +1600,7 @@ export interface BrokerSettings {
     /** A DNS name whose addresses are members, queried regularly: "name:port" for A and AAAA records (such as a headless service of Kubernetes), or "_emqttd._tcp.name" for SRV records. "" = none. */
     readonly discovery?: string | undefined
     /** Time between two queries of discovery, and between two attempts to reach peers that are not members. "1s" to "1h". */
-    readonly discovery_interval?: string | number | undefined
+    readonly discovery_interval?: string | 0 | undefined
     /** A secret that all members know, at most 1,024 characters. Nodes prove that they know it without sending it. Without a secret, only nodes of the same user on this machine can be members. Use secret_file if others can read this file. */
     readonly secret?: string | undefined
     /** A file with the secret that all nodes of the cluster share, in its first line. Use it instead of cluster.secret. If a second line has at least 16 characters, the node accepts that secret too. So you can change the secret node by node (docs/operate/cluster.md). A reload reads the file again. */
@@ -1620,35 +1622,35 @@ export interface BrokerSettings {
     /** What happens while this node can reach no more than half of the nodes: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). The workers of a node count as one. */
     readonly minority?: "serve" | "refuse" | undefined
     /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". The workers of a node never forget each other. */
-    readonly forget_after?: string | number | undefined
+    readonly forget_after?: string | 0 | undefined
     /** Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides, so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/reference/cluster.md). */
     readonly ownership?: "gossip" | "database" | undefined
     /** When a member has been dead for this time, another member takes over its sessions and messages. Only with store.engine = "postgres". The stores must be schemas of one database (docs/reference/cluster.md). "0s" to "3650d", or "never". Keep it below forget_after. With ownership = "database", the lease decides instead of this time, and only "never" has an effect. */
-    readonly adopt_after?: string | number | undefined
+    readonly adopt_after?: string | 0 | undefined
     /** Limit of members, dead ones included, 2 to 10,000. A further node is rejected. */
     readonly max_members?: number | undefined
     /** Time between two probes: each time the node checks whether one other member is alive. "100ms" to "1m". */
-    readonly probe_interval?: string | number | undefined
+    readonly probe_interval?: string | 0 | undefined
     /** If a probe has no response after this time, other members probe the same member. "50ms" to "1m". */
-    readonly probe_timeout?: string | number | undefined
+    readonly probe_timeout?: string | 0 | undefined
     /** If no member gets a response, the probed member is suspected. It counts as dead if it does not respond within this time, "500ms" to "10m". In large clusters the time is longer automatically. */
-    readonly suspicion_timeout?: string | number | undefined
+    readonly suspicion_timeout?: string | 0 | undefined
     /** Time between two heartbeats on a link without other traffic, "500ms" to "1m". A link that is silent for five times as long is closed. */
-    readonly heartbeat_interval?: string | number | undefined
+    readonly heartbeat_interval?: string | 0 | undefined
     /** Time limit for connecting to a node, including the handshake. "500ms" to "1m". */
-    readonly connect_timeout?: string | number | undefined
+    readonly connect_timeout?: string | 0 | undefined
     /** Unauthenticated connections allowed from one address (IPv6: from one /64 network), 8 to 512. For a further one the broker closes the oldest, but not before half a second. */
     readonly max_handshakes_per_address?: number | undefined
     /** The longest pause between two attempts to reach a member. "100ms" to "1h". */
-    readonly max_backoff?: string | number | undefined
+    readonly max_backoff?: string | 0 | undefined
     /** How long a CONNECT waits for a session that is on another node. After this time the client gets "server unavailable", and connects again. "100ms" to "1m". */
-    readonly claim_timeout?: string | number | undefined
+    readonly claim_timeout?: string | 0 | undefined
     /** A session moves to the node to which its client connects. If a step of this move takes longer than this time, the session stays where it is, and the client gets "server unavailable". "1s" to "10m". */
-    readonly takeover_timeout?: string | number | undefined
+    readonly takeover_timeout?: string | 0 | undefined
     /** After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. "0s" to "5m". */
-    readonly drain_timeout?: string | number | undefined
+    readonly drain_timeout?: string | 0 | undefined
     /** How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only with ownership = "gossip". The workers of a node wait for each other's sessions without a time limit. At the start, they keep their listeners closed for up to this time while one reads its store. */
-    readonly restart_timeout?: string | number | undefined
+    readonly restart_timeout?: string | 0 | undefined
     /** Whether the clients of a node that has crashed or is cut off wait for their sessions. "auto" = for 30 s, or until another node has adopted its store in PostgreSQL. true = for restart_timeout. false = a new session at once. */
     readonly wait_after_crash?: "auto" | true | false | undefined
     /** The largest frame accepted from another node, "256KiB" to "512MiB". A larger one closes the link, but 8 MiB are always accepted, for uploaded CRLs. It must be larger than connection.max_packet_size. */
@@ -1656,7 +1658,7 @@ export interface BrokerSettings {
     /** Bytes that may wait for one node, "1MiB" to "4GiB". Above half of it, QoS 0 messages for that node are dropped and counted. QoS 1 and 2 messages wait, and so do their publishers. */
     readonly max_send_queue?: string | number | undefined
     /** A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the publisher gets its acknowledgement. That takes only about 0.3 s if the link is broken, and 0.5 s if the node confirms nothing. "100ms" to "10m". */
-    readonly forward_timeout?: string | number | undefined
+    readonly forward_timeout?: string | 0 | undefined
     /** While a member is absent, each node records where each client last connected. Above this number of records it drops the oldest. The returning member can then publish outdated wills, or revive ended sessions. 1 to 10,000,000. */
     readonly max_facts?: number | undefined
     /** While a member is absent, the node records which messages its sessions have received, in blocks of 256. Above this number it drops old blocks, and clients can later get duplicates. 1 to 10,000,000. */
@@ -1668,12 +1670,12 @@ export interface BrokerSettings {
     /** The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is one for the subscription with the most messages there. Drops are counted and logged. */
     readonly outbox_when_full?: "drop_oldest" | "drop_newest" | undefined
   } | undefined
-  /** The broker publishes information about itself under "$SYS/brokers" (docs/reference/sys.md). No client can publish there. Access rules decide who may read it. Without a rule file, these are clients on this machine and the user "dashboard". */
+  /** The broker publishes information about itself under "$SYS/brokers" (docs/reference/sys.md). No client can publish there. Access rules decide who may read it. By default these are superusers, emqttd sub on this machine, and the clients that access.anonymous = "loopback" admits. */
   readonly sys?: {
     /** Time between two reports of statistics and counters, "1s" to "1d". "0s" = only the messages about clients, and no alarms. */
-    readonly interval?: string | number | undefined
+    readonly interval?: string | 0 | undefined
     /** Time between two messages with the uptime and the date, "1s" to "1h". They are sent only while a client subscribes to "$SYS". */
-    readonly heartbeat?: string | number | undefined
+    readonly heartbeat?: string | 0 | undefined
     /** Whether a message tells when a client has connected or disconnected (clients/ID/connected and clients/ID/disconnected). Without subscribers no such message is created. */
     readonly presence?: boolean | undefined
     /** The QoS of presence messages: 0, 1 or 2. */
@@ -1684,7 +1686,7 @@ export interface BrokerSettings {
   /** A receipt tells a publisher what has become of its message: `emqttd ctl publish --wait`. Subscribers can learn who has sent a message (docs/reference/verified-sender.md). */
   readonly receipts?: {
     /** How long a receipt follows its message and can be read, "1s" to "3650d". The time begins when the message is published. */
-    readonly retention?: string | number | undefined
+    readonly retention?: string | 0 | undefined
     /** The memory for receipts, "16KiB" to "64GiB". Each worker has this much. A receipt with one receiver counts as about 600 bytes. Half of the memory is for receipts that still wait, and at this limit new requests are refused. The other half is for finished ones, of which the oldest give way. The largest owner pays first. */
     readonly max_bytes?: string | number | undefined
     /** The topic filters whose messages get the user name and client id of their sender. These are the MQTT 5 user properties emqttd-sender-user and emqttd-sender-client-id. The broker then removes forged ones on all topics. A filter includes the mount point, as in "tenants/+/commands/#". */

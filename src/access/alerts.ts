@@ -104,8 +104,9 @@ export const keysStillGood: NoAlert = { because: "An alert follows when the keys
 export const tokenClaimMissing: AlertKind = {
   name: "token_claim_missing",
   severity: "warning",
-  title: "Tokens lack a claim, or it has the wrong type",
-  advice: "Correct the name of the claim, or the provider's mapper. Test a token with: emqttd ctl token test",
+  title: "A claim of tokens is missing or does not fit the settings",
+  advice:
+    "Correct the setting that the message names, or the provider's mapper. Test a token with: emqttd ctl token test",
   manual: "docs/reference/authentication.md#jwt",
   ends: fiveMinutes,
   concern: "settings",

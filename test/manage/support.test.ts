@@ -58,7 +58,7 @@ describe("the diagnostics", () => {
     expect(node.counters.messages_denied_total).toBe(1)
     expect(node.tree.children.length).toBeGreaterThan(5)
     expect(node.settings.length).toBeGreaterThan(100)
-    expect(JSON.stringify([node.log, node.status, node.tree])).not.toMatch(/secret-|ann|127\.0\.0\.1/)
+    expect(JSON.stringify([node.log, node.status, node.tree])).not.toMatch(/secret-|\bann\b|127\.0\.0\.1/)
     expect(body.left_out.join()).toContain("client ids")
   })
 

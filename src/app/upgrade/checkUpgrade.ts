@@ -41,8 +41,7 @@ const linesOf = ({ choices, loss }: OpenStep): ReadonlyArray<string> => [
   ...aligned(choices.map(({ effect, line }) => [plain(line), `# ${plain(effect)}`])).map((line) => `  ${line}`)
 ]
 
-const whereLinesGo =
-  "emqttd: in the config file, TABLE.KEY = VALUE is the line KEY = VALUE below [TABLE]. " +
+const whereLinesGo = "emqttd: in the config file, TABLE.KEY = VALUE is the line KEY = VALUE below [TABLE]. " +
   "Or store it: emqttd ctl config set TABLE.KEY=VALUE"
 
 /** A store that cannot be read is only a warning, as it is for the stored settings. */

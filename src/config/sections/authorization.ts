@@ -90,9 +90,9 @@ export const authorization = section({
 
       The types of files are "toml" (docs/reference/access-rules.md), "mosquitto" (its acl_file), "dynamic_security"
       (the roles in its dynamic-security.json) and "acl_config" (acl.config of the Erlang emqttd). "inline" takes the
-      lines of an acl.config in the list "rules". The packages have a file to start from:
-        sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }]
-      In an environment variable, write "acl_config:/etc/emqttd/acl.config".
+      lines of an acl.config in the list "rules". For example:
+        sources = [{ type = "toml", path = "/etc/emqttd/rules.toml" }, { type = "default" }]
+      In an environment variable, write "toml:/etc/emqttd/rules.toml, default".
 
       "jwt" takes access rules from the client's token or from the response of an HTTP service. The broker asks it
       first if it is not in the list. ${quotedList(backendTypes, "and")} ask the server of their own table, such as

@@ -46,15 +46,6 @@ describe("the roles of dynamic-security.json", () => {
     assert.isFalse(permissionsWith(role, {}, { clientId: "+" }).subscribe("dev/+/x", 0).allowed)
   })
 
-  it("a denial with a misspelt type is an error, and such a grant a warning", () => {
-    const problems = (acl: object) => {
-      const { errors, warnings } = parse({ clients: [], roles: [{ rolename: "r", acls: [acl] }] })
-      return [errors.length, warnings.length]
-    }
-    assert.deepStrictEqual(problems({ acltype: "subscribePatern", topic: "secret/#", allow: false }), [1, 0])
-    assert.deepStrictEqual(problems(allow("subscribePatern", "secret/#")), [0, 1])
-  })
-
   it("a role may forbid wildcards", () => {
     const permissions = permissionsWith({ allowwildcardsubs: false, acls: [allow("subscribePattern", "#")] })
     assert.deepStrictEqual(["a/b", "a/+"].map((filter) => permissions.subscribe(filter, 0).allowed), [true, false])

@@ -7,7 +7,6 @@ import { mayName, orDefault } from "../../../config/grants.ts"
 import type { AuthJwtSettings } from "../../../config/sections/authenticators/jwt.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
-import { setupProblem } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { idTokensUsed, tokenClaimMissing } from "../../alerts.ts"
 import {
@@ -107,7 +106,8 @@ export class JwtAuthenticator implements Authenticator {
       ? `Let the issuer add an audience for the broker, such as "mqtt", and set ${table}.audience = ["mqtt"]`
       : `If that is this broker, set ${table}.audience = [${quoted(name)}]`
     const reason = `${refusal.reason}. ${remedy}`
-    this.options.log.about(table, "warning", "tokens are refused because no audience is set", { reason }, setupProblem)
+    const fields = { setting: `${table}.audience`, reason }
+    this.options.log.about(table, "warning", "tokens are refused because no audience is set", fields, tokenClaimMissing)
     return { ...refusal, reason }
   }
 

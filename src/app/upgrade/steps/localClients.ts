@@ -2,7 +2,7 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Schema } from "effect"
 import { readText } from "../../../access/readText.ts"
-import { defaultRules, parsers } from "../../../access/rules/loadRules.ts"
+import { parsers } from "../../../access/rules/loadRules.ts"
 import { concerns, nobodyKnown, type Rule, type Subject } from "../../../access/rules/Rule.ts"
 import { keptRuleOf, ruleKind } from "../../../access/rules/RuleDatabase.ts"
 import { withLocalReaders } from "../../../access/rules/withLocalReaders.ts"
@@ -77,12 +77,6 @@ export const localLogins: UpgradeStep = {
   })
 }
 
-/** The packages replace this file at an upgrade, unless the operator has changed it. */
-const packagedRules = "/etc/emqttd/acl.config"
-
-/** Leaves out what has no effect on `$SYS`: comments, spaces and a last rule that allows the rest. */
-const essenceOf = (text: string): string => text.replace(/^%.*|\s/gm, "").replace(/\{allow,all\}\.$/, "")
-
 /** A file that cannot be read is an error of the settings, which `emqttd check` reports by itself. */
 const textOf = ({ path, rules }: RuleSource) =>
   readText("authorization.sources", path).pipe(
@@ -108,7 +102,6 @@ const findDefaults = Effect.fnUntraced(function* ({ loaded: { settings }, store 
       })
     } else if (type === "inline" || type === "acl_config" || type === "toml") {
       const text = yield* textOf(source)
-      if (path === packagedRules && essenceOf(text) === essenceOf(defaultRules)) return { index, earlier }
       for (const rule of atOnce(parsers[type](path, text)).rules.rules) earlier.push(rule)
     }
   }

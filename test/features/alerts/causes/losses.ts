@@ -238,7 +238,12 @@ export const causes: ReadonlyArray<Cause> = [
     cause: async ({ pass, start }) => {
       const node = await start()
       await (await node.connect(4, { clientId: "meter" })).publish("$delayed/600/door", "open", { qos: 1 })
-      await adminCall(node, "POST", "/api/v1/bans/", { kind: "client_id", value: "meter", reason: "", milliseconds: null })
+      await adminCall(node, "POST", "/api/v1/bans/", {
+        kind: "client_id",
+        value: "meter",
+        reason: "",
+        milliseconds: null
+      })
       await pass(600_000)
       return { subject: "meter", count: 1, message: /banned/ }
     }
