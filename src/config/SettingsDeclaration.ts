@@ -50,6 +50,10 @@ export interface FileChecks {
   /** With "apply", an error keeps the node from applying stored settings. With "report", a command prints it. */
   readonly errors?: (settings: Settings, purpose: "apply" | "report") => Effect.Effect<ReadonlyArray<FileError>>
   readonly warnings?: (settings: Settings) => Effect.Effect<ReadonlyArray<string>>
+  /** Only `emqttd check` runs this. It may run code of the operator, as a start does. */
+  readonly trial?: (
+    settings: Settings
+  ) => Effect.Effect<{ readonly errors: ReadonlyArray<FileError>; readonly warnings: ReadonlyArray<string> }>
   /** Warnings that only `emqttd check` prints. */
   readonly advice?: (settings: Settings, originOf: SettingsSource["originOf"]) => Effect.Effect<ReadonlyArray<string>>
 }

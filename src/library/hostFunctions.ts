@@ -139,7 +139,7 @@ export class FunctionRules implements AskedSource {
   }
 }
 
-const refused: Outcome = { _tag: "Refuse", reason: "onMessage has failed", reasonCode: undefined }
+const refused: Outcome = { _tag: "Refuse", reason: "onMessage has failed", reasonCode: undefined, isUndecided: true }
 
 /** The input must have bytes of its own, because the host program may keep or change them. */
 export const hostMessage = (input: MessageInput, calls: Calls): Message =>
@@ -157,7 +157,7 @@ const outcomeOf = (result: unknown, input: MessageInput): Outcome => {
  * off.
  */
 export const functionPlugin = (onMessage: (message: Message) => unknown, calls: Calls): PluginHost => ({
-  info: { version: "", description: "", topics: [], hooks: ["onMessage"] },
+  info: { version: "", description: "", topics: [], hooks: ["onMessage"], isOptional: false },
   takesBatches: false,
   drained: Effect.void,
   cancel: () => {},

@@ -60,6 +60,9 @@ export const deadLetterKind = "set aside"
 /** The records of features/plugins/PluginStates.ts. Each node has its own. */
 export const pluginStateKind = "plugin state"
 
+/** The hooks and topics that each plugin had when it was last loaded. They only describe the node. */
+export const pluginScopeKind = "plugin scope"
+
 export type StateKind = (typeof stateKinds)[number]
 
 /** The part of the contract that the budget for disk space uses. */

@@ -299,7 +299,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     // While the broker reads nothing from a client, the client does not count as silent.
     if (this.isHeld) this.idle.lastReceivedAt = this.scheduler.now
     if (this.incoming?.release() === false) {
-      return this.disconnect(ReasonCode.QuotaExceeded, "the store takes no changes")
+      const reason = this.incoming.isUndecided ? "a plugin has no result for a message" : "the store takes no changes"
+      return this.disconnect(ReasonCode.QuotaExceeded, reason)
     }
     let isAllRead: boolean
     try {

@@ -13,6 +13,9 @@ import type { Source } from "./Source.ts"
  */
 export type HookResult = Message | number
 
+/** Is added to the reason code if a plugin had no result, and the publisher has to repeat the message. */
+export const undecided = 0x100
+
 /** Undefined: the result comes later. */
 export type MaybeResult = HookResult | undefined
 
@@ -36,8 +39,8 @@ export interface MessageHooks {
    * later. The publisher then gives each message to `publish` with its result.
    */
   runAll(messages: ReadonlyArray<Message>, done: (results: ReadonlyArray<HookResult>) => void): void
-  /** The hooks have refused this message. `isTold`: its publisher gets the reason code. */
-  refused(message: Message, isTold: boolean): void
+  /** The hooks have refused this message. */
+  refused(message: Message, outcome: number, source: Source): void
   /** True if a plugin wants messages under `$SYS`. The broker makes most of them only if somebody wants them. */
   readonly wantsSystem: boolean
   wants(topicName: TopicName): boolean

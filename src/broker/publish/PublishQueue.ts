@@ -101,7 +101,7 @@ export class PublishQueue implements Task {
 // A message with QoS 1 or 2 is acknowledged after the store has committed it and the other nodes have it. If
 // the store fails first, the message is withdrawn and refused.
 
-export type Acknowledgement = Pick<PublishResult, "denied" | "quota" | "reasonCode" | "receivers">
+export type Acknowledgement = Pick<PublishResult, "denied" | "isUndecided" | "quota" | "reasonCode" | "receivers">
 
 export interface AcknowledgedParts {
   readonly journal: Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "withdraw">
@@ -115,8 +115,9 @@ export const publishAcknowledged = (
   message: Message,
   acknowledged: (acknowledgement: Acknowledgement) => void
 ): void =>
-  queue.push(message, ({ batch, denied, forward, quota, reasonCode, receivers, recorded }) => {
+  queue.push(message, ({ batch, denied, forward, isUndecided, quota, reasonCode, receivers, recorded }) => {
     const acknowledgement = { reasonCode, receivers, denied }
+    if (isUndecided) return acknowledged({ ...acknowledgement, isUndecided })
     if (quota !== undefined) return acknowledged({ ...acknowledgement, quota })
     // A publisher of retained messages with QoS 0 waits only while the store has no room.
     const waitsFor = message.qos > 0 || parts.journal.isFull ? batch : 0

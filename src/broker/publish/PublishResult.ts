@@ -23,4 +23,6 @@ export interface PublishResult {
   readonly recorded: Recorded | undefined
   /** The quota or limit that refused the message. Messages of other owners may still pass. */
   readonly quota?: string
+  /** A plugin had no result. The message must get no acknowledgement that hides this. */
+  readonly isUndecided?: true
 }

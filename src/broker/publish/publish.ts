@@ -20,7 +20,7 @@ import { hasDurableSubscriber } from "../router/Matches.ts"
 import { type Forward, noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import { keepingLimit } from "./alerts.ts"
-import { type HookResult, type Hooks, whenHookDecides } from "./MessageHooks.ts"
+import { type HookResult, type Hooks, undecided, whenHookDecides } from "./MessageHooks.ts"
 import type { PublishResult } from "./PublishResult.ts"
 import { AckMode, type Source } from "./Source.ts"
 
@@ -156,9 +156,9 @@ export const makePublish = (parts: PublishParts): Publish => {
       if (typeof outcome === "number") {
         if (outcome >= 0x80) {
           counters.messages_refused_total++
-          hooks.messages?.refused(message, message.qos > 0 && source.ackMode === AckMode.ReasonCode)
+          hooks.messages?.refused(message, outcome, source)
         } else receipts?.dropped(arrived, source)
-        return refusedWith(outcome)
+        return outcome < undecided ? refusedWith(outcome) : { ...refusedWith(outcome - undecided), isUndecided: true }
       }
       message = outcome
       if (message.hasProperties) receipts = hooks.receipts

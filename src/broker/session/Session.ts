@@ -506,11 +506,19 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     formerWill?.arm(this.services, this.clientId, this.scheduler.now, Infinity)
   }
 
-  /** Returns false if the access rules need more time. The command comes again then. */
+  /** Returns false if the client is refused, or if the access rules need more time. The command comes again then. */
   private reauthorize(command: Attach, takenOver: boolean): boolean {
-    return applyRulesToResumed(this, command.connection, () => {
-      if (this.resuming === command.connection) this.command({ ...command, takenOver })
+    const { connection } = command
+    const result = applyRulesToResumed(this, connection, () => {
+      if (this.resuming === connection) this.command({ ...command, takenOver })
     })
+    if (result !== "undecided") return result
+    this.resuming = null
+    const reason = "a plugin has no result for a subscription of the session"
+    connection.post({ _tag: "Refused", reasonCode: ReasonCode.ServerUnavailable, reason })
+    if (takenOver) this.goOffline(true)
+    else chargeConnection(this, false)
+    return false
   }
 
   /** The will is checked with the new token, also after a crash or on another node. */
@@ -542,7 +550,10 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   private detach(connection: ClientConnection, publishWill: boolean, expiryMillis: number | undefined): void {
-    if (this.connection !== connection) return
+    if (this.connection === connection) this.goOffline(publishWill, expiryMillis)
+  }
+
+  private goOffline(publishWill: boolean, expiryMillis?: number): void {
     this.loseConnection()
     if (expiryMillis !== undefined) this.expiryMillis = expiryMillis
     this.inCluster?.willChanges()

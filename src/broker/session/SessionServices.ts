@@ -80,9 +80,12 @@ export interface SessionServices {
   readonly drops: DropCounts | undefined
 }
 
-/** Asks the plugins about subscriptions. `done` gets the positions of those that are refused, now or later. */
+/**
+ * Asks the plugins about subscriptions. `done` gets the positions of those that are refused, now or later.
+ * `isUndecided`: one of them is refused only because a plugin had no result.
+ */
 export type SubscribingHook = (
   client: Subject,
   subscriptions: ReadonlyArray<Pick<SubscriptionRequest, "denied" | "qos" | "topicFilter">>,
-  done: (refused: ReadonlySet<number>) => void
+  done: (refused: ReadonlySet<number>, isUndecided: boolean) => void
 ) => void

@@ -170,6 +170,10 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     let isAllRead: boolean
     try {
       this.takeEvents()
+      if (this.incoming?.isUndecided === true) {
+        // The remote broker sends the message again after the back-off.
+        return this.reject("a plugin has no result for a message", ReasonCode.ImplementationSpecificError)
+      }
       if (!this.isDeferring && this.incoming?.release() === false) this.defer()
       isAllRead = takeFrames(this, this.scheduler)
     } catch (error) {

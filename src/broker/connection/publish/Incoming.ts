@@ -64,6 +64,8 @@ export class Incoming implements PublishHandler, RateOwner {
   farewell: Uint8Array | null = null
   /** The client has repeated a refused QoS 2 message, and has not sent PUBREL for it. */
   repeatsRefused = false
+  /** Like `refused`, if a plugin had no result. Later messages must not overtake the one that the client repeats. */
+  isUndecided = false
   /** Refused QoS 2 messages without PUBREL. */
   private refusals = 0
   /** The deliveries of the last message with QoS 1, if PUBACKs could take the place of its commit. */
@@ -278,6 +280,7 @@ export class Incoming implements PublishHandler, RateOwner {
     hookResult: HookResult | undefined
   ): boolean {
     const qos = message.qos
+    if (qos > 0 && this.isUndecided) return true
     // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no ack, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
     if (qos === 2 && !this.beginsExchange(packetIdentifier)) return true
     const slack = qos === 1 ? this.measureSlack() : noSlack
@@ -424,7 +427,7 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Acknowledges a message without delivering it, for example because it is a copy of an earlier one. */
   private skip(qos: number, packetIdentifier: number): void {
     this.count(qos)
-    if (qos === 0) return
+    if (qos === 0 || this.isUndecided) return
     if (qos === 2) this.session.awaitingPubrel.forgetRefusal(packetIdentifier)
     this.confirm(qos === 1 ? PacketType.Puback : PacketType.Pubrec, packetIdentifier, this.journal.barrier())
   }
@@ -572,8 +575,9 @@ export class Incoming implements PublishHandler, RateOwner {
   private acknowledge(type: AckType, packetIdentifier: number, result: PublishResult, deferral: Deferral | null): void {
     const { batch, forward, reasonCode, recorded } = result
     if (reasonCode >= 0x80 && (this.version !== 5 || this.isOfBridge)) {
-      if (result === unstorable) {
+      if (result === unstorable || result.isUndecided) {
         this.refused = true
+        this.isUndecided = result !== unstorable
         return this.owner.wake()
       }
       this.reportUntold(result)

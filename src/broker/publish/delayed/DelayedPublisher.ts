@@ -219,6 +219,7 @@ export class DelayedPublisher extends Actor implements Timed {
     const { denied, forward, reasonCode } = result
     if (denied?.sourceFailed === true) return this.postpone(delayed, denied.by)
     if (denied !== undefined) return this.drop(delayed, `denied by ${denied.by}`)
+    if (result.isUndecided) return this.postpone(delayed, "a plugin has no result")
     if (reasonCode >= 0x80) return this.drop(delayed, `refused by a plugin: ${reasonName(reasonCode)}`)
     counters.delayed_published_total++
     // The cluster stores a message with QoS 2 for the other nodes before it sends it.

@@ -42,14 +42,18 @@ export const noteChecked = (session: CheckedSession, { mountpoint, subject }: Cl
   if (noteReach(session, subject) && session.client !== null) session.save()
 }
 
-/** A client resumes the session. Returns false if results are missing. Then `resume` says when to call this again. */
+/**
+ * A client resumes the session. Returns false if results are missing. Then `resume` says when to call this again.
+ * With "undecided" the session is unchanged, and the client must not get it.
+ */
 export const applyRulesToResumed = (
   session: CheckedSession,
   connection: ClientConnection,
   resume: () => void
-): boolean => {
+): boolean | "undecided" => {
   const refused = session.isOfClient ? refusedByPlugins(session, connection, resume) : []
   if (refused === undefined) return false
+  if (refused === "undecided") return refused
   const permissions = awaitedPermissions(connection)
   const denied = deniedSubscriptions(connection, session.subscriptions, permissions, "the session was resumed", resume)
   if (denied === undefined) return false
@@ -209,6 +213,7 @@ const none: ReadonlyArray<string> = []
 interface PluginCheck {
   readonly left: Iterator<Subscription>
   readonly refused: Array<string>
+  isUndecided?: boolean
 }
 
 const pluginChecks = new WeakMap<ClientConnection, PluginCheck>()
@@ -218,11 +223,13 @@ const refusedByPlugins = (
   { checkedFor, subscriptions }: CheckedSession,
   connection: ClientConnection,
   resume: () => void
-): ReadonlyArray<string> | undefined => {
+): ReadonlyArray<string> | "undecided" | undefined => {
   if (subscriptions === null || (checkedFor !== null && isSameClient(checkedFor, connection))) return none
   const { subscribing } = connection.services.clientHooks
   if (subscribing === null) return none
-  const check = pluginChecks.get(connection) ?? { left: subscriptions.values()[Symbol.iterator](), refused: [] }
+  const check: PluginCheck = pluginChecks.get(connection) ??
+    { left: subscriptions.values()[Symbol.iterator](), refused: [] }
+  if (check.isUndecided === true) return "undecided"
   pluginChecks.set(connection, check)
   const asked: Array<Subscription> = []
   for (let next = check.left.next(); next.done !== true; next = check.left.next()) {
@@ -230,7 +237,8 @@ const refusedByPlugins = (
   }
   if (asked.length === 0) return check.refused
   const requests = asked.map((one) => ({ qos: one.qos, topicFilter: aclFilter(one) }))
-  subscribing(connection.subject, requests, (refused) => {
+  subscribing(connection.subject, requests, (refused, isUndecided) => {
+    check.isUndecided = isUndecided
     check.refused.push(...asked.filter((_, index) => refused.has(index)).map(({ topicFilter }) => topicFilter))
     resume()
   })

@@ -212,7 +212,7 @@ export class RecordPublisher {
       })
     }
     if (result === later || result.reasonCode !== ReasonCode.QuotaExceeded) return result
-    const limit = result === unstorable
+    const limit = result === unstorable || result.isUndecided
       ? undefined
       : (message.retain && retainer.limitFor(message)) || "a plugin's limit"
     // A pause would also hold up the tombstones that make room among the retained messages.
