@@ -88,7 +88,7 @@ describe("the forms of the dashboard", patient, () => {
     await ui.press("Save")
     await ui.sees("plant/+/state", ui.region("Streams"))
     await broker.api("POST", "publish", { topic: "plant/a/state", payload: "running", qos: 1 })
-    assert.include(await ui.download("CSV", "link"), "running")
+    assert.include(await ui.download("CSV"), "running")
   })
 
   it("chooses the key of a certificate, keeps the order of the list, and does not offer the CA", async () => {

@@ -137,7 +137,7 @@ it("a dialog keeps its entries through a new login, but not for another user", p
   await ui.close()
 })
 
-it("a login works after HTTPS and in a new tab, and its cookie alone changes nothing", patient, async (context) => {
+it("a login works after HTTPS and in a new tab, and its cookie alone gives no access", patient, async (context) => {
   context.skip(chromiumMissing !== undefined, chromiumMissing)
   const [node, browser] = [await FreshNode.make(), await startBrowser()]
   const [port, otherPort] = [await freePort(), await freePort()]
@@ -178,8 +178,10 @@ it("a login works after HTTPS and in a new tab, and its cookie alone changes not
   await second.page.goto(`http://broker.test:${otherPort}`)
   assert.strictEqual(await second.page.evaluate("localStorage.length"), 0)
   const headers = { cookie, host: `broker.test:${port}`, origin: url }
-  const seen = await send("GET", `http://127.0.0.1:${port}/dashboard/login`, headers)
-  assert.include(JSON.parse(seen.text), { name: "account ann", token: "" })
+  assert.match(cookie, /emqttd_/)
+  for (const path of ["dashboard/login", "api/v1/accounts", "api/v1/messages?topic=a"]) {
+    assert.include(await send("GET", `http://127.0.0.1:${port}/${path}`, headers), { status: 401 })
+  }
   for (const path of ["api/v1/rules/reload", "api/v1/dashboard/link", "login", "logout"]) {
     assert.include(await send("POST", `http://127.0.0.1:${port}/${path}`, headers), { status: 403, token: undefined })
   }

@@ -81,10 +81,10 @@ export const openPage = async (browser, base: string, link = `${base}/`, { provi
       await chooser.setInputFiles(file)
       await chooser.locator("..").locator("option:checked:not([value=''])").waitFor({ state: "attached" })
     },
-    download: async (name: string, role = "button"): Promise<string> => {
+    download: async (name: string): Promise<string> => {
       const [download] = await Promise.all([
         page.waitForEvent("download"),
-        page.getByRole(role, { name }).first().click()
+        page.getByRole("button", { name }).first().click()
       ])
       return fs.readFileSync(await download.path(), "utf8")
     },

@@ -41,7 +41,7 @@ it("finds a silent sensor by a link, and suggests its filter to a client", patie
   await ui.sees("3 days ago", ui.details)
   assert.strictEqual(await ui.page.getByRole("searchbox").inputValue(), "zigbee2mqtt/#")
   await picture("silent")
-  const stored = (await ui.download("Download its stored messages", "link")).trim().split("\r\n").slice(1)
+  const stored = (await ui.download("Download its stored messages")).trim().split("\r\n").slice(1)
   assert.isAbove(stored.length, 100)
   assert.deepStrictEqual([...new Set(stored.map((line) => line.split(",")[1]))], ["zigbee2mqtt/office"])
   await ui.page.getByRole("searchbox").fill("HÉAT-pump")

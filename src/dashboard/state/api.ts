@@ -25,7 +25,7 @@ const tokenKey = `emqttd-token ${new URL(".", location.href).pathname}`
 /** Browsers may deny the storage to a page in a frame. Its login then lasts until a reload. */
 let unstoredToken: string | undefined
 
-const keptToken = (): string => unstoredToken ?? tryOr(() => localStorage.getItem(tokenKey), null) ?? "none"
+export const keptToken = (): string => unstoredToken ?? tryOr(() => localStorage.getItem(tokenKey), null) ?? "none"
 
 /** Only hides buttons. The broker checks each request itself. */
 export const mayChange = (): boolean => login.value?.role === "administrator"
@@ -89,8 +89,6 @@ export const request = async (method: string, path: string, options: Options = {
     method,
     signal,
     cache: "no-store",
-    // Under the page's own referrer policy, some browsers would hide its origin.
-    referrerPolicy: "same-origin",
     headers: { "emqttd-token": keptToken(), "content-type": "application/json", ...headers },
     ...(body === undefined ? {} : { body: JSON.stringify(body) })
   }).catch(() => Promise.reject(new Error(lost)))

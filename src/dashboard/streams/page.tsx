@@ -13,6 +13,7 @@ import { useEntrance } from "../listeners/useEntrance.ts"
 import { PartFigures } from "../overview/Figures.tsx"
 import { WaitingGroups } from "../queues/WaitingGroups.tsx"
 import { inPath, isOpen, login } from "../state/api.ts"
+import { download } from "../state/download.ts"
 import { useLive } from "../state/live.ts"
 import { addPart } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
@@ -38,18 +39,14 @@ const Streams = () => (
 const limitsOf = ({ max_age_seconds: age, max_bytes }: ListedStream): string =>
   t.limits(age === null ? undefined : spanText(age), bytesText(max_bytes))
 
-/** The browser writes a download to the disk as it comes, so an export may have any size. */
-const exportLinks = ({ name }: ListedStream) =>
+const exportButtons = ({ name }: ListedStream) =>
   login.value?.payloads && ["csv", "jsonl"].map((format) => (
-    <a
+    <button
       key={format}
-      class="plain"
-      // oxlint-disable-next-line react/forbid-dom-props -- a fixed address with an encoded name
-      href={`api/v1/streams/${inPath(name)}/export?format=${format}&bom=${format === "csv"}`}
-      download={`${name}.${format}`}
+      onClick={() => download(`api/v1/streams/${inPath(name)}/export?format=${format}&bom=${format === "csv"}`)}
     >
       {t.export(format)}
-    </a>
+    </button>
   ))
 
 /** The search takes one filter, so for several it may find further topics. */
@@ -99,7 +96,7 @@ const List = () => {
               {isOpen("config") && (
                 <button class="plain" onClick={() => go("streams", row.name)}>{texts.parts.settings}</button>
               )}
-              {exportLinks(row)}
+              {exportButtons(row)}
             </>
           )}
         />

@@ -5,6 +5,7 @@ import { chartedNumber, chartedState } from "../../manage/topicTree/chartedNumbe
 import { firstError } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type Content, differences, toBase64 } from "../format/payload.ts"
 import { inPath, withQuery } from "../state/api.ts"
+import { download } from "../state/download.ts"
 import { texts } from "../texts.ts"
 import { Properties } from "../widgets/Card.tsx"
 import { Alert, tell } from "../widgets/notices.tsx"
@@ -147,14 +148,13 @@ const StoredMessages = ({ stream, topic }: { readonly stream: string; readonly t
   <>
     <Name of={stream} />
     <div>
-      <a
-        class="stored-messages"
-        // oxlint-disable-next-line react/forbid-dom-props -- a fixed address with encoded names
-        href={withQuery(`api/v1/streams/${inPath(stream)}/export`, { filter: topic, format: "csv", bom: "true" })}
-        download={`${stream}.csv`}
+      <button
+        class="link"
+        onClick={() =>
+          download(withQuery(`api/v1/streams/${inPath(stream)}/export`, { filter: topic, format: "csv", bom: "true" }))}
       >
         {t.stored}
-      </a>
+      </button>
     </div>
   </>
 )

@@ -12,12 +12,7 @@ import {
   chainFor,
   credentialsKey
 } from "../../access/authentication/Authentication.ts"
-import {
-  type Allow,
-  checkedUserName,
-  type Credentials,
-  type Verdict
-} from "../../access/authentication/Authenticator.ts"
+import { checkedUserName, type Credentials, type Verdict } from "../../access/authentication/Authenticator.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
 import type { ApiKey } from "../../access/keys/ApiKey.ts"
 import { withToken } from "../../access/rules/clientClaims.ts"
@@ -37,14 +32,15 @@ import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { inTenant, type Principal, refusalOfTenant } from "../Principal.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { basicCredentials, bearerToken, type KnownPrincipals, type KnownPrincipalsParts } from "./KnownPrincipals.ts"
-import { loginsOf, refuseCookie } from "./loginCookie.ts"
+import { hasTokenOf, loginsOf, refuseCookie } from "./loginCookie.ts"
 import { isLoginToken } from "./LoginTokens.ts"
-import { refuseAmbientLogin } from "./pageGuard.ts"
+import { isReading, refuseAmbientLogin } from "./pageGuard.ts"
 import { errorResponse } from "./responses.ts"
+import { isListenerChosen, usersMayCall, whyNoUsers } from "./usersOverHttp.ts"
 
 export interface IdentifyParts extends KnownPrincipalsParts {
   readonly known: KnownPrincipals
-  readonly node: Parts<"features">
+  readonly node: Parts<"features" | "nodeSettings">
   readonly authentication: AuthenticationInForce
   readonly bans: Pick<Bans, "refusal">
   readonly counters: Counters
@@ -88,9 +84,9 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
   // Requests with the same credentials share one check. So one wrong password, which never causes a pause, cannot fill the
   // queue of checks.
   const checks = new Map<string, ReturnType<typeof principalWithPassword>>()
-  const check = (chain: Authentication, credentials: Credentials) => {
-    const same = credentialsKey(credentials)
-    const begin = () => principalWithPassword(parts, chain, credentials).finally(() => checks.delete(same))
+  const check = (chain: Authentication, credentials: Credentials, isOpen: boolean) => {
+    const same = `${isOpen} ${credentialsKey(credentials)}`
+    const begin = () => principalWithPassword(parts, chain, credentials, isOpen).finally(() => checks.delete(same))
     return getOrInsert(checks, same, begin)
   }
   return async (request, remote, recheck) => {
@@ -142,9 +138,19 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
     const chain = chainFor(authentication, usersOf)
     if (chain.pauseOf(credentials) !== undefined) return tooManyFailures(settings(), "from this address")
     if (key !== undefined) return principalWithKey(key, remote)
-    const user = keys.find(name) === undefined ? await check(chain, credentials) : undefined
+    // The password is not checked then, so the response cannot confirm a guess.
+    const closed = usersMayCall(settings())
+      ? whyNoUsers(settings(), isListenerChosen(parts.node.nodeSettings.inForce.loaded), address)
+      : undefined
+    const isUser = keys.find(name) === undefined
+    if (isUser && closed !== undefined) {
+      parts.log.about(address, "warning", "HTTP login refused", { reason: closed, peer: address }, callerIsTold)
+    }
+    const user = isUser && closed === undefined ? await check(chain, credentials, recheck !== undefined) : undefined
     if (user === "busy") {
-      return errorResponse(503, "Busy", "The source of users does not respond at the moment.", { "retry-after": "1" })
+      return errorResponse(503, "Busy", "The source of users or a plugin does not respond at the moment.", {
+        "retry-after": "1"
+      })
     }
     if (user !== undefined && "reasonCode" in user) {
       const { reason, reasonForClient = reason } = user
@@ -158,7 +164,9 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
     // The authenticator may know the principal by other names than the one in the request, and bans apply to those too.
     if (user !== undefined) return bans.refusal({ ...user.subject, address }) === undefined ? user : banned()
     chain.countGuess(credentials, credentialsKey(credentials))
-    return unauthorized("The name or the password is wrong, or the key has expired.")
+    return closed === undefined
+      ? unauthorized("The name or the password is wrong, or the key has expired.")
+      : withAdvice(`This is no valid API key, and MQTT users cannot log in: ${closed} (http.users_of).`, parts, false)
   }
 }
 
@@ -166,13 +174,6 @@ export const tooManyFailures = ({ authentication }: Settings, source: string): R
   const seconds = Math.ceil(authentication.failurePauseMillis / 1000)
   const message = `There were too many wrong passwords ${source}. Try again in ${seconds} seconds.`
   return errorResponse(429, "TooManyFailures", message, { "retry-after": String(seconds) })
-}
-
-/** False if no MQTT user can have a password that works here. */
-const usersMayCall = ({ authentication, http, listeners }: Settings): boolean => {
-  const listener = listeners.find(({ name }) => name === http.usersOf)
-  const links = listener?.authentication.length === 0 ? authentication.links : listener?.authentication ?? []
-  return links.some((link) => link !== "anonymous")
 }
 
 /** nginx passes on the password of its own login, and oauth2-proxy can add a token. */
@@ -184,10 +185,8 @@ const adviceForProxy = ({ headers }: Request, remote: HttpRemote): string =>
 const loginAdvice = ({ node, settings }: Pick<IdentifyParts, "node" | "settings">): string =>
   node.features.flatMap(({ login }) => login?.advice(settings()) ?? []).map((advice) => ` ${advice}`).join("")
 
-const withAdvice = (message: string, parts: IdentifyParts): Response => {
-  const users = !usersMayCall(parts.settings())
-    ? ""
-    : " To publish and receive, the name and password of an MQTT user also work."
+const withAdvice = (message: string, parts: IdentifyParts, hasUsers = usersMayCall(parts.settings())): Response => {
+  const users = !hasUsers ? "" : " To publish and receive, the name and password of an MQTT user also work."
   return errorResponse(
     401,
     "Unauthorized",
@@ -262,7 +261,7 @@ const principalOfPerson = (
   return refuseBannedAccount(bans, address) ?? inTenant({ name, role, subject, mountpoint: "" }, tenant)
 }
 
-/** Returns undefined if the request has no valid cookie. */
+/** Returns undefined if the request has no valid cookie, or only reads and lacks its token. */
 const principalWithCookie = (
   { bans, logins }: IdentifyParts,
   request: Request,
@@ -271,6 +270,7 @@ const principalWithCookie = (
   const [login] = loginsOf(logins, request)
   if (login === undefined) return undefined
   const { holder, secret } = login
+  if (isReading(request) && !hasTokenOf(secret, request)) return undefined
   const { address } = remote
   const refusal = refuseCookie(secret, request)
   if (holder.by === "key") return refusal ?? unlessBanned(bans, holder, remote)
@@ -327,11 +327,12 @@ const onlyTopics = (name: string, topics: ReadonlyArray<string>): RuleFile => {
   }
 }
 
-/** An MQTT user has the same rights as on the listener `http.users_of`. */
+/** An MQTT user has the same rights as on the listener `http.users_of`. `isOpen`: its response is being streamed. */
 const principalWithPassword = async (
   { authentication, clientHooks, settings }: IdentifyParts,
   chain: Authentication,
-  credentials: Credentials
+  credentials: Credentials,
+  isOpen: boolean
 ): Promise<Principal | MqttRefusal | "busy" | undefined> => {
   const { listeners } = settings()
   const { address, listener: name, userName: givenName = "" } = credentials
@@ -345,7 +346,10 @@ const principalWithPassword = async (
   const clientId = verdict.clientId ?? httpClientId(givenName)
   const { by, rules, superuser } = verdict
   const subject = { clientId, userName, address, listener: name, certificateName: undefined, superuser, rules, by }
-  const placed = await withTenant(authentication, clientHooks, withToken(subject, verdict), verdict)
+  const identity = authentication.tenantGate?.identify({ ...verdict, userName, listener: name, certificate: undefined })
+  const placed = identity !== undefined && "reasonCode" in identity
+    ? identity
+    : await pastPlugins(authentication, clientHooks, { ...withToken(subject, verdict), ...identity }, isOpen)
   if ("reasonCode" in placed) return isTemporary(placed.reasonCode) ? "busy" : placed
   const { tenant } = placed
   const mountpoint = tenant === undefined ? mountpointFor(listener.mountpoint, clientId, userName) : ""
@@ -356,23 +360,19 @@ const principalWithPassword = async (
     inTenant({ name: `user ${placed.userName}`, role: "user", subject: placed, mountpoint }, tenant)
 }
 
-/** Plugins are asked about a request only if they have to name its tenant. */
-const withTenant = async (
+/** Asks `onConnect`. Like a connected client, an open stream is not checked again, unless a plugin names its tenant. */
+const pastPlugins = async (
   { tenantGate }: AuthenticationInForce,
   { connecting }: ClientHooks,
-  given: Subject,
-  verdict: Verdict & Allow
+  subject: Subject,
+  isOpen: boolean
 ): Promise<Subject | MqttRefusal> => {
-  if (tenantGate === undefined) return given
-  const { listener = "", userName } = given
-  const identity = tenantGate.identify({ ...verdict, userName, listener, certificate: undefined })
-  if ("reasonCode" in identity) return identity
-  const subject = { ...given, ...identity }
-  if (!tenantGate.needsPlugin(subject)) return subject
-  const named = await new Promise<MqttRefusal | string | undefined>((resolve) =>
-    connecting === null ? resolve(undefined) : connecting(subject, (refusal, tenant) => resolve(refusal ?? tenant))
-  )
-  const result = typeof named === "object" ? named : tenantGate.afterPlugins(subject, named)
+  const named = connecting === null || (isOpen && tenantGate?.needsPlugin(subject) !== true)
+    ? undefined
+    : await new Promise<MqttRefusal | string | undefined>((resolve) =>
+      connecting(subject, (refusal, tenant) => resolve(refusal ?? tenant))
+    )
+  const result = typeof named === "object" ? named : tenantGate?.afterPlugins(subject, named) ?? subject
   return "reasonCode" in result ? result : { ...subject, ...result }
 }
 

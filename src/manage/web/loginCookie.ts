@@ -1,6 +1,6 @@
-// The cookie of a browser that is logged in, and the CSRF token that belongs to it. A cookie alone changes nothing,
-// because browsers send it to every port of the host, and add it to the requests of other pages. A change needs the
-// Origin of the broker, and the token.
+// The cookie of a browser that is logged in, and the CSRF token that belongs to it. A cookie alone gives no access,
+// because browsers send it to every port of the host, and add it to the requests of other pages. Each request needs the
+// token too, and a change also needs the Origin of the broker.
 // Invariant: only the response to a login reveals the token. The page keeps it in the storage of its origin.
 import { createHash } from "node:crypto"
 import { isTokenOf, type LoginHolder, type Logins } from "../../access/accounts/Logins.ts"
@@ -53,14 +53,35 @@ export const loginsInCookies = (logins: Logins, header: Header): ReadonlyArray<C
 export const loginsOf = (logins: Logins, { headers }: Request): ReadonlyArray<CookieLogin> =>
   loginsInCookies(logins, (name) => headers.get(name))
 
-/** Returns undefined if the cookie with this secret counts for the request. */
-export const refuseCookie = (secret: string, request: Request): Response | undefined => {
-  const { headers } = request
-  const origin = headers.get("origin")
+export const hasTokenOf = (secret: string, { headers }: Request): boolean => {
   // A page cannot add headers to a WebSocket, so the page offers the token as its last subprotocol.
   const token = headers.get(tokenHeader) ?? headers.get("sec-websocket-protocol")?.split(",").at(-1)?.trim() ?? ""
+  return isTokenOf(secret, token)
+}
+
+/** Limits the work for a body that strangers send. */
+const maxFormBytes = 256
+
+/**
+ * The page downloads a file by a form that posts the token (dashboard/state/download.ts). Returns the GET request that
+ * the form stands for. Any other request is returned as it is.
+ */
+export const unwrapDownload = async (request: Request): Promise<Request> => {
+  const { pathname, searchParams } = new URL(request.url)
+  const path = searchParams.get("path") ?? ""
+  if (pathname !== "/dashboard/download" || request.method !== "POST" || !path.startsWith("api/v1/")) return request
+  const form = new TextDecoder().decode((await request.arrayBuffer()).slice(0, maxFormBytes))
+  const headers = new Headers(request.headers)
+  for (const name of ["content-length", "content-type", "transfer-encoding"]) headers.delete(name)
+  headers.set(tokenHeader, /^token=([\w-]+)$/.exec(form)?.[1] ?? "none")
+  return new Request(`http://localhost/${path}`, { headers, signal: request.signal })
+}
+
+/** Returns undefined if the cookie with this secret counts for the request. */
+export const refuseCookie = (secret: string, request: Request): Response | undefined => {
+  const origin = request.headers.get("origin")
   const isOwn = origin === null ? isReading(request) : isOwnPage(origin, request)
-  return isOwn && (isReading(request) || isTokenOf(secret, token))
+  return isOwn && hasTokenOf(secret, request)
     ? undefined
     : errorResponse(403, "Forbidden", "The login of a browser only counts for the dashboard. Programs need an API key.")
 }

@@ -13,7 +13,7 @@ import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
 import { type IdentifyParts, identifyPrincipal } from "./identifyPrincipal.ts"
 import { loadedOnRequest, type SiteHost } from "./LazySitePart.ts"
-import { tokenHeader } from "./loginCookie.ts"
+import { tokenHeader, unwrapDownload } from "./loginCookie.ts"
 import { manualPart } from "./manual/manualPart.ts"
 import { metricsPart, nodeMetrics } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
@@ -42,7 +42,7 @@ export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServic
   /** A stream ends when one of these changes. */
   const rightsOf = ({ mountpoint, name, role, subject, tenant }: Principal): string =>
     `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${tenant} ${mountpoint}`
-  return async (request, remote) => {
+  return async (sent, remote) => {
     if (parts.node.losses.isLocked) {
       return errorResponse(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
     }
@@ -51,8 +51,9 @@ export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServic
       return errorResponse(503, "NotReady", `Requests are refused, because ${closedBecause}.`, { "retry-after": "1" })
     }
     const rules = parts.settings().http
-    const refused = refusePage(request, rules, (reason) => reportRefusedPage(parts, { remote, request }, reason))
+    const refused = refusePage(sent, rules, (reason) => reportRefusedPage(parts, { remote, request: sent }, reason))
     if (refused !== undefined) return refused
+    const request = sent.url.includes("/dashboard/download") ? await unwrapDownload(sent) : sent
     const url = new URL(request.url)
     const began = performance.now()
     let rights: string | undefined

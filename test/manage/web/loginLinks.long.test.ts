@@ -89,19 +89,27 @@ describe("a browser with a login link", () => {
     assert.deepStrictEqual([again.status, again.headers["set-cookie"]], [403, undefined])
   })
 
-  it("sees the state of the node and who it is", async () => {
+  it("learns nothing with the cookie alone, and who it is with the token", async () => {
     const { status, text } = await browse("GET", "/", { cookie })
     assert.strictEqual(status, 200)
-    for (const part of ["emqttd@127.0.0.1 is healthy", `href="docs"`]) assert.include(text, part)
-    const login = JSON.parse((await browse("GET", "/dashboard/login", { cookie })).text)
-    assert.include(login, { name: "login link", role: "administrator", token: "" })
-    assert.notInclude(text, token)
+    assert.notInclude(text, "emqttd@127.0.0.1")
+    for (const path of ["/dashboard/login", "/api/v1/status", "/api/v1/messages?topic=%23", "/api/v5/clients"]) {
+      for (const more of [{}, { origin: broker.url, "emqttd-token": "guess" }]) {
+        assert.strictEqual((await browse("GET", path, { cookie, ...more })).status, 401, path)
+      }
+    }
+    assert.strictEqual((await browse("GET", "/metrics", { cookie, "x-forwarded-for": "10.0.0.1" })).status, 401)
+    const own = { cookie, origin: broker.url }
+    assert.strictEqual((await browse("POST", "/dashboard/download?path=api/v1/status", own)).status, 401)
+    assert.strictEqual((await browse("POST", "/dashboard/live", own)).status, 403)
+    const login = JSON.parse((await browse("GET", "/dashboard/login", { cookie, "emqttd-token": token })).text)
+    assert.include(login, { name: "login link", role: "administrator" })
   })
 
   it("reads the API, and changes something only from a page of the broker", async () => {
     const reload = (headers: Record<string, string>) =>
       browse("POST", "/api/v1/rules/reload", { cookie, "emqttd-token": token, ...headers })
-    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie })).status, 200)
+    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie, "emqttd-token": token })).status, 200)
     assert.strictEqual((await reload({})).status, 403)
     assert.strictEqual((await reload({ origin: "null" })).status, 403)
     assert.strictEqual((await reload({ origin: "http://127.0.0.1:1" })).status, 403)
@@ -122,11 +130,14 @@ describe("a browser with a login link", () => {
   })
 
   it("is nobody without the right cookie, and after it has logged out", async () => {
-    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie: `${cookie}x` })).status, 401)
+    assert.strictEqual(
+      (await browse("GET", "/api/v1/status", { cookie: `${cookie}x`, "emqttd-token": token })).status,
+      401
+    )
     assert.strictEqual(
       (await browse("POST", "/logout", { cookie, origin: broker.url, "emqttd-token": token })).status,
       204
     )
-    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie })).status, 401)
+    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie, "emqttd-token": token })).status, 401)
   })
 })

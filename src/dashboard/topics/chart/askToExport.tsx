@@ -2,6 +2,7 @@
 // writes those that no stream keeps, and merges the rows of several sources.
 import { FieldTable, type TableStyle } from "../../../manage/streams/fieldTable.ts"
 import { inPath, request, withQuery } from "../../state/api.ts"
+import { download } from "../../state/download.ts"
 import { question } from "../../widgets/Dialog.tsx"
 import { Field, type Fields } from "../../widgets/Form.tsx"
 import { save } from "../../widgets/Payload.tsx"
@@ -56,14 +57,6 @@ const pathOf = (wanted: Export, stream: string): string => {
   return `${path}&${new URLSearchParams(columnsOf(wanted, stream).map((column) => ["column", keyOf(column)]))}`
 }
 
-/** The browser writes a download to the disk as it comes, so the export of one stream may have any size. */
-const download = (wanted: Export, stream: string): void => {
-  const link = document.createElement("a")
-  link.href = pathOf(wanted, stream)
-  link.download = `${stream}.csv`
-  link.click()
-}
-
 /** Merges the rows of all sources in memory. If a stream has a gap, it saves the rest and then fails. */
 const saveMerged = async (wanted: Export, sources: ReadonlyArray<string | undefined>): Promise<void> => {
   const { all, span, style } = wanted
@@ -92,7 +85,7 @@ export const askToExport = (all: ReadonlyArray<Exported>, range: string, span: S
     }
     const [wanted, only] = [{ all, range, span, style }, sources.length === 1 ? sources[0] : undefined]
     if (only === undefined) await saveMerged(wanted, sources)
-    else download(wanted, only)
+    else download(pathOf(wanted, only))
   }
   const usual = new Intl.NumberFormat().format(1.5).includes(",") ? "comma" : "point"
   const children = <Field label={t.style} name="style" options={t.styles} defaultValue={usual} wide />

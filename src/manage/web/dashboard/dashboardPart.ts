@@ -124,17 +124,19 @@ const stateOf = ({ connections, health, node, version }: Status): string =>
   `Version: ${version}. Connections: ${connections}.`
 
 /**
- * The HTML that loads the dashboard. Without JavaScript it shows the state of the node to those who are logged in. The
- * browser runs and loads only files of this origin, and no script can turn text into HTML.
+ * The HTML that loads the dashboard. Without JavaScript it shows the state of the node to those who have sent a key, or
+ * whom a proxy names. The browser runs and loads only files of this origin, and no script can turn text into HTML.
+ * A download needs the header Origin, which a stricter referrer policy of a proxy would hide.
  */
 const startPage = (status: Status | undefined, fallback: Html, frameAncestors: ReadonlyArray<string>): Response => {
-  const state = status === undefined ? `"emqttd ctl dashboard" prints a link that logs you in.` : stateOf(status)
+  const state = status === undefined ? `"emqttd ctl status" shows the state of the broker.` : stateOf(status)
   const page = html`
     <!doctype html>
     <html lang="en">
       <head>
         <meta charset="utf-8">
         <meta name="viewport" content="width=device-width, initial-scale=1">
+        <meta name="referrer" content="same-origin">
         <title>emqttd</title>
         <link rel="icon" href="dashboard/icon.svg">
         <link rel="stylesheet" href="dashboard/page.css">
@@ -158,7 +160,7 @@ const startPage = (status: Status | undefined, fallback: Html, frameAncestors: R
       "content-security-policy": policyFor(frameAncestors),
       "cross-origin-opener-policy": "same-origin",
       "x-content-type-options": "nosniff",
-      "referrer-policy": "no-referrer",
+      "referrer-policy": "same-origin",
       "cache-control": "no-store"
     }
   })
