@@ -11,6 +11,8 @@ export interface Plugin {
   readonly description?: string
   /** `onMessage` gets the messages under these topic filters, and no others. */
   readonly topics?: ReadonlyArray<string>
+  /** True if the plugin only observes. Clients and messages then pass when it fails, instead of being refused. */
+  readonly optional?: boolean
   readonly hooks: {
     /** Called before anybody gets the message. Its publisher waits for the result. */
     readonly onMessage?: (message: Message, context: Context) => Result<MessageResult>

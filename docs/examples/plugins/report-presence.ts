@@ -6,6 +6,7 @@ import type { Plugin } from "./emqttd-plugin.d.ts"
 
 export default {
   api: 1,
+  optional: true,
   description: "Sends a POST request for each client that connects or disconnects",
   // The broker publishes these messages itself, if sys.presence is true.
   topics: ["$SYS/brokers/+/clients/#"],

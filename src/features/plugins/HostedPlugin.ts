@@ -3,11 +3,23 @@
 import { Effect } from "effect"
 import { networkKey } from "../../base/platform/addresses.ts"
 import { backoffMillis } from "../../base/std/backoff.ts"
+import { notificationPublisher } from "../../config/sessionIds.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Origin } from "../../mqtt/Message.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { pluginDown, pluginFailing } from "./alerts.ts"
-import { type Hook, type HookCall, type Outcome, pass, type PluginInfo, type SideEffect } from "./calls.ts"
+import {
+  failed,
+  type Hook,
+  type HookCall,
+  type Outcome,
+  pass,
+  type PluginInfo,
+  type PluginScope,
+  type SideEffect,
+  timeLimitsOf
+} from "./calls.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
 import type { PluginPolicy, PluginsSettings } from "./settings/plugins.ts"
 
@@ -85,6 +97,19 @@ export class HostedPlugin {
     }
   }
 
+  /** Takes the place of a plugin that does not load. The policy decides about each call. */
+  static standIn(parts: HostedPluginParts, scope: PluginScope): HostedPlugin {
+    const plugin = new HostedPlugin(parts, {
+      info: { ...scope, version: "", description: "" },
+      takesBatches: false,
+      ask: (_, done) => done(failed("it does not load")),
+      cancel: () => {},
+      drained: Effect.void
+    })
+    plugin.goneBecause = "it does not load"
+    return plugin
+  }
+
   get info(): PluginInfo {
     return this.host.info
   }
@@ -111,7 +136,7 @@ export class HostedPlugin {
     if (this.successor !== undefined) return this.successor.ask(question, origin, done)
     const { hook } = question
     if (this.goneBecause !== undefined || this.failures[hook].isOff) {
-      return done(this.instead(this.parts.policies.onFailure, hook))
+      return done(this.instead(this.parts.policies.onFailure, hook, origin))
     }
     this.host.ask(question, (outcome) => done(this.verdictFor(outcome, hook, origin)), origin)
   }
@@ -157,7 +182,7 @@ export class HostedPlugin {
   }
 
   private verdictFor(outcome: Outcome, hook: Hook, origin: Origin): Verdict {
-    const { policies: { onFailure, onTimeout, timeLimitMillis }, tally } = this.parts
+    const { policies, tally } = this.parts
     const failures = this.failures[hook]
     tally[results[outcome._tag]]++
     if (outcome._tag !== "Failed" && outcome._tag !== "Late") {
@@ -166,23 +191,23 @@ export class HostedPlugin {
     }
     const isLate = outcome._tag === "Late"
     if (this.goneBecause === undefined && !failures.isOff) {
-      const reason = isLate ? `it has not responded within ${timeLimitMillis} ms` : outcome.reason
+      const reason = isLate ? `it has not responded within ${timeLimitsOf(policies)[hook]} ms` : outcome.reason
       this.failed(reason, hook)
       failures.failed(senderOf(origin), reason)
     }
-    return this.instead(isLate ? onTimeout : onFailure, hook)
+    return this.instead(isLate ? policies.onTimeout : policies.onFailure, hook, origin)
   }
 
-  private instead(policy: PluginPolicy, hook: Hook): Verdict {
-    if (policy === "pass") return pass
-    // Only a message can be dropped. Connections and subscriptions need a result, so they are refused.
-    if (policy === "drop" && hook === "onMessage") return { _tag: "Drop", isFailure: true }
-    return {
-      _tag: "Refuse",
-      reason: `the plugin ${this.parts.name} has no result`,
-      reasonCode: undefined,
-      isFailure: true
-    }
+  private instead(policy: PluginPolicy, hook: Hook, origin: Origin): Verdict {
+    // The broker needs no right for its own messages, and one of them may be the alert about this plugin.
+    const isOwn = origin === "" || origin === notificationPublisher
+    if (policy === "pass" || (policy === "auto" && (this.info.isOptional || isOwn))) return pass
+    const refusal = { _tag: "Refuse", reason: `the plugin ${this.parts.name} has no result`, isFailure: true } as const
+    if (hook !== "onMessage") return { ...refusal, reasonCode: ReasonCode.ServerUnavailable, isUndecided: true }
+    if (policy === "drop") return { _tag: "Drop", isFailure: true }
+    if (policy === "refuse") return { ...refusal, reasonCode: undefined }
+    // PUBACK has no "server unavailable". This code makes a bridge send the message again, as a full store does.
+    return { ...refusal, reasonCode: ReasonCode.QuotaExceeded, isUndecided: true }
   }
 }
 

@@ -2,8 +2,9 @@
 // publisher, and goes on in the turn in which a plugin responds. Each plugin gets the messages of a publisher in their
 // order, because a batch goes to the next plugin only when all of it is decided. Topics that no plugin wants cost only
 // one read of a cached field.
-import type { HookResult, MaybeResult, MessageHooks } from "../../broker/publish/MessageHooks.ts"
+import { type HookResult, type MaybeResult, type MessageHooks, undecided } from "../../broker/publish/MessageHooks.ts"
 import { type MessageLimits, propertyExcess, sizeExcess, topicExcess } from "../../broker/publish/messageLimits.ts"
+import { AckMode, type Source } from "../../broker/publish/Source.ts"
 import { kindOf } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
@@ -50,7 +51,7 @@ interface Waiting {
  */
 const isOfPlugin = ({ origin }: Message): boolean => typeof origin === "string" && origin.startsWith("plugin:")
 
-/** Only the function of a program has no filters. It gets all topics that clients can publish to. */
+/** The function of a program, and the stand-in for an unknown plugin, have no filters. They get all topics that clients can publish to. */
 const isAmong = ({ isSystem, text }: TopicName, filters: ReadonlyArray<string>): boolean =>
   filters.length === 0 ? !isSystem : filters.some((filter) => matches(filter, text))
 
@@ -115,10 +116,14 @@ export class MessagePipeline implements MessageHooks {
     }
   }
 
-  refused(message: Message, isTold: boolean): void {
+  refused(message: Message, outcome: number, { ackMode }: Source): void {
     const plugin = this.failed.get(message)
-    // A bridge acknowledges what this broker refuses.
-    if (plugin !== undefined && (!isTold || kindOf(message.publisher) === "bridge")) this.parts.lost(plugin, message)
+    if (plugin === undefined) return
+    // MQTT 3 and bridges acknowledge a refused message, unless it is undecided.
+    const isTold = outcome >= undecided
+      ? ackMode !== AckMode.None
+      : ackMode === AckMode.ReasonCode && kindOf(message.publisher) !== "bridge"
+    if (message.qos === 0 || !isTold) this.parts.lost(plugin, message)
   }
 
   private runOne(message: Message, source: object): MaybeResult {
@@ -177,7 +182,7 @@ export class MessagePipeline implements MessageHooks {
         return ReasonCode.Success
       case "Refuse":
         this.parts.refused(plugin.parts.name, message, verdict.reason)
-        return verdict.reasonCode ?? ReasonCode.ImplementationSpecificError
+        return (verdict.reasonCode ?? ReasonCode.ImplementationSpecificError) + (verdict.isUndecided ? undecided : 0)
       case "Change":
         try {
           return this.changed(message, verdict.change)

@@ -53,6 +53,11 @@ export class OpenCalls {
     return this.isThreadUsed
   }
 
+  /** Undefined if there is no such call. */
+  hookOf(id: number): Hook | undefined {
+    return this.calls.get(id)?.question.hook
+  }
+
   /** Returns true if no other call waits to be sent. */
   add(question: HookCall, origin: Origin, done: OpenCall["done"]): boolean {
     if (this.calls.size === 0 && this.suspects.size > 0) this.suspects.clear()

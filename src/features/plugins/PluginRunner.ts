@@ -5,14 +5,17 @@
 import { Buffer } from "node:buffer"
 import { sumOf } from "../../base/std/collections.ts"
 import {
+  allHooks,
   callerOf,
   failed,
+  type Hook,
   type HookCall,
   late,
   type MessageInput,
   type Outcome,
   type PluginStart,
-  type SideEffect
+  type SideEffect,
+  type TimeLimits
 } from "./calls.ts"
 import { HookMessage } from "./HookMessage.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
@@ -35,11 +38,11 @@ export class PluginRunner {
   /** By client id: the messages behind one whose hook awaits something. */
   private readonly queues = new Map<string, Array<Call>>()
 
-  private constructor({ info, hooks }: LoadedPlugin, context: Context, timeLimitMillis: number) {
+  private constructor({ info, hooks }: LoadedPlugin, context: Context, timeLimits: TimeLimits) {
     this.info = info
     this.hooks = hooks
     this.context = context
-    this.timeLimit = new TimeLimit(timeLimitMillis)
+    this.timeLimit = new TimeLimit(timeLimits)
   }
 
   /** Rejects with PluginError. `file` is an absolute path. */
@@ -47,7 +50,7 @@ export class PluginRunner {
     return new PluginRunner(
       await loadPlugin(start.file, start.name),
       contextOf(start, sideEffect),
-      start.timeLimitMillis
+      start.timeLimits
     )
   }
 
@@ -89,7 +92,7 @@ export class PluginRunner {
       done(outcome)
       if (message !== undefined) this.runQueue(callerOf(message))
     }
-    const stop = this.timeLimit.start(() => once(late))
+    const stop = this.timeLimit.start(question.hook, () => once(late))
     Promise.resolve(result).then((value) => readOutcome(question.hook, value, message)).then(
       once,
       (error: unknown) => once(failed(reasonOf(error)))
@@ -176,26 +179,30 @@ interface Awaited {
 class TimeLimit {
   /** Called every few milliseconds while calls wait and the thread is not blocked. */
   onTick: (() => void) | undefined
-  private readonly millis: number
-  /** The first call is the next one that is due. */
-  private readonly calls = new Set<Awaited>()
+  private readonly limits: TimeLimits
+  /** The first call of each hook is the next one that is due. */
+  private readonly calls: { readonly [Name in Hook]: Set<Awaited> } = {
+    onMessage: new Set(),
+    onConnect: new Set(),
+    onSubscribe: new Set()
+  }
   private waited = 0
   private tickedAt = 0
   private timer: ReturnType<typeof setInterval> | undefined
 
-  constructor(millis: number) {
-    this.millis = millis
+  constructor(limits: TimeLimits) {
+    this.limits = limits
   }
 
   /** Returns a function that stops the wait. */
-  start(onLate: () => void): () => void {
+  start(hook: Hook, onLate: () => void): () => void {
     if (this.timer === undefined) {
       this.tickedAt = performance.now()
       this.timer = setInterval(() => this.tick(), tickMillis)
     }
-    const call = { dueAt: this.waited + longestTickMillis + this.millis, onLate }
-    this.calls.add(call)
-    return () => void this.calls.delete(call)
+    const call = { dueAt: this.waited + longestTickMillis + this.limits[hook], onLate }
+    this.calls[hook].add(call)
+    return () => void this.calls[hook].delete(call)
   }
 
   private tick(): void {
@@ -204,11 +211,14 @@ class TimeLimit {
     this.tickedAt = now
     this.waited += passed <= longestTickMillis ? passed : 1
     this.onTick?.()
-    for (const call of this.calls) {
-      if (call.dueAt > this.waited) return
-      this.calls.delete(call)
-      call.onLate()
+    for (const hook of allHooks) {
+      for (const call of this.calls[hook]) {
+        if (call.dueAt > this.waited) break
+        this.calls[hook].delete(call)
+        call.onLate()
+      }
     }
+    if (allHooks.some((hook) => this.calls[hook].size > 0)) return
     clearInterval(this.timer)
     this.timer = undefined
   }

@@ -1,21 +1,51 @@
-// Stores the state of plugins over a restart of the broker: the values of `context.state`, and which plugins an
-// administrator has unloaded. Each node has its own.
-import { Effect } from "effect"
+// Stores the state of plugins over a restart of the broker: the values of `context.state`, which plugins an
+// administrator has unloaded, and the scope that each had when it was last loaded. Each node has its own.
+import { Effect, Schema } from "effect"
 import { Buffer } from "node:buffer"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { pluginStateKind } from "../../store/StoredState.ts"
+import { jsonCodec } from "../../store/RecordKind.ts"
+import { pluginScopeKind, pluginStateKind } from "../../store/StoredState.ts"
+import { allHooks, type PluginScope } from "./calls.ts"
 
 const unloadedKind = "plugin unloaded"
 
+const scopeCodec = jsonCodec(Schema.Struct({
+  topics: Schema.Array(Schema.String),
+  hooks: Schema.Array(Schema.Literals(allHooks)),
+  optional: Schema.Boolean
+}))
+
+const encodeScope = ({ hooks, isOptional, topics }: PluginScope) =>
+  scopeCodec.encode({ topics, hooks, optional: isOptional })
+
 const nothing = new Uint8Array()
 
+type Reader = Pick<Engine, "readRecords"> | undefined
+
+/** What a node knows about its plugins before it has loaded them. */
+export interface KnownPlugins {
+  readonly unloaded: Set<string>
+  readonly scopes: Map<string, PluginScope>
+}
+
+/** A scope that cannot be read is unknown. */
+export const readKnownPlugins = Effect.fnUntraced(function* (reader: Reader) {
+  const known: KnownPlugins = { unloaded: new Set(), scopes: new Map() }
+  yield* eachRecord(reader, unloadedKind, ({ key }) => known.unloaded.add(key))
+  yield* eachRecord(reader, pluginScopeKind, ({ key, value }) => {
+    const scope = scopeCodec.decode(key, value)
+    if (scope) known.scopes.set(key, { topics: scope.topics, hooks: scope.hooks, isOptional: scope.optional })
+  })
+  return known
+})
+
 export class PluginStates {
+  known: KnownPlugins = { unloaded: new Set(), scopes: new Map() }
   private readonly journal: Pick<Journal, "putRecord" | "deleteRecord">
   private readonly values = new Map<string, Map<string, string>>()
-  private readonly unloaded = new Set<string>()
 
   constructor(journal: Pick<Journal, "putRecord" | "deleteRecord">) {
     this.journal = journal
@@ -34,26 +64,38 @@ export class PluginStates {
   }
 
   isUnloaded(plugin: string): boolean {
-    return this.unloaded.has(plugin)
+    return this.known.unloaded.has(plugin)
   }
 
   setUnloaded(plugin: string, isUnloaded: boolean): void {
-    if (isUnloaded === this.unloaded.has(plugin)) return
+    if (isUnloaded === this.isUnloaded(plugin)) return
     if (isUnloaded) {
-      this.unloaded.add(plugin)
+      this.known.unloaded.add(plugin)
       this.journal.putRecord(unloadedKind, plugin, nothing)
     } else {
-      this.unloaded.delete(plugin)
+      this.known.unloaded.delete(plugin)
       this.journal.deleteRecord(unloadedKind, plugin)
     }
   }
 
-  restore(engine: Engine | undefined): Effect.Effect<void, StoreFailure> {
+  setScope(plugin: string, scope: PluginScope): void {
+    const [before, value] = [this.known.scopes.get(plugin), encodeScope(scope)]
+    this.known.scopes.set(plugin, scope)
+    if (before === undefined || Buffer.compare(encodeScope(before), value) !== 0) {
+      this.journal.putRecord(pluginScopeKind, plugin, value)
+    }
+  }
+
+  forgetScope(plugin: string): void {
+    if (this.known.scopes.delete(plugin)) this.journal.deleteRecord(pluginScopeKind, plugin)
+  }
+
+  restore(engine: Reader): Effect.Effect<void, StoreFailure> {
     const values = eachRecord(engine, pluginStateKind, ({ key, value }) => {
       const slash = key.indexOf("/")
       this.keep(key.slice(0, slash), key.slice(slash + 1), Buffer.from(value).toString("utf8"))
     })
-    return Effect.andThen(values, eachRecord(engine, unloadedKind, ({ key }) => this.unloaded.add(key)))
+    return Effect.andThen(values, Effect.map(readKnownPlugins(engine), (known) => void (this.known = known)))
   }
 
   private keep(plugin: string, key: string, json: string | null): void {

@@ -21,6 +21,7 @@ export interface PluginStatus {
   /** Why it does not run, which hook fails, or why the new version of its file is not in use. "" = all is well. */
   readonly reason: string
   readonly inProcess: boolean
+  /** For a faulty plugin, these two say what the broker refuses in its place. */
   readonly topics: ReadonlyArray<string>
   readonly hooks: ReadonlyArray<Hook>
   readonly results: Readonly<PluginTally>

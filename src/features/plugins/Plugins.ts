@@ -1,11 +1,13 @@
 // Loads all plugins of this node from their directory, at the start and after a reload. An administrator can also load
 // single plugins. A new version is ready before the old one ends. An invalid plugin changes nothing for the others.
+// If a plugin does not load at the start, a stand-in that always fails takes its place.
 import { Effect, Exit, Fiber, FiberSet, Scope, Semaphore } from "effect"
 import type { Subject } from "../../access/rules/Rule.ts"
 import { applicantOf, loginWaitMillis } from "../../access/whenAdmitted.ts"
 import { type AdmissionLimits, AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
-import { ascending } from "../../base/std/collections.ts"
+import { ascending, getOrInsert } from "../../base/std/collections.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import type { SubscribingHook } from "../../broker/session/SessionServices.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../../broker/publish/messageLimits.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../../broker/publish/Source.ts"
@@ -31,12 +33,15 @@ import { findPlugins } from "./pluginFiles.ts"
 import { PluginStates } from "./PluginStates.ts"
 import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
 import { ThreadHost } from "./ThreadHost.ts"
+import { refusedWithout, unreadDirectory } from "./withoutPlugin.ts"
 
 interface Entry {
   readonly name: string
   readonly tally: PluginTally
   inProcess: boolean
   current: HostedPlugin | undefined
+  /** True if `current` only stands in for a plugin that has not loaded since the start. */
+  isMissing: boolean
   /** Ends `current` after its last result. */
   retire: Effect.Effect<void>
   /** Why its file cannot be loaded. It is "" if there is no error. */
@@ -108,20 +113,33 @@ export class Plugins {
   }
 
   /** Loads all plugins of the directory again. If the directory cannot be read, the running plugins stay. */
-  apply(settings: Settings): Effect.Effect<void, ExtensionFailed> {
+  apply(settings: Settings, isStart = false): Effect.Effect<void, ExtensionFailed> {
     return Effect.gen({ self: this }, function* () {
       this.settings = settings
       this.limits = messageLimitsOf(settings)
       this.connects.change(connectLimitsOf(settings))
-      const { errors, files } = yield* findPlugins(settings.plugins.directory)
+      const { errors, files } = yield* Effect.tapError(
+        findPlugins(settings.plugins.directory),
+        (error) =>
+          isStart || this.entries.has(unreadDirectory)
+            ? this.standIn(this.entryOf(unreadDirectory), error)
+            : Effect.void
+      )
+      for (const name of this.states.known.scopes.keys()) if (!files.has(name)) this.states.forgetScope(name)
+      const wasUnread = this.entries.has(unreadDirectory)
+      const [, ofFiles] = yield* Effect.partition(
+        files,
+        ([name, file]) => this.renew(name, file, isStart || wasUnread),
+        {
+          concurrency: "unbounded"
+        }
+      )
+      // A renamed plugin ends only when it runs under its new name.
       for (const [name, entry] of this.entries) {
         if (files.has(name)) continue
         this.entries.delete(name)
         yield* this.replace(entry, undefined)
       }
-      const [, ofFiles] = yield* Effect.partition(files, ([name, file]) => this.renew(name, file), {
-        concurrency: "unbounded"
-      })
       return [...errors, ...ofFiles]
     }).pipe(
       Effect.catch((unreadable) => Effect.succeed([unreadable])),
@@ -136,7 +154,7 @@ export class Plugins {
       const file = (yield* findPlugins(this.settings.plugins.directory)).files.get(name)
       if (file === undefined) return false
       this.states.setUnloaded(name, false)
-      yield* this.renew(name, file)
+      yield* this.renew(name, file, false)
       return true
     }).pipe(this.inTurn)
   }
@@ -145,7 +163,7 @@ export class Plugins {
   unload(name: string): Effect.Effect<boolean> {
     return Effect.gen({ self: this }, function* () {
       const entry = this.entries.get(name)
-      if (entry === undefined) return false
+      if (entry === undefined || name === unreadDirectory) return false
       this.states.setUnloaded(name, true)
       yield* this.replace(entry, undefined)
       return true
@@ -165,18 +183,18 @@ export class Plugins {
     })
   }
 
-  private statusOf({ current, error, inProcess, name, tally }: Entry): PluginStatus {
-    const ofFile = error === "" || current === undefined ? error : `the new version has an error: ${error}`
+  private statusOf({ current, error, inProcess, isMissing, name, tally }: Entry): PluginStatus {
+    const ofFile = error === "" || current === undefined || isMissing ? error : `the new version has an error: ${error}`
     return {
       name,
       version: current?.info.version ?? "",
       description: current?.info.description ?? "",
-      state: current === undefined
+      state: current === undefined || isMissing
         ? this.states.isUnloaded(name) ? "unloaded" : "faulty"
         : current.isOff
         ? "off"
         : "running",
-      reason: current?.failure || ofFile,
+      reason: (!isMissing && current?.failure) || ofFile,
       inProcess,
       topics: current?.info.topics ?? [],
       hooks: current?.info.hooks ?? [],
@@ -184,23 +202,46 @@ export class Plugins {
     }
   }
 
+  private entryOf(name: string): Entry {
+    return getOrInsert(this.entries, name, () => ({
+      name,
+      tally: newTally(),
+      inProcess: false,
+      current: undefined,
+      isMissing: false,
+      retire: Effect.void,
+      error: ""
+    }))
+  }
+
+  private standIn(entry: Entry, { message }: PluginError): Effect.Effect<unknown> {
+    const { name, tally } = entry
+    const { services: { log }, settings: { plugins: policies } } = this
+    const scope = refusedWithout(name, policies, this.states.known)
+    const plugin = scope && HostedPlugin.standIn({ name, policies, tally, log, fork: () => {} }, scope)
+    const retired = this.replace(entry, plugin)
+    entry.isMissing = true
+    entry.error = message
+    return retired
+  }
+
   /** If the file is invalid, the former version keeps running. */
-  private renew(name: string, file: string): Effect.Effect<void, PluginError> {
+  private renew(name: string, file: string, isStart: boolean): Effect.Effect<void, PluginError> {
     return Effect.gen({ self: this }, function* () {
-      const entry = this.entries.get(name) ??
-        { name, tally: newTally(), inProcess: false, current: undefined, retire: Effect.void, error: "" }
-      this.entries.set(name, entry)
+      const entry = this.entryOf(name)
       if (this.states.isUnloaded(name)) return
       const scope = yield* Scope.fork(this.scope)
       const plugin = yield* this.open(entry, file).pipe(
         Scope.provide(scope),
         Effect.onError(() => Scope.close(scope, Exit.void)),
+        Effect.tapError((error) => isStart || entry.isMissing ? this.standIn(entry, error) : Effect.void),
         Effect.mapError((error) => {
           entry.error = error.message
           return error.about(name, file)
         })
       )
       yield* this.replace(entry, plugin, Effect.andThen(plugin.host.drained, Scope.close(scope, Exit.void)))
+      this.states.setScope(name, plugin.info)
       const { log } = this.services
       log.always("info", "plugin loaded", { plugin: name, version: plugin.info.version || undefined })
       const warning = openGuardWarning(name, plugin.info, this.settings.plugins)
@@ -236,6 +277,7 @@ export class Plugins {
     const before = entry.retire
     if (entry.current !== undefined) entry.current.successor = next
     entry.current = next
+    entry.isMissing = false
     entry.retire = retire
     entry.error = ""
     this.arrange()
@@ -358,13 +400,14 @@ const askForAll = (
   plugins: ReadonlyArray<HostedPlugin>,
   client: Subject,
   subscriptions: ReadonlyArray<Pick<SubscriptionRequest, "denied" | "qos" | "topicFilter">>,
-  done: (refused: ReadonlySet<number>) => void,
+  done: Parameters<SubscribingHook>[2],
   log: EventLog
 ): void => {
   const refused = new Set<number>()
+  let isUndecided = false
   let left = 1
   const onResult = (): void => {
-    if (--left === 0) done(refused)
+    if (--left === 0) done(refused, isUndecided)
   }
   subscriptions.forEach(({ denied, qos, topicFilter }, index) => {
     if (denied === true) return
@@ -373,6 +416,7 @@ const askForAll = (
     askEach(plugins, client, { hook: "onSubscribe", input }, (refusal, plugin) => {
       if (refusal !== undefined) {
         refused.add(index)
+        isUndecided ||= refusal.isUndecided === true
         const sessionId = sessionIdOf(client.clientId, client.tenant)
         const fields = { client_id: sessionId, topic_filter: topicFilter, plugin, reason: refusal.reason }
         log.about(sessionId, "warning", "subscription refused by a plugin", fields, operatorForbids)

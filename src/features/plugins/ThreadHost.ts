@@ -14,10 +14,12 @@ import {
   type Hook,
   type HookCall,
   late,
+  longestLimit,
   type Outcome,
   pass,
   type PluginInfo,
-  type PluginStart
+  type PluginStart,
+  type TimeLimits
 } from "./calls.ts"
 import { type HostEvents, pluginBackoffMillis, type PluginHost } from "./HostedPlugin.ts"
 import { PluginError } from "./loadPlugin.ts"
@@ -32,7 +34,8 @@ const graceMillis = 250
 const tooMany: Outcome = {
   _tag: "Refuse",
   reason: "too many calls of this sender wait, and its input stops the plugin again and again",
-  reasonCode: ReasonCode.QuotaExceeded
+  reasonCode: ReasonCode.QuotaExceeded,
+  isUndecided: true
 }
 
 const maxRunning = 16
@@ -65,7 +68,7 @@ const withinLoadTime = (reason: string) =>
   Effect.timeoutOrElse({ duration: loadMillis, orElse: () => Effect.fail(new PluginError(reason)) })
 
 export class ThreadHost implements PluginHost {
-  info: PluginInfo = { version: "", description: "", topics: [], hooks: [] }
+  info: PluginInfo = { version: "", description: "", topics: [], hooks: [], isOptional: false }
   readonly takesBatches = true
   private readonly start: () => PluginStart
   private readonly events: Partial<HostEvents>
@@ -99,7 +102,7 @@ export class ThreadHost implements PluginHost {
     const host = new ThreadHost(start, events)
     yield* Effect.addFinalizer(() => Effect.sync(() => host.giveUp()))
     yield* host.startThread()
-    yield* Effect.forkScoped(host.keepRunning(start().timeLimitMillis))
+    yield* Effect.forkScoped(host.keepRunning(start().timeLimits))
     return host
   })
 
@@ -141,10 +144,10 @@ export class ThreadHost implements PluginHost {
 
   // --- threads -----------------------------------------------------------------------------------------------------
 
-  private keepRunning(timeLimitMillis: number): Effect.Effect<never> {
+  private keepRunning(limits: TimeLimits): Effect.Effect<never> {
     return Effect.gen({ self: this }, function* () {
       for (let retries = 0;;) {
-        const loss = yield* Effect.raceFirst(Deferred.await(this.threadEnded), this.untilLate(timeLimitMillis))
+        const loss = yield* Effect.raceFirst(Deferred.await(this.threadEnded), this.untilLate(limits))
         const wasUsed = this.calls.wereSent
         this.blame(loss)
         if (wasUsed) retries = 0
@@ -257,11 +260,11 @@ export class ThreadHost implements PluginHost {
   }
 
   /** Finishes when calls wait and the thread has made no progress for too long. */
-  private untilLate(timeLimitMillis: number): Effect.Effect<ThreadFailure> {
+  private untilLate(limits: TimeLimits): Effect.Effect<ThreadFailure> {
     return Effect.gen({ self: this }, function* () {
       for (let before = { running: 0, ticks: 0 };;) {
         yield* this.untilCalled()
-        yield* Effect.sleep(Math.max(5, timeLimitMillis / 4))
+        yield* Effect.sleep(Math.max(5, limits.onMessage / 4))
         if (this.calls.size === 0) continue
         const running = Atomics.load(this.progress, 0)
         const ticks = Atomics.load(this.progress, 2)
@@ -270,7 +273,8 @@ export class ThreadHost implements PluginHost {
           before = { running, ticks }
           this.movedAt = performance.now()
         }
-        const timeoutMillis = running === 0 ? timeLimitMillis + graceMillis : timeLimitMillis
+        const hook = this.calls.hookOf(running)
+        const timeoutMillis = hook === undefined ? longestLimit(this.info, limits) + graceMillis : limits[hook]
         if (performance.now() - this.movedAt >= timeoutMillis) return { outcome: late, running }
       }
     })

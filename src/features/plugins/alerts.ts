@@ -17,8 +17,8 @@ export const pluginFailing: AlertKind = {
   name: "plugin_failing",
   severity: "warning",
   title: "A plugin fails",
-  advice: "Read its error with `emqttd ctl log show`, and repair the plugin. Meanwhile plugins.on_failure and " +
-    "plugins.on_timeout decide in its place.",
+  advice: "Read its error with `emqttd ctl log show`, and repair the plugin. By default, the broker refuses " +
+    "each client, subscription and message for which the plugin has no result.",
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: fiveMinutes,
   concern: "plugin",
@@ -30,8 +30,7 @@ export const pluginDropped: AlertKind = {
   name: "plugin_dropped",
   severity: "error",
   title: "A failing plugin has lost messages",
-  advice: "Read its error with `emqttd ctl log show`, and repair the plugin. plugins.on_failure and " +
-    "plugins.on_timeout can let messages pass instead. Then acknowledge this alert.",
+  advice: "Read its error with `emqttd ctl log show`, and repair the plugin. Then acknowledge this alert.",
   manual: "docs/reference/plugins.md#when-a-plugin-is-slow-or-fails",
   ends: "acknowledgement",
   concern: "dropped",

@@ -29,7 +29,13 @@ export type Outcome =
   /** `onConnect` lets the client in, and names its tenant. */
   | { readonly _tag: "Tenant"; readonly name: string }
   | { readonly _tag: "Change"; readonly change: Change }
-  | { readonly _tag: "Refuse"; readonly reason: string; readonly reasonCode: number | undefined }
+  | {
+    readonly _tag: "Refuse"
+    readonly reason: string
+    readonly reasonCode: number | undefined
+    /** Nobody has judged the request, so its sender has to get the chance to repeat it. */
+    readonly isUndecided?: true
+  }
   /** The plugin threw, ended, or returned an invalid result. */
   | { readonly _tag: "Failed"; readonly reason: string }
   /** It took longer than the time limit. */
@@ -52,13 +58,27 @@ export type SideEffect =
   /** `json` is null if the key was deleted. */
   | { readonly _tag: "State"; readonly key: string; readonly json: string | null }
 
-/** The description that a plugin exports. */
-export interface PluginInfo {
-  readonly version: string
-  readonly description: string
+/** What a plugin decides about. */
+export interface PluginScope {
   readonly topics: ReadonlyArray<string>
   readonly hooks: ReadonlyArray<Hook>
+  readonly isOptional: boolean
 }
+
+/** The description that a plugin exports. */
+export interface PluginInfo extends PluginScope {
+  readonly version: string
+  readonly description: string
+}
+
+/** In milliseconds. */
+export type TimeLimits = { readonly [Name in Hook]: number }
+
+/** A login may wait for a service, as long as it does for an authenticator. A resumed session needs `onSubscribe`. */
+export const timeLimitsOf = ({ timeLimitMillis: millis }: Pick<Settings["plugins"], "timeLimitMillis">): TimeLimits =>
+  millis === "auto"
+    ? { onMessage: 1_000, onConnect: 5_000, onSubscribe: 5_000 }
+    : { onMessage: millis, onConnect: millis, onSubscribe: millis }
 
 /** The data that a plugin gets when it is loaded. */
 export interface PluginStart {
@@ -69,7 +89,7 @@ export interface PluginStart {
   /** The kept state: JSON by key. */
   readonly state: ReadonlyMap<string, string>
   readonly maxStateBytes: number
-  readonly timeLimitMillis: number
+  readonly timeLimits: TimeLimits
 }
 
 /** For `postMessage`, which copies the whole buffer behind the bytes. */
@@ -89,5 +109,8 @@ export const startOf = (
   settings: plugin_settings.find((one) => one.name === name)?.values ?? {},
   state,
   maxStateBytes: plugins.maxStateBytes,
-  timeLimitMillis: plugins.timeLimitMillis
+  timeLimits: timeLimitsOf(plugins)
 })
+
+export const longestLimit = ({ hooks }: PluginScope, limits: TimeLimits): number =>
+  Math.max(0, ...hooks.map((hook) => limits[hook]))

@@ -9,9 +9,11 @@ import { settings } from "./settings/index.ts"
 
 export const plugins: Feature = {
   name: "plugins",
+  uses: ["alerts"],
   settings,
   management,
   alerts,
+  upgradeSteps: async () => (await import("./upgradeSteps.ts")).upgradeSteps,
   extensions: [{
     noun: "plugin",
     phase: "joined",

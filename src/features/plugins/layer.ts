@@ -8,6 +8,7 @@ import { pluginFamilies } from "./metrics.ts"
 import { Plugins } from "./Plugins.ts"
 import { PluginsService } from "./PluginsService.ts"
 import { ProgramPlugin } from "./ProgramPlugin.ts"
+import { endsStart } from "./withoutPlugin.ts"
 
 export const layer = Layer.effect(PluginsService)(Effect.gen(function* () {
   const node = yield* parts("engine", "monitor", "overload", "services")
@@ -19,10 +20,8 @@ export const layer = Layer.effect(PluginsService)(Effect.gen(function* () {
     apply: (settings, change) => {
       // Stored settings cannot change plugins.
       if (change !== undefined) return change.isReload ? plugins.apply(settings) : Effect.void
-      // If a plugin cannot be loaded, the broker does not know which topics it guards. So by default it does not start.
-      return settings.plugins.onFailure === "pass"
-        ? Effect.catch(plugins.apply(settings), report)
-        : plugins.apply(settings)
+      const started = plugins.apply(settings, true)
+      return endsStart(settings.plugins) ? started : Effect.catch(started, report)
     },
     metrics: () => pluginFamilies(plugins.list())
   })

@@ -75,10 +75,11 @@ const checkPlugin = (plugin: unknown, name: string): LoadedPlugin => {
   if (plugin["api"] !== knownApi) {
     throw new PluginError(`its api is ${shown(plugin["api"])}, but this broker has api ${knownApi}`)
   }
-  const { description, hooks, name: ownName, topics = [], version } = plugin
+  const { description, hooks, name: ownName, optional = false, topics = [], version } = plugin
   if (ownName !== undefined && ownName !== name) {
     throw new PluginError(`its name is ${shown(ownName)}, but its file has the name ${shown(name)}`)
   }
+  if (typeof optional !== "boolean") throw new PluginError(`optional is ${shown(optional)}, but must be true or false`)
   if (!isObject(hooks)) throw new PluginError("it has no hooks")
   const found = new Map<Hook, HookFunction>()
   for (const [key, value] of Object.entries(hooks)) {
@@ -100,7 +101,8 @@ const checkPlugin = (plugin: unknown, name: string): LoadedPlugin => {
     version: typeof version === "string" ? version : "",
     description: typeof description === "string" ? description : "",
     topics: filters,
-    hooks: [...found.keys()]
+    hooks: [...found.keys()],
+    isOptional: optional
   }
   return { info, hooks: found }
 }

@@ -4,7 +4,7 @@ import { parentPort, workerData } from "node:worker_threads"
 import { canInterruptThreads, runInterruptibly } from "../../base/platform/busyThreads.ts"
 import { addPriorities } from "../../base/platform/journalStream.ts"
 import { type Batch, unpackCalls } from "./batch.ts"
-import { type Outcome, ownBytes, type PluginInfo, type PluginStart, type SideEffect } from "./calls.ts"
+import { longestLimit, type Outcome, ownBytes, type PluginInfo, type PluginStart, type SideEffect } from "./calls.ts"
 import { PluginError, reasonOf } from "./loadPlugin.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
@@ -101,7 +101,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
     else flush(false)
   }
   // The broker notices a late call first, unless it is busy itself.
-  const interruptMillis = 2 * start.timeLimitMillis + 1_000
+  const interruptMillis = 2 * longestLimit(runner.info, start.timeLimits) + 1_000
   parentPort?.on("message", (batch: Batch | null) => {
     if (batch === null) return process.exit()
     isBusy = true

@@ -165,7 +165,8 @@ export class StreamReader {
       }
       return refused(granted, `${reasonName(granted)}: ${filter.slice(0, 200)}`)
     }
-    const [unwanted] = await this.refusedByPlugins(subscriptions)
+    const [[unwanted], isUndecided] = await this.refusedByPlugins(subscriptions)
+    if (isUndecided) return refused(ReasonCode.ServerBusy, "a plugin that checks subscriptions has no result")
     if (unwanted !== undefined) {
       const filter = filters[unwanted] ?? ""
       return refused(ReasonCode.NotAuthorized, `${reasonName(ReasonCode.NotAuthorized)}: ${filter.slice(0, 200)}`)
@@ -289,10 +290,14 @@ export class StreamReader {
   }
 
   /** Returns the positions of the subscriptions that `onSubscribe` of a plugin refuses. */
-  private refusedByPlugins(subscriptions: ReadonlyArray<Subscription>): Promise<ReadonlySet<number>> {
+  private refusedByPlugins(
+    subscriptions: ReadonlyArray<Subscription>
+  ): Promise<readonly [ReadonlySet<number>, isUndecided: boolean]> {
     const { subscribing } = this.node.services.clientHooks
     return new Promise((resolve) =>
-      subscribing === null ? resolve(new Set()) : subscribing(this.principal.subject, subscriptions, resolve)
+      subscribing === null
+        ? resolve([new Set(), false])
+        : subscribing(this.principal.subject, subscriptions, (...result) => resolve(result))
     )
   }
 

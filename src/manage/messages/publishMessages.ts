@@ -178,7 +178,11 @@ class Publishing implements Task {
     return true
   }
 
-  private acknowledged(index: number, message: Message, { denied, reasonCode, receivers }: Acknowledgement): void {
+  private acknowledged(
+    index: number,
+    message: Message,
+    { denied, isUndecided, reasonCode, receivers }: Acknowledgement
+  ): void {
     const { parts: { services: { counters, log } }, request: { principal: { subject } } } = this
     if (denied !== undefined) {
       counters.messages_denied_total++
@@ -192,7 +196,8 @@ class Publishing implements Task {
       const bytes = unmountedSize(this.mount.mountpoint, message)
       this.parts.services.ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
     }
-    this.results[index] = { reasonCode, receivers, message: explanations[reasonCode] ?? "" }
+    const explanation = isUndecided ? "a plugin that checks the message has no result" : explanations[reasonCode]
+    this.results[index] = { reasonCode, receivers, message: explanation ?? "" }
     if (--this.waiting > 0) return
     if (this.permissions !== undefined) this.parts.permissions.giveBack(this.permissions.subject, this.permissions)
     this.request.resolve({ results: this.results })

@@ -172,7 +172,7 @@ describe("messages that a client has sent together", () => {
       if (message.text() === "a") return "drop"
       throw new Error("broken")
     } } }`
-    return withClients({ files: { "a.js": plugin } }, async (clients) => {
+    return withClients({ files: { "a.js": plugin }, plugins: { onFailure: "pass" } }, async (clients) => {
       clients.client.send(publish("a"), publish("b"))
       await clients.delivered("b")
       assert.deepInclude(clients.at.status("a").results, { dropped: 1, failed: 1 })
@@ -183,9 +183,9 @@ describe("messages that a client has sent together", () => {
 describe("the thread of a plugin", () => {
   it("gets the calls of many clients in several batches", () =>
     withPlugins({ files }, async ({ directory }) => {
-      const timeLimitMillis = 30_000
+      const timeLimits = { onMessage: 30_000, onConnect: 30_000, onSubscribe: 30_000 }
       const file = join(directory, "b.js")
-      const start = { file, name: "b", node: "", settings: {}, state: new Map(), maxStateBytes: 0, timeLimitMillis }
+      const start = { file, name: "b", node: "", settings: {}, state: new Map(), maxStateBytes: 0, timeLimits }
       const scope = Scope.makeUnsafe()
       const host = await Effect.runPromise(Scope.provide(ThreadHost.open(() => start), scope))
       const about = { topic: "t", qos: 0, retain: false, userName: undefined, receivedAt: 0, properties: null } as const

@@ -8,7 +8,10 @@ import type { Settings } from "../../../src/config/Settings.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import type { TestClient } from "../../support/TestClient.ts"
-import { inProcess, type PluginBroker, withPlugins } from "./support.ts"
+import { inProcess, type PluginBroker, withPlugins as withDefaults } from "./support.ts"
+
+const withPlugins: typeof withDefaults = (setup, run) =>
+  withDefaults({ ...setup, plugins: { onFailure: "pass", onTimeout: "pass", ...setup.plugins } }, run)
 
 const guard = `
 const sleep = (millis) => new Promise((resolve) => setTimeout(resolve, millis))
@@ -212,7 +215,7 @@ describe("the warning about a guard that lets everybody pass", () => {
       assert.match(logged(at, warning).join(), /^[^\n]*guard has onSubscribe and onConnect, but plugins\.on_failure/)
       await Effect.runPromise(at.broker.reload(currentSettings))
       assert.lengthOf(logged(at, warning), 2)
-      const plugins = { ...currentSettings.plugins, onFailure: "refuse" } as const
+      const plugins = { ...currentSettings.plugins, onFailure: "refuse", onTimeout: "auto" } as const
       await Effect.runPromise(at.broker.reload({ ...currentSettings, plugins }))
       assert.lengthOf(logged(at, warning), 2)
     }))

@@ -52,11 +52,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("gate
         await subscriber.receive("publish", { payload: `{"was":7}`, properties: { contentType: "json" } })
         await publish("t/later", "x")
         await subscriber.receive("publish", { payload: "x!" })
-        // The policy is "pass".
-        for (const topic of ["t/broken", "t/nonsense"]) {
-          await publish(topic, "x")
-          await subscriber.receive("publish", { topic, payload: "x" })
-        }
+        for (const topic of ["t/broken", "t/nonsense"]) assert.strictEqual(await publish(topic, "x"), 0x97)
         await publish("other", "x")
         await subscriber.receive("publish", { topic: "other" })
         assert.deepStrictEqual(at.status("gate").results, {

@@ -53,7 +53,6 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
     return yield* exitWith(ExitCode.Usage, [`emqttd: --topic: expected a topic name without wildcards, got ${topic}`])
   }
   const name = basename(file, extname(file))
-  const { timeLimitMillis } = settings.plugins
   const start = startOf(settings, name, resolve(file), new Map())
   const input: MessageInput = {
     topic,
@@ -94,7 +93,7 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
       return yield* exitWith(ExitCode.Refused, [`emqttd: the plugin has failed: ${outcome.reason}`])
     case "Late":
       return yield* exitWith(ExitCode.Refused, [
-        `emqttd: the plugin has not responded within plugins.time_limit (${timeLimitMillis} ms)`
+        `emqttd: the plugin has not responded within plugins.time_limit (${start.timeLimits.onMessage} ms)`
       ])
   }
 }, Effect.scoped)

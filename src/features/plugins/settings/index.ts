@@ -16,6 +16,6 @@ export const settings: SettingsDeclaration = {
   }),
   fileChecks: {
     isNeeded: ({ plugins }) => plugins.directory !== "",
-    load: async () => ({ advice: (await import("../checkPlugins.ts")).checkPlugins })
+    load: () => import("../checkPlugins.ts")
   }
 }

@@ -1,11 +1,11 @@
 // `[plugins]`: the directory of plugins and what happens when one of them fails. `[plugin_settings.<name>]`: how one
 // plugin runs, and the plugin's own values.
-import { choice, codec, duration, filePath, integer, size, trueOrFalse } from "../../../config/settingCodecs.ts"
+import { choice, codec, durationOrAuto, filePath, integer, size, trueOrFalse } from "../../../config/settingCodecs.ts"
 import { isTree, type Tree } from "../../../config/SettingsSource.ts"
 import { hidden, shownAddress } from "../../../config/shownAddress.ts"
 import { namedSection, section, setting } from "../../../config/table.ts"
 
-const policies = ["pass", "drop", "refuse"] as const
+const policies = ["auto", "pass", "drop", "refuse"] as const
 /** Decides about a message, a client or a subscription if a plugin gives no response. */
 export type PluginPolicy = (typeof policies)[number]
 
@@ -19,22 +19,21 @@ export const plugins = section({
     directory: setting("directory", "Plugin directory", filePath(`a directory, or "" for none`), "")`
       The directory of the plugins. "" = there are none. The broker runs each file in it that ends with .ts, .js or
       .mjs, so nobody else may write there.`,
-    timeLimitMillis: setting("time_limit", "Time limit of a hook", duration("1ms", "1m"), "100ms")`
-      Time limit for each call of a hook, {range}.`,
+    timeLimitMillis: setting("time_limit", "Time limit of a hook", durationOrAuto("1ms", "1m"), "auto")`
+      Time limit for each call of a hook, {range}. "auto" is 1 s for onMessage, and 5 s for onConnect and onSubscribe.`,
     connectsAtATime: setting("connects_at_a_time", "Concurrent calls of onConnect", integer(1, 10_000), 64)`
       Clients about which the plugins are asked at the same time, {range}. Others wait for their turn, as for an
       authenticator (authentication.timeout). Raise it if onConnect waits for a slow service.`,
     batchSize: setting("batch_size", "Batch size", integer(1, 1_000), 64)`
       How many messages of one client go to a plugin in a thread together, {range}. Further messages wait for the next
       batch. With a slow plugin, a smaller number lets other clients wait less.`,
-    onTimeout: setting("on_timeout", "When a hook is late", choice(policies), "pass")`
-      The policy if a call takes longer. "pass": the message goes on as it is. "drop": nobody gets it, but it is
-      acknowledged. "refuse": its publisher gets an error. "pass" lets clients and subscriptions in, and the other two
-      refuse them.`,
-    onFailure: setting("on_failure", "When a hook fails", choice(policies), "pass")`
-      What happens when a plugin fails. The policy, as in on_timeout, for a plugin that throws, ends, returns an
-      invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or
-      subscriptions.`,
+    onTimeout: setting("on_timeout", "When a hook is late", choice(policies), "auto")`
+      The policy if a call takes longer. "auto" refuses the client, subscription or message so that it can be tried
+      again, unless the plugin declares itself optional. "pass" admits them unchecked. "drop" and "refuse" refuse clients
+      and subscriptions, and discard a message: "drop" acknowledges it, and "refuse" tells a publisher with MQTT 5.`,
+    onFailure: setting("on_failure", "When a hook fails", choice(policies), "auto")`
+      The policy, as in on_timeout, for a plugin that throws, ends, returns an invalid value, is switched off, or does
+      not load. With "drop" and "refuse", the broker does not start if a plugin does not load.`,
     maxFailures: setting("max_failures", "Failures until a hook is off", integer(1, 1_000_000), 5)`
       A hook is switched off when it has failed or timed out for this many different users or addresses without a
       success in between, {range}; 1 counts as 2. The log has an error then. The hook comes on again by itself, after a

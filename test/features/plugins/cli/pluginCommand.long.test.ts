@@ -46,7 +46,7 @@ describe("emqttd plugin", () => {
     assert.deepStrictEqual([other.code, /its topics are sensors\/#/.test(other.stderr)], [1, true])
     fs.rmSync(path.join(directory, "emqttd.toml"))
     write("loop.js", `export default { api: 1, topics: ["#"], hooks: { onMessage() { for (;;) {} } } }`)
-    assert.match((await tried("a", "x", "loop.js")).stderr, /not responded within plugins\.time_limit \(100 ms\)/)
+    assert.match((await tried("a", "x", "loop.js")).stderr, /not responded within plugins\.time_limit \(1000 ms\)/)
     write("error.js", `export default {\n  api: 1,\n  hooks: { onMessage( }\n}`)
     const failed = await tried("a", "x", "error.js")
     assert.strictEqual(failed.code, 78)
@@ -62,10 +62,10 @@ describe("emqttd check", () => {
       write("guards.toml", `[plugins]\ndirectory = "guards"\n${more}`)
       return emqttd("check", "--config", "guards.toml")
     }
-    const open = await check("")
+    const open = await check(`on_failure = "pass"`)
     assert.strictEqual(open.code, 0)
     assert.include(open.stderr, `warning: The plugin door has onConnect, but plugins.on_failure is "pass"`)
-    assert.deepInclude(await check(`on_failure = "refuse"`), { code: 0, stderr: "" })
+    assert.deepInclude(await check(""), { code: 0, stderr: "" })
   })
 })
 
