@@ -11,6 +11,7 @@ import { formatError } from "../config/decodeSettings.ts"
 import { processEnvironment, serviceEnvironment } from "../config/environment.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
+import { workersError } from "../config/workerSettings.ts"
 import { logLayer } from "./logLayer.ts"
 
 const storeError = ({ store }: Settings): string | undefined => {
@@ -19,7 +20,7 @@ const storeError = ({ store }: Settings): string | undefined => {
 }
 
 /** Workers share their ports by SO_REUSEPORT. Windows has its own error, on all runtimes. */
-const workersError = ({ node }: Settings): string | undefined => {
+const sharingError = ({ node }: Settings): string | undefined => {
   if (runtime !== "node" || node.workers === 1) return undefined
   if (process.platform === "darwin") return "on macOS, several workers need Bun. Use one worker"
   return process.versions.node.localeCompare("22.12", "en", { numeric: true }) < 0
@@ -28,11 +29,15 @@ const workersError = ({ node }: Settings): string | undefined => {
 }
 
 /** One line for each error, with the place of its setting. */
-export const runtimeErrors = ({ originOf, settings }: LoadedSettings): ReadonlyArray<string> =>
-  Object.entries({ "store.engine": storeError(settings), "node.workers": workersError(settings) })
+export const runtimeErrors = ({ originOf, settings }: LoadedSettings): ReadonlyArray<string> => [
+  ...[settings.node.workers > 1 ? workersError(settings) : undefined].flatMap((error) =>
+    error ? `emqttd: ${error}` : []
+  ),
+  ...Object.entries({ "store.engine": storeError(settings), "node.workers": sharingError(settings) })
     .flatMap(([path, message]) =>
       message === undefined ? [] : `emqttd: ${formatError({ origin: originOf(path.split(".")), path, message })}`
     )
+]
 
 /** A broker may inherit these variables without needing them, so they are no errors. */
 const ignoredVariables = (): ReadonlyArray<string> => [

@@ -5,6 +5,7 @@ import { networkKey } from "../../base/platform/addresses.ts"
 import type { ClientTls } from "../../base/platform/outbound/connect.ts"
 import { tcp } from "../../base/platform/runtimeTcp.ts"
 import { makeTls } from "../../base/platform/Tls.ts"
+import { tlsContexts } from "../../base/platform/TlsContext.ts"
 import { clusterSetup, withoutTls } from "../../broker/listener/certificates/TlsSetup.ts"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { maxHandshakes, tooManyHandshakes } from "../../cluster/links/Links.ts"
@@ -15,6 +16,13 @@ import type { ClusterTransport } from "../../manage/cluster/ClusteredNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { strangersCauseIt } from "../../metrics/generalAlerts.ts"
+
+const policy = { isForNodes: true, ciphers: "", clientCertificate: "required", versions: ["1.2", "1.3"] } as const
+
+/** Fails as `makeClusterTransport` would. For `emqttd check`. */
+export const tryTransport = Effect.fnUntraced(function* (settings: ClusterSettings) {
+  if (settings.tls) yield* Effect.mapError(tlsContexts(certificatesOf(yield* readTls(settings)), policy), invalid)
+})
 
 export const makeClusterTransport = Effect.fnUntraced(function* (
   settings: ClusterSettings,
@@ -27,10 +35,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
   const pending = new PendingHandshakes<object>(settings.maxHandshakesPerAddress, maxHandshakes)
   const secured = yield* Effect.mapError(
     makeTls({
-      isForNodes: true,
-      ciphers: "",
-      clientCertificate: "required",
-      versions: ["1.2", "1.3"],
+      ...policy,
       handshakeTimeoutMillis: settings.connectTimeoutMillis,
       // `handshakeLimit` closes the oldest handshake before this limit is reached.
       maxHandshakes: 2 * maxHandshakes,

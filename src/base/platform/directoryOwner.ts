@@ -4,6 +4,7 @@
 // other files.
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { runtime } from "./runtimeName.ts"
 
 export interface DirectoryInfo {
   /** The user id of the directory's owner. */
@@ -35,7 +36,7 @@ export interface DirectoryConcern {
  * `probe` is a file that this process has just created in the directory with mode 0600. Its owner is this process's
  * user in that file system. Returns undefined if the file system has no owners and permissions.
  */
-export const directoryInfo = (directory: string, probe: fs.Stats): DirectoryInfo | undefined => {
+export const directoryInfo = (directory: string, probe: Pick<fs.Stats, "mode" | "uid">): DirectoryInfo | undefined => {
   if (process.platform === "win32" || (probe.mode & 0o777) !== 0o600) return undefined
   const { mode, uid: owner } = fs.statSync(directory)
   const names = fs.readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isSymbolicLink())
@@ -65,4 +66,9 @@ export const directoryConcern = (
   }
   if ((mode & 0o002) === 0) return undefined
   return { isDangerous: false, reason: `every user of this machine can change the data: run "chmod o-w" on it` }
+}
+
+/** Throws if this process may not create files in the directory. Deno would refuse root and groups, so it is not asked. */
+export const requireWritable = (directory: string): void => {
+  if (runtime !== "deno") fs.accessSync(directory, fs.constants.W_OK | fs.constants.X_OK)
 }

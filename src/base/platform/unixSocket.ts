@@ -4,10 +4,12 @@
  * It only removes a socket on which no process listens, never another kind of file.
  */
 import { Data, Effect, type Scope } from "effect"
-import { chmodSync, lstatSync, rmSync, unlinkSync } from "node:fs"
+import { chmodSync, existsSync, lstatSync, rmSync, unlinkSync } from "node:fs"
 import { connect, type Socket } from "node:net"
+import { dirname, resolve } from "node:path"
 import { isMainThread } from "node:worker_threads"
 import { errorCode, errorMessage } from "../std/errors.ts"
+import { requireWritable } from "./directoryOwner.ts"
 import { ListenFailed, listenFailed, type Tcp, type TcpHandlers, type TcpListenOptions, unixPath } from "./Tcp.ts"
 import { hasAccessLists, isPipeName } from "./windows/accessLists.ts"
 import { isWindows } from "./windows/isWindows.ts"
@@ -73,6 +75,22 @@ export const probeSocket = (path: string): Effect.Effect<"nothing" | "stale" | "
       // On Unix, a file that is not a socket also refuses the connection. It does not belong to the broker.
       const isLeft = isWindows || isSocket(path)
       return isLeft ? Effect.succeed("stale") : Effect.fail(new SocketFileFailed({ path, code: "ENOTSOCK" }))
+    }
+  })
+
+/** Fails if no process could listen at the path. It does not connect. The start creates the directory `made`. */
+export const inspectSocketPath = (path: string, made: string): Effect.Effect<void, SocketFileFailed> =>
+  Effect.suspend(() => {
+    if (isWindows) return Effect.void
+    const fail = (code: string) => Effect.fail(new SocketFileFailed({ path, code }))
+    if (Buffer.byteLength(path) > maximumPathBytes) return fail("ENAMETOOLONG")
+    const directory = dirname(resolve(path))
+    try {
+      if (!existsSync(directory)) return `${resolve(made)}/`.startsWith(`${directory}/`) ? Effect.void : fail("ENOTDIR")
+      requireWritable(directory)
+      return lstatSync(path, { throwIfNoEntry: false })?.isSocket() === false ? fail("ENOTSOCK") : Effect.void
+    } catch (error) {
+      return fail(errorCode(error))
     }
   })
 

@@ -5,7 +5,7 @@ import { Data, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { createDataFolder } from "../platform/dataFiles.ts"
-import { type DirectoryConcern, directoryConcern, directoryInfo } from "../platform/directoryOwner.ts"
+import { type DirectoryConcern, directoryConcern, directoryInfo, requireWritable } from "../platform/directoryOwner.ts"
 import { installationOf, permissionHint } from "../platform/installation.ts"
 import { processInfo } from "../platform/processInfo.ts"
 import { keepPrivate } from "../platform/windows/accessLists.ts"
@@ -26,6 +26,17 @@ export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusab
 /** mkdir reports EEXIST if the path is a file. */
 const reasonOf = (error: unknown): string =>
   errorCode(error) === "EEXIST" ? "it is not a directory" : fileErrorReason(error)
+
+const unusable = (directory: string) => (error: unknown) =>
+  new DataDirectoryUnusable({
+    directory,
+    reason: reasonOf(error) + permissionHint(errorCode(error), "data", directory)
+  })
+
+const unsafe = (path: string, { reason }: DirectoryConcern) => ({
+  message: `data directory ${path} is not safe: ${reason}, or choose another directory with --data or node.data_dir`,
+  exitCode: ExitCode.Configuration
+})
 
 /** Only this user may read the clients' data. */
 const createIfMissing = (directory: string): void => {
@@ -66,12 +77,31 @@ export const prepareDataDirectory = (
         fs.rmSync(probe, { force: true })
       }
     },
-    catch: (error) =>
-      new DataDirectoryUnusable({
-        directory,
-        reason: reasonOf(error) + permissionHint(errorCode(error), "data", directory)
-      })
+    catch: unusable(directory)
   })
+
+/** Fails as `checkDataDirectory` would, but creates nothing. */
+export const inspectDataDirectory = (directory: string, here = processInfo()) =>
+  Effect.try({
+    try: () => {
+      const absolute = path.resolve(directory)
+      let existing = absolute
+      while (fs.lstatSync(existing, { throwIfNoEntry: false }) === undefined && existing !== path.dirname(existing)) {
+        existing = path.dirname(existing)
+      }
+      const stats = fs.statSync(existing)
+      if (!stats.isDirectory()) throw Object.assign(new Error(), { code: "EEXIST" })
+      requireWritable(existing)
+      const self = process.getuid?.()
+      const info = existing === absolute && self !== undefined
+        ? directoryInfo(absolute, { mode: 0o600, uid: self })
+        : undefined
+      return { path: absolute, concern: info && directoryConcern(info, here) }
+    },
+    catch: unusable(directory)
+  }).pipe(
+    Effect.flatMap(({ concern, path }) => concern?.isDangerous ? Effect.fail(unsafe(path, concern)) : Effect.void)
+  )
 
 /**
  * Returns the absolute path. Fails if the directory is unusable or unsafe, and logs a warning if other users can change
@@ -85,13 +115,7 @@ export const checkDataDirectory = Effect.fnUntraced(
       Effect.mapError(({ message }) => ({ message, exitCode: ExitCode.InputOutput }))
     )
     if (concern === undefined || isWorker) return path
-    if (concern.isDangerous) {
-      return yield* Effect.fail({
-        message:
-          `data directory ${path} is not safe: ${concern.reason}, or choose another directory with --data or node.data_dir`,
-        exitCode: ExitCode.Configuration
-      })
-    }
+    if (concern.isDangerous) return yield* Effect.fail(unsafe(path, concern))
     yield* Effect.logWarning("other users can change the data directory", { directory: path, reason: concern.reason })
     return path
   }

@@ -13,7 +13,7 @@ import { watermarkShare } from "../../broker/session/memoryGuard.ts"
 import { serviceEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { LogSettings } from "../../config/Settings.ts"
-import { workersError, workersFile } from "../../config/workerSettings.ts"
+import { workersFile } from "../../config/workerSettings.ts"
 import type { BriefHealth } from "../../manage/health/nodeHealth.ts"
 import type { NoAlert } from "../../metrics/AlertKind.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"
@@ -90,8 +90,6 @@ export const runWorkers = (
   Effect.gen(function* () {
     const { settings } = loaded
     const { dataDir, shutdownDelayMillis, shutdownTimeoutMillis, workers } = settings.node
-    const error = workersError(settings)
-    if (error !== undefined) return yield* exitWith(ExitCode.Configuration, [`emqttd: ${error}`])
     yield* claimDataDirectory(dataDir)
     yield* fitStoresToWorkers(loaded)
     const manager = yield* systemd(serviceEnvironment())

@@ -5,7 +5,7 @@
 import { Data, Deferred, Effect, Exit, type Scope } from "effect"
 import * as path from "node:path"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
-import { hasPrivateSockets, probeSocket, removeSocket } from "../../base/platform/unixSocket.ts"
+import { hasPrivateSockets, inspectSocketPath, probeSocket, removeSocket } from "../../base/platform/unixSocket.ts"
 import { serveOnSocket } from "../../broker/http/serveOnSocket.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
@@ -49,6 +49,14 @@ const unusable = ({ message }: { readonly message: string }) =>
   new AdminSocketUnusable({
     message: `admin socket ${message}. Set admin.socket to another path, or to "" for no socket.`
   })
+
+/** For `emqttd check`. A broker may be listening on the socket. */
+export const inspectAdminSocket = (settings: Settings): Effect.Effect<void, AdminSocketUnusable> => {
+  const socketPath = adminSocketPath(settings)
+  return socketPath === undefined
+    ? Effect.void
+    : Effect.mapError(inspectSocketPath(socketPath, settings.node.dataDir), unusable)
+}
 
 /** Removes the socket file of a broker that was killed. Fails if another broker responds on it. */
 export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (

@@ -44,6 +44,9 @@ import { provenanceAtStart } from "../readOwnData.ts"
 const refused = (message: string) => new ClusterFailed({ message, exitCode: 78 })
 const unavailable = (message: string) => new ClusterFailed({ message, exitCode: 69 })
 
+export const requireInviter = ({ peers }: Settings["cluster"]): Effect.Effect<void, ClusterFailed> =>
+  peers.length > 0 ? Effect.void : refused("the token needs the address of its node: add --cluster HOST:PORT")
+
 /** Returns the membership of the node. It is the former one if the node needs no token. */
 export const redeemToken = Effect.fnUntraced(function* ({ catalog, given, kept }: MembershipSources) {
   const settings = nodeSettingsOf(catalog, given)
@@ -59,9 +62,7 @@ export const redeemToken = Effect.fnUntraced(function* ({ catalog, given, kept }
     }
   }
   const key = yield* Effect.fromResult(read)
-  if (cluster.peers.length === 0) {
-    return yield* refused("the token needs the address of its node: add --cluster HOST:PORT")
-  }
+  yield* requireInviter(cluster)
   yield* tryClusterPorts(settings, "--cluster-listen")
   const claim = yield* onDisk(dataDir, () => {
     const claim = readDataFile(membershipFile(dataDir, "claim"))?.trim() ?? randomUUID()
