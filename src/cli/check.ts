@@ -1,49 +1,22 @@
 // `emqttd check`: checks the settings and the files that they name, without starting anything.
-// It prints the same messages as a start of the broker with these settings. Only a TLS set-up that locks out all
-// clients is an error here, and just an alert at a start.
+// startErrors.ts finds the errors. A TLS set-up or a plugin that locks out clients is an error here too, although the
+// broker starts with it and raises an alert.
 import { Console, Effect } from "effect"
 import { missingGrants } from "../app/access/missingGrants.ts"
-import { loadKeysFile } from "../app/http/loadKeysFile.ts"
 import { spaceWarnings } from "../app/store/spaceWarnings.ts"
 import { checkUpgrade } from "../app/upgrade/checkUpgrade.ts"
 import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
-import { tlsFindings } from "../broker/listener/certificates/tlsFindings.ts"
-import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
-import { formatError } from "../config/decodeSettings.ts"
 import { filesOf, type LoadedSettings } from "../config/loadSettings.ts"
-import {
-  accessErrors,
-  certificateErrors,
-  checkFeatures,
-  featureErrors,
-  fileWarnings
-} from "../manage/config/stored/fileErrors.ts"
-import { runtimeErrors } from "./checkRuntime.ts"
+import { checkFeatures, fileWarnings } from "../manage/config/stored/fileErrors.ts"
+import { startErrors } from "./startErrors.ts"
 
-/**
- * Checks the files of rules, authentication, certificates, API keys, the cluster and the features. Errors of the
- * settings themselves are printed before, when they are loaded.
- */
+/** Errors of the settings themselves are printed before, when they are loaded. */
 export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   const { settings, warnings } = loaded
   // These come first, because they may be the cause of an error below.
   for (const warning of warnings) yield* Console.error(`warning: ${warning}`)
-  const ofRules: Array<string> = []
-  const errors = [
-    ...runtimeErrors(loaded),
-    ...(yield* accessErrors(settings, (warning) => ofRules.push(warning))).map(({ message }) => message),
-    ...(yield* certificateErrors(settings)).map(({ message }) => `emqttd: ${message}`),
-    ...(yield* tlsFindings(settings)).filter(({ level }) => level === "error")
-      .map(({ message, setting }) => `emqttd: ${setting}: ${message}`),
-    ...yield* Effect.match(loadKeysFile(settings), {
-      onFailure: ({ message }) => [`emqttd: ${message}`],
-      onSuccess: () => []
-    }),
-    ...yield* clusterFileErrors(settings.cluster),
-    ...(yield* featureErrors(settings, "report")).map(({ key, line, message }) =>
-      `emqttd: ${line ?? formatError({ origin: loaded.originOf(key.split(".")), path: key, message })}`
-    )
-  ]
+  const ofChecks: Array<string> = []
+  const errors = yield* startErrors(loaded, (warning) => ofChecks.push(warning))
   if (errors.length > 0) return yield* exitWith(ExitCode.Configuration, errors)
   yield* checkUpgrade(loaded)
   const ofFeatures = yield* checkFeatures(settings, ({ advice }) => advice?.(settings, loaded.originOf))
@@ -53,7 +26,7 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
     ...spaceWarnings(settings),
     ...yield* missingGrants(settings)
   ]
-  for (const warning of [...webSocketWarnings(loaded), ...ofRules, ...ofFiles]) {
+  for (const warning of [...webSocketWarnings(loaded), ...ofChecks, ...ofFiles]) {
     yield* Console.error(`warning: ${warning}`)
   }
   return yield* Console.log(`ok: ${filesOf(loaded).join(", ") || "no file, defaults"}`)

@@ -3,6 +3,7 @@ import { Effect, type Scope } from "effect"
 import { unixPath } from "../../../base/platform/hostPort.ts"
 import { tcp } from "../../../base/platform/runtimeTcp.ts"
 import { hostPort, type TcpHandlers } from "../../../base/platform/Tcp.ts"
+import { inspectSocketPath } from "../../../base/platform/unixSocket.ts"
 import { type Catalog, catalogOf } from "../../../config/Catalog.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
 import { enabledHttpListeners, httpTable } from "../../../config/httpListeners.ts"
@@ -68,6 +69,29 @@ const portErrors = (settings: Settings, open: OpenPorts): Effect.Effect<Readonly
       .map((one) => tryPort(httpTable(one), one, open.http, false))
   ]
   return Effect.scoped(Effect.map(Effect.partition(tried, (one) => one), ([, errors]) => errors))
+}
+
+/** Finds the addresses that no process could listen on. It tries other ports, because a broker may have these. */
+export const addressErrors = (settings: Settings): Effect.Effect<ReadonlyArray<KeyError>> => {
+  const { cluster, http, listeners, node: { dataDir } } = settings
+  const tables = [
+    ...listeners.filter(isAsked).map((one) => [`listeners.${one.name}`, one] as const),
+    ...enabledHttpListeners(settings).filter(({ name }) => name !== "http" || http !== httpDefaults)
+      .map((one) => [httpTable(one), one] as const)
+  ]
+  const all = tables.map(([table, { address }]) => ({ key: `${table}.address`, address }))
+  if (isClustered(cluster)) all.push({ key: "cluster.listen", address: clusterListensOn(cluster).host })
+  const tried = Effect.partition(all, ({ address, key }) => {
+    const path = unixPath(address)
+    const problem = path === undefined
+      ? Effect.mapError(
+        Effect.scoped(Effect.asVoid(tcp.listen({ address, port: 0, backlog: 1 }, turnAway))),
+        ({ detail }) => `${address}: ${detail}`
+      )
+      : Effect.mapError(inspectSocketPath(path, dataDir), ({ message }) => message)
+    return Effect.mapError(problem, (text) => ({ key, message: `cannot listen on ${text}` }))
+  })
+  return Effect.map(tried, ([, errors]) => errors)
 }
 
 /** If this process has the port already, only the address is tried. */
