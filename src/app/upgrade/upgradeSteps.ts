@@ -4,6 +4,7 @@ import { features } from "../features.ts"
 import { accessRuleSources } from "./steps/accessRuleSources.ts"
 import { databaseTls, httpResponses, tokenAudience } from "./steps/backEnds.ts"
 import { controlCharacters } from "./steps/controlCharacters.ts"
+import { httpUsers } from "./steps/httpUsers.ts"
 import { ignoredProtection } from "./steps/ignoredProtection.ts"
 import { localLogins, sysReaders } from "./steps/localClients.ts"
 import { mountedResponseTopics } from "./steps/mountedResponseTopics.ts"
@@ -18,5 +19,6 @@ export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
   ignoredProtection,
   localLogins,
   sysReaders,
+  httpUsers,
   ...(await Promise.all(features.map((feature) => feature.upgradeSteps?.() ?? []))).flat()
 ]

@@ -126,7 +126,9 @@ export const http = section({
       publisher. A reload reads it again. \`emqttd ctl keys\` makes further keys.`,
     usersOf: setting("users_of", "Listener for MQTT users", anyText, "tcp")`
       MQTT users may publish and receive over HTTP as if they were clients of this listener: with its authenticators,
-      access rules and mount point. "" = they may not.`,
+      access rules, mount point, allow and deny. They may not if it requires client certificates, or if this is "".
+      Unless you set this, they also may not if neither tcp nor a listener with the same authenticators and mount point
+      would take their password from their address.`,
     legacyPublish: setting("legacy_publish", "Old publish routes", trueOrFalse, true)`
       Whether programs for older brokers may publish: they use /mqtt/publish, /api/v2/mqtt/publish and
       /api/v4/mqtt/publish.`,
