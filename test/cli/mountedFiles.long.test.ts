@@ -76,9 +76,10 @@ describe("a config file in the working directory", () => {
   })
 
   it("is not looked for if the directory is closed", async () => {
+    const dataDir = `${directory}-data`
     fs.writeFileSync(at("emqttd.toml"), "broken")
     fs.chmodSync(directory, 0)
-    const { code, stderr } = await run(["check"], { cwd: directory, unprivileged: true })
+    const { code, stderr } = await run(["check", "--data", dataDir], { cwd: directory, unprivileged: true })
     assert.strictEqual(code, 0, stderr)
   })
 })

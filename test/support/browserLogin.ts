@@ -30,5 +30,5 @@ export const logIn = async (url: string, name: string, given = password, next = 
   return headers
 }
 
-export const statusAt = async (url: string, { cookie }) =>
-  (await send("GET", `${url}/api/v1/status`, { cookie })).status
+export const statusAt = async (url: string, { cookie, "emqttd-token": token }) =>
+  (await send("GET", `${url}/api/v1/status`, { cookie, "emqttd-token": token })).status

@@ -32,9 +32,12 @@ export const logInBySso = async (
 /** Returns the name and the role, or the status. */
 export const whoIs = async (
   url: string,
-  { cookie }: { readonly cookie: string }
+  { cookie, "emqttd-token": token }: {
+    readonly cookie: string
+    readonly "emqttd-token": string | ReadonlyArray<string>
+  }
 ): Promise<string | number | undefined> => {
-  const { status, text } = await send("GET", `${url}/dashboard/login`, { cookie })
+  const { status, text } = await send("GET", `${url}/dashboard/login`, { cookie, "emqttd-token": token })
   if (status !== 200) return status
   const { name, role } = JSON.parse(text)
   return `${name}, ${role}`

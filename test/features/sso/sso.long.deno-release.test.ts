@@ -489,8 +489,8 @@ describe("local logins", () => {
     assert.strictEqual((await tryLogin(url, "boss", password)).status, 403)
     assert.strictEqual((await send("POST", `${url}/login`, broker.as.administrator)).status, 403)
     assert.strictEqual((await send("GET", `${url}/api/v1/status`, broker.as.administrator)).status, 200)
-    const { cookie = "" } = await send("GET", `${url}/login?token=${broker.broker.loginLinks.makeLink()}`)
-    assert.strictEqual(await whoIs(url, { cookie }), "login link, administrator")
+    const { cookie = "", token = "" } = await send("GET", `${url}/login?token=${broker.broker.loginLinks.makeLink()}`)
+    assert.strictEqual(await whoIs(url, { cookie, "emqttd-token": token }), "login link, administrator")
   })
 })
 

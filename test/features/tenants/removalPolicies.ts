@@ -50,6 +50,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "audit",
     "notification_log",
     "plugin state",
+    "plugin scope",
     "plugin unloaded",
     "set aside",
     "settings_revision",

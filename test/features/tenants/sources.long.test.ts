@@ -188,7 +188,8 @@ it("a plugin names the tenant, and its failure lets nobody in", async () => {
   assert.strictEqual(await place("ann"), "tenants/acme/ acme/ann")
   assert.strictEqual(await placeOverHttp(node, "x", await provider.token({ sub: "ann" })), "tenants/acme/")
   assert.strictEqual(await placeOverHttp(node, "x", await provider.token({ sub: "silent" })), 403)
-  for (const name of ["throws", "silent", "missing", "unknown"]) assert.strictEqual(await place(name), 0x87, name)
+  assert.strictEqual(await place("throws"), 0x88)
+  for (const name of ["silent", "missing", "unknown"]) assert.strictEqual(await place(name), 0x87, name)
   assert.strictEqual(await placeOf(node, {}), 0x87)
   const ban = { kind: "user_name", value: "ann", reason: "", milliseconds: null }
   await done(node, "POST", "/bans/", ban)

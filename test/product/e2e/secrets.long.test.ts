@@ -130,7 +130,7 @@ describe("secrets in the settings", () => {
         const links = ["jwt", "http", "postgres", "mysql", "redis", "ldap"]
         const listeners = await Promise.all(links.map(async (link) => [link, await freePort()] as const))
         mkdirSync(join(folder, "plugins"))
-        writeFileSync(join(folder, "plugins/notify.ts"), "export default { api: 1, hooks: { onMessage() {} } }")
+        writeFileSync(join(folder, "plugins/notify.ts"), "export default { api: 1, hooks: { onConnect() {} } }")
         writeFileSync(join(folder, "keys"), "admin:0123456789abcdef\nview:0123456789abcdef:viewer\n", { mode: 0o600 })
         writeFileSync(
           join(folder, "all.toml"),

@@ -38,7 +38,7 @@ export class People {
         return known.filter((who) => !`${who}`.endsWith(", administrator")).map(String)
       })
       await this.diary.until(`${name} lists the devices of acme`, async () => {
-        const { status, text } = await send("GET", `${dashboard}/api/v1/devices`, { cookie: carl.cookie })
+        const { status, text } = await send("GET", `${dashboard}/api/v1/devices`, { ...carl, origin: dashboard })
         assert.strictEqual(status, 200, text)
         const listed: ReadonlyArray<string> = JSON.parse(text).devices.map(({ client_id }) => client_id)
         assert.includeMembers([...devicesOfAcme], [...listed])

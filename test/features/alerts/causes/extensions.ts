@@ -114,6 +114,10 @@ export const causes: ReadonlyArray<Cause> = [{
       writeFileSync(file, `export default { api: 1, topics: ["p"], hooks: { onMessage() {} } }`)
       return adminCall(inner, "POST", "/api/v1/plugins/broken/load")
     }
-    return { subject: "broken", message: /^It does not load\.$/, end }
+    return {
+      subject: "broken",
+      message: /^It does not load\. Until it does, the broker refuses new connections, .* all messages\.$/,
+      end
+    }
   }
 }]
