@@ -16,8 +16,7 @@ export const clientsLockedOut: AlertKind = {
     "authentications_busy_total",
     "password_checks_refused_total",
     "sessions_refused_total",
-    "sessions_unavailable_total",
-    "takeovers_refused_total"
+    "sessions_unavailable_total"
   ]
 }
 

@@ -12,6 +12,7 @@ import { scramKind } from "../access/scram/Scram.ts"
 import { tenantKind } from "../access/tenants/Tenant.ts"
 import { uploadKind } from "../access/uploads/Upload.ts"
 import { userKind } from "../access/users/User.ts"
+import { userDeletionKind } from "../access/users/UserDeletions.ts"
 import { bridgeKind } from "../broker/session/bridges/BridgeRegister.ts"
 import { vacancyKind } from "../manage/cluster/Vacancy.ts"
 import { revisionKindOf } from "../manage/config/stored/Revisions.ts"
@@ -25,6 +26,7 @@ export const recordKinds: ReadonlyArray<RecordKind> = [
   tenantKind,
   userKind,
   userRemovalKind,
+  userDeletionKind,
   keyKind,
   accountKind,
   loginKind,

@@ -50,6 +50,8 @@ export interface SessionRow {
   readonly owner?: string
   /** Whether its last client could use the topics of all tenants (session/access/tenantReach.ts). */
   readonly reachesTenants?: boolean
+  /** The epoch of its user name at the last login (access/users/UserDeletions.ts). Missing: 0. */
+  readonly userEpoch?: number
   /** `Session.expirySetting`. Rows of earlier versions do not have this field. */
   readonly expirySetting?: number | null
   /** When the client left. Missing if that is `expiresAt - expiryMillis`, and in rows of earlier versions. */

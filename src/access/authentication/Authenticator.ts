@@ -47,7 +47,7 @@ export interface Allow {
   readonly tenantSource?: string | undefined
   /** The table of a token's issuer. */
   readonly source?: string | undefined
-  /** Replaces the client id. Undefined keeps the one that the client gave. */
+  /** The login is bound to this client id, which replaces the one that the client gave. */
   readonly clientId?: string | undefined
   /** Access rules for this client alone, from claims of a JWT. They are asked before all other sources. */
   readonly rules?: RuleFile | undefined

@@ -112,6 +112,8 @@ export interface Subject {
   readonly superuser: boolean
   /** True for a broker that connects as a bridge: bit 7 of its protocol level is set. */
   readonly isBridge?: boolean
+  /** Set if its credential is only valid with this client id. It may then take the session of any other user. */
+  readonly isBoundToClientId?: true
   /** Rules for this client alone. They are asked before all sources. */
   readonly rules?: RuleFile | undefined
   /** The authenticator that allowed the client. */

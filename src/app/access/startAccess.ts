@@ -24,6 +24,7 @@ import { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
 import { userKind } from "../../access/users/User.ts"
 import { UserDatabase } from "../../access/users/UserDatabase.ts"
+import { UserDeletions } from "../../access/users/UserDeletions.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
 import { whyNoLocalLogins } from "../../manage/feature/LoginMethod.ts"
@@ -96,6 +97,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
   })
   builtIn.users.onChange.listen(authentication.forget)
   authentication.inForce.refusalOfUser = (client) => builtIn.users.refusalOf(client, builtIn.settings().auth_users.key)
+  authentication.inForce.isBound = (client) => builtIn.users.isBound(client, builtIn.settings().auth_users.key)
   /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
   const replaceRules = (next: Settings) =>
     Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
@@ -122,6 +124,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   rules.onChange.listen((changed) => inForce.authorization = inForce.authorization.replacing(changed))
   const tenants = new Tenants(journal, () => tenantKind.limit(inUse))
   const removedUsers = new UserRemovals(journal)
+  const deletions = new UserDeletions(journal, () => inUse.auth_users.key)
   const users = new UserDatabase(journal, () => userKind.limit(inUse))
   const keys = new ApiKeys(journal)
   const accounts = new NamedRecords(journal, accountKind, accountKind.limit)
@@ -136,6 +139,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     rules,
     tenants,
     removedUsers,
+    deletions,
     users,
     keys,
     accounts,
@@ -159,6 +163,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     rules,
     tenants,
     removals,
+    deletions,
     leaks,
     users,
     keys,

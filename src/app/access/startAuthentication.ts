@@ -11,7 +11,11 @@ import {
 import type { Authenticator } from "../../access/authentication/Authenticator.ts"
 import type { AuthenticatorParts } from "../../access/authentication/AuthenticatorFactory.ts"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
-import { makeAllAuthenticators, unknownClientReason } from "../../access/authentication/makeAuthenticators.ts"
+import {
+  checksUserNames,
+  makeAllAuthenticators,
+  unknownClientReason
+} from "../../access/authentication/makeAuthenticators.ts"
 import { hashCapacity } from "../../access/authentication/passwords/hashCapacity.ts"
 import { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -43,7 +47,8 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   })
   const make = (from: Settings) => makeChains(from, parts, (listener) => ({ ...optionsOf(from, listener), load }))
   let made = yield* make(settings)
-  const inForce: AuthenticationInForce = { chain: made.chain, byListener: made.byListener }
+  let checksNames = checksUserNames(settings)
+  const inForce: AuthenticationInForce = { chain: made.chain, byListener: made.byListener, guard }
   /**
    * If a reload adds listeners and their authenticators cannot be made, the new listeners refuse everybody. The
    * authenticators that stay in force were not meant for them.
@@ -63,6 +68,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   return {
     inForce,
     passwords,
+    checksUserNames: () => checksNames || parts.first !== undefined,
     /** Clears the results that the chains remember, because users have changed. */
     forget: () => {
       for (const chain of [made.chain, ...made.byListener.values()]) chain.forget()
@@ -76,6 +82,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
         Effect.flatMap((fresh) => {
           const former = made
           made = fresh
+          checksNames = checksUserNames(next)
           inForce.chain = fresh.chain
           inForce.byListener = fresh.byListener
           const chains = [former.chain, ...former.byListener.values()]

@@ -9,6 +9,7 @@ import { limitedSources } from "../../access/tenants/sourceGrants.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { largeUploads } from "../../access/uploads/Uploads.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
+import { sessionHolders } from "../../access/users/UserDeletions.ts"
 import type { Restriction } from "../../cluster/membership/Restrictions.ts"
 import { features } from "../features.ts"
 
@@ -32,6 +33,7 @@ export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>
     restrictedUsers,
     removalOfUsers,
     rotatedCas,
+    sessionHolders,
     usedTenants
   ]
 })

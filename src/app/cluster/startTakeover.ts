@@ -2,6 +2,7 @@
 // which node owns a session: gossip, or the table of owners (cluster/sessions/database/DatabaseOwnership.ts).
 import { Effect } from "effect"
 import { limitedSources } from "../../access/tenants/sourceGrants.ts"
+import { sessionHolders } from "../../access/users/UserDeletions.ts"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
@@ -29,6 +30,8 @@ export const startTakeover = Effect.fnUntraced(function* (
   const context = makeContext(clusteredNode, core)
   services.cluster.hasOlderMember = () =>
     (clusteredNode.guard?.restrictions.membersWithout(limitedSources).length ?? 0) > 0
+  services.cluster.hasMemberWithoutHolders = () =>
+    (clusteredNode.guard?.restrictions.membersWithout(sessionHolders).length ?? 0) > 0
   const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
     services,

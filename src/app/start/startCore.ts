@@ -244,6 +244,8 @@ const makeServices = (
     authentication: authentication.inForce,
     tenants: builtIn.tenants,
     removals: builtIn.removals,
+    deletions: builtIn.deletions,
+    checksUserNames: authentication.checksUserNames,
     leaks: builtIn.leaks,
     scram: builtIn.scram,
     clientCertificates: builtIn.clientCertificates,

@@ -19,6 +19,7 @@ import type { Tenants } from "../../access/tenants/Tenants.ts"
 import type { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import type { Uploads } from "../../access/uploads/Uploads.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
+import type { UserDeletions } from "../../access/users/UserDeletions.ts"
 import { inSlices, type Work } from "../../base/otp/inSlices.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import type { Supervisor, TreeNode } from "../../base/otp/Supervisor.ts"
@@ -55,6 +56,7 @@ export interface BuiltInAccess {
   readonly tenants: Tenants
   readonly users: UserDatabase
   readonly removals: Removals
+  readonly deletions: UserDeletions
   readonly leaks: Leaks
   readonly scram: Scram
   /** The keys of identity providers. */

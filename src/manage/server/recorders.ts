@@ -1,4 +1,5 @@
 // The parts of the management API that have to watch the node from its start. All others wait for the first request.
+import { clientKeyOf, sessionIdOfClaim } from "../../config/sessionIds.ts"
 import { ClientEvents } from "../../metrics/ClientEvents.ts"
 import { ClientTroubles } from "../clients/ClientTroubles.ts"
 import { KnownDevices } from "../clients/KnownDevices.ts"
@@ -26,6 +27,11 @@ type Needs = Parts<
 export const makeRecorders = (node: Needs): Recorders => {
   const devices = node.extensions.get(KnownDevices)
   const { log, scheduler, settings } = node.services
+  const { authentication, tenants } = node.services
+  authentication.guard?.hasComeFrom.set((clientId, address, userName) => {
+    const tenant = tenants.keyOf(tenants.claimedBy(userName) ?? "")
+    return devices?.hasComeFrom(clientKeyOf(sessionIdOfClaim(clientId, tenant)), address, userName) === true
+  })
   const troubles = new ClientTroubles(log.history, node.sessions, devices)
   // A history can have only one follower. So traces follow a second history, which keeps no events.
   const traced = new ClientEvents({ ...settings.history, clients: 0 }, scheduler.clock.now)

@@ -86,15 +86,16 @@ const splitOwner = (text: string): readonly [by: string, owner: string] => {
   return [text.slice(0, at) + text.slice(-1), String(JSON.parse(text.slice(at + afterItems.length, -1)))]
 }
 
-type Terms = Pick<SessionRow, "expirySetting" | "leftAt" | "reachesTenants">
+type Terms = Pick<SessionRow, "expirySetting" | "leftAt" | "reachesTenants" | "userEpoch">
 
 const beforeTerms = `,0,0,0,0,0,0,0,0,0,0,"terms","`
 
 /** Puts the terms into the `by` text in the same way, as in "Infinity 1700000000000 1" or "null ". */
-const joinTerms = (by: string, { expirySetting, leftAt, reachesTenants }: Terms): string => {
-  if (expirySetting === undefined && leftAt === undefined && reachesTenants === undefined) return by
-  const reach = reachesTenants === undefined ? "" : ` ${Number(reachesTenants)}`
-  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}${reach}`
+const joinTerms = (by: string, { expirySetting, leftAt, reachesTenants, userEpoch }: Terms): string => {
+  if (expirySetting === undefined && (leftAt ?? reachesTenants ?? userEpoch) === undefined) return by
+  const reach = reachesTenants === undefined ? "" : Number(reachesTenants)
+  const rest = ` ${reach} ${userEpoch ?? ""}`.trimEnd()
+  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}${rest}`
   return by === "" ? `\x01${text}` : `${by.slice(0, -1)}${beforeTerms}${text}"]`
 }
 
@@ -105,11 +106,12 @@ const splitTerms = (text: string): readonly [by: string, terms: Terms] => {
 }
 
 const readTerms = (text: string): Terms => {
-  const [setting = "", leftAt = "", reach = ""] = text.split(" ")
+  const [setting = "", leftAt = "", reach = "", epoch = ""] = text.split(" ")
   return {
     ...(setting === "" ? {} : { expirySetting: setting === "null" ? null : Number(setting) }),
     ...(leftAt === "" ? {} : { leftAt: Number(leftAt) }),
-    ...(reach === "" ? {} : { reachesTenants: reach === "1" })
+    ...(reach === "" ? {} : { reachesTenants: reach === "1" }),
+    ...(epoch === "" ? {} : { userEpoch: Number(epoch) })
   }
 }
 

@@ -64,6 +64,7 @@ const Line = Schema.Union([
       /** "own" if the client has chosen the expiry. */
       expiry_setting: Schema.optionalKey(Schema.Union([EndlessNumber, Schema.Literal("own")])),
       reaches_tenants: Schema.optionalKey(Schema.Boolean),
+      user_epoch: Schema.optionalKey(Number0),
       left_at: Schema.optionalKey(Number0),
       owner: Schema.optionalKey(Schema.String)
     })
@@ -126,6 +127,7 @@ export const sessionLine = (
     reachesTenants,
     session,
     token,
+    userEpoch,
     userName,
     will,
     zone
@@ -150,6 +152,7 @@ export const sessionLine = (
     ...(outdated === true ? { outdated } : {}),
     ...(expirySetting === undefined ? {} : { expiry_setting: expirySetting === null ? "own" : endless(expirySetting) }),
     ...(reachesTenants === undefined ? {} : { reaches_tenants: reachesTenants }),
+    ...(userEpoch === undefined ? {} : { user_epoch: userEpoch }),
     ...(leftAt === undefined ? {} : { left_at: leftAt }),
     ...(owner === undefined ? {} : { owner })
   }
@@ -175,6 +178,7 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
     ? {}
     : { expirySetting: row.expiry_setting === "own" ? null : finite(row.expiry_setting) }),
   ...(row.reaches_tenants === undefined ? {} : { reachesTenants: row.reaches_tenants }),
+  ...(row.user_epoch === undefined ? {} : { userEpoch: row.user_epoch }),
   ...(row.left_at === undefined ? {} : { leftAt: row.left_at }),
   ...(row.owner === undefined ? {} : { owner: row.owner })
 })

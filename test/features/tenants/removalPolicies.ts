@@ -31,7 +31,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
   "deleted with the marker if they name the tenant (named.ts)": ["rule", "silence"],
   "revoked, and kept as proof of that": ["client_certificate", "certificate_use"],
   "kept for the last bill, under the tenant's key": ["usage"],
-  "the markers of removals": ["tenant", "user_removal", "removal", "cluster_record"],
+  "the markers of removals": ["tenant", "user_removal", "user_deletion", "removal", "cluster_record"],
   "they end with their session or message, and carry the tenant's key": [
     "session_sent",
     "session_receipts",

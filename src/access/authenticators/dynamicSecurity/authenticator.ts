@@ -41,7 +41,7 @@ export const dynamicSecurityAuthenticator = (
           return deny(ReasonCode.BadUserNameOrPassword, "the user has no password")
         }
         const reason = refusalOf(client, credentials.clientId)
-        return reason === undefined ? result : deny(ReasonCode.NotAuthorized, reason)
+        return reason === undefined ? { ...result, clientId: client.clientId } : deny(ReasonCode.NotAuthorized, reason)
       }
       const result = byPassword.check(credentials)
       return Effect.isEffect(result) ? Effect.map(result, restrict) : restrict(result)

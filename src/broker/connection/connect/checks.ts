@@ -411,13 +411,20 @@ export const resumeConnecting = (connection: ConnectingClient, attempt: ConnectA
   connection.sendAuth(result.bytes)
 }
 
+/** True if its token, its certificate or its user names the client id. */
+const isBoundToClientId = ({ allowed, connection: { services, socket }, listener }: ConnectAttempt, subject: Subject) =>
+  allowed?.clientId !== undefined ||
+  (socket.peerCertificate !== undefined && listener.certificateAs.startsWith("client_id")) ||
+  services.authentication.isBound?.(subject) === true
+
 const requestSession = (connection: ConnectingClient, attempt: ConnectAttempt, sessions: Sessions): void => {
   const { connect, expiryMillis, mount, mount: { mountpoint }, names, subject } = attempt
   const { services } = connection
   connection.phase = Phase.Opening
   connection.mountpoint = mountpoint
   if (mountpoint !== "") connection.translation = new MountTranslation(mount, services.topics)
-  connection.subject = services.ledger.withExemption(services.leaks.withEpoch(subject), attempt.listener.name)
+  const login: Subject = isBoundToClientId(attempt, subject) ? { ...subject, isBoundToClientId: true } : subject
+  connection.subject = services.ledger.withExemption(services.leaks.withEpoch(login), attempt.listener.name)
   connection.receiveMaximum = connect.receiveMaximum
   connection.aliases = OutgoingAliases.within(connect.topicAliasMaximum, services.settings.connection)
   connectionLog.authenticated(connection, names.userName)
