@@ -353,8 +353,14 @@ export class Authentication {
     const { password } = credentials
     const hashOf = authenticators[index]?.hashOf
     if (password === undefined || hashOf === undefined || index === authenticators.length - 1) return false
-    return hashOf(credentials) === undefined && authenticators.slice(index + 1).some((later) => {
-      const hash = later.hashOf?.(credentials)
+    return hashOf(credentials) === undefined && this.hasGeneratedPassword(credentials, index + 1)
+  }
+
+  /** True if the password is right, and generated. Nobody can guess such a password, and its check is cheap. */
+  private hasGeneratedPassword(credentials: Credentials, from = 0): boolean {
+    const { password } = credentials
+    return password !== undefined && this.authenticators.slice(from).some(({ hashOf }) => {
+      const hash = hashOf?.(credentials)
       return hash !== undefined && isGenerated(hash) && verifyAtOnce(hash, password) === true
     })
   }
@@ -429,7 +435,7 @@ export class Authentication {
   pauseOf(credentials: Credentials): Verdict & Deny | undefined {
     const { counters, guard, now } = this.options
     const paused = credentials.isRecheck === true ? undefined : guard.pauseOf(credentials, now())
-    if (paused === undefined) return undefined
+    if (paused === undefined || (paused === "client_id" && this.hasGeneratedPassword(credentials))) return undefined
     counters.authentications_paused_total++
     counters.authentications_denied_total++
     return atOwnLimit(`too many wrong passwords: authentication.failures_per_${paused}`)
@@ -473,7 +479,7 @@ export class Authentication {
     if (verdict._tag === "Allow") {
       counters.authentications_allowed_total++
       if (verdict.by === "anonymous") counters.authentications_anonymous_total++
-      guard.succeeded(credentials)
+      guard.succeeded(credentials, now())
       if (isNew && this.cache !== undefined && this.cacheable.has(verdict.by) && credentials.password !== undefined) {
         this.cache.put(credentialsKey(credentials), verdict, now())
       }
@@ -509,6 +515,10 @@ export interface AuthenticationInForce {
   refusalOfUser?: (
     client: Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">
   ) => MqttRefusal | undefined
+  /** All chains share it. */
+  guard?: FailureGuard
+  /** Says whether a stored user binds this client to its client id. */
+  isBound?: (client: Pick<Subject, "by" | "certificateName" | "clientId" | "tenant" | "userName">) => boolean
   /** Gives the clients of these chains their tenants. */
   tenantGate?: TenantGate
 }

@@ -1,9 +1,11 @@
 // Protects against brute-force guessing of passwords, by a temporary lockout. The guard counts wrong passwords by
-// network address and by client id. After too many within a window, the broker refuses that address or client id for a
-// while. The guard outlives reloads. Only different guesses count, so a device that repeats an old password does not
-// block other clients of its network. Both tables are bounded, and the oldest entry goes first.
+// network address and by client id, and outlives reloads. Only different guesses count, so a device that repeats an old
+// password does not block other clients of its network. Both tables are bounded, and the oldest entry goes first.
+// Anybody can send a client id. So its pause holds for the networks that have guessed, and each further network has one
+// attempt. Once as many networks have guessed as the limit allows guesses, it holds for all but the device's own.
 import { networkKey } from "../../base/platform/addresses.ts"
 import { evictOldest } from "../../base/std/collections.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import { hasToken } from "../tokens/hasToken.ts"
 import type { Credentials } from "./Authenticator.ts"
@@ -19,6 +21,8 @@ interface Failures {
   /** The first characters of each guess's `credentialsKey`. */
   readonly guesses: Set<string>
   pausedUntil: number
+  /** For a client id: the networks that have sent a wrong password, up to the limit of guesses. */
+  networks?: Set<string>
 }
 
 type Guesser = Pick<Credentials, "address" | "clientId"> & Partial<Pick<Credentials, "password" | "userName">>
@@ -75,6 +79,8 @@ class FailureTable {
 }
 
 export class FailureGuard {
+  /** Says whether the client with this id has last logged in from the network of that address. */
+  readonly hasComeFrom = new SetOnce<(clientId: string, address: string, userName: string | undefined) => boolean>()
   private readonly addresses = new FailureTable()
   private readonly clientIds = new FailureTable()
   private limits: FailureLimits
@@ -96,10 +102,14 @@ export class FailureGuard {
     return tenant === undefined ? clientId : `${tenant}\0${clientId}`
   }
 
-  /** Equal for the logins of one client. Undefined if nothing tells it from the clients of other tenants. */
+  /**
+   * Equal for the logins of one client from one network, so a stranger elsewhere cannot take its place in the queue.
+   * Undefined if nothing tells it from the clients of other tenants.
+   */
   waitingKeyOf(guesser: Guesser): string | undefined {
-    if (this.tenants.sharesClientIds?.() !== true) return guesser.clientId
-    return this.keyOf(guesser) === undefined ? undefined : `${guesser.clientId}\0${guesser.userName ?? ""}`
+    const client = `${networkKey(guesser.address)}\0${guesser.clientId}`
+    if (this.tenants.sharesClientIds?.() !== true) return client
+    return this.keyOf(guesser) === undefined ? undefined : `${client}\0${guesser.userName ?? ""}`
   }
 
   change(limits: FailureLimits): void {
@@ -116,7 +126,14 @@ export class FailureGuard {
     const { address } = guesser
     if (this.limits.failuresPerAddress > 0 && this.addresses.isPaused(networkKey(address), now)) return "address"
     const key = this.limits.failuresPerClientId > 0 ? this.keyOf(guesser) : undefined
-    return key !== undefined && this.clientIds.isPaused(key, now) ? "client_id" : undefined
+    if (key === undefined || !this.clientIds.isPaused(key, now)) return undefined
+    const networks = this.clientIds.entries.get(key)?.networks ?? new Set()
+    if (networks.has(networkKey(address))) return "client_id"
+    return networks.size < this.limits.failuresPerClientId || this.isAtHome(guesser) ? undefined : "client_id"
+  }
+
+  private isAtHome({ address, clientId, userName }: Guesser): boolean {
+    return this.hasComeFrom.value?.(clientId, address, userName) === true
   }
 
   /** Records a failed guess (its `credentialsKey`) and returns the pauses that begin with it. */
@@ -133,15 +150,19 @@ export class FailureGuard {
     if (key !== undefined && this.clientIds.add(key, short, now, limits.failuresPerClientId, limits)) {
       pauses.push({ by: "client_id", key: clientId })
     }
+    const failures = key === undefined ? undefined : this.clientIds.entries.get(key)
+    if (failures === undefined) return pauses
+    failures.networks ??= new Set()
+    if (failures.networks.size < limits.failuresPerClientId || this.isAtHome(guesser)) failures.networks.add(network)
     return pauses
   }
 
   /**
-   * Forgets the failures for this client id. The failures of its address stay, because other clients may use the same
-   * address.
+   * Forgets the failures for this client id, but ends no pause. The failures of its address stay, because other clients
+   * may use the same address.
    */
-  succeeded(credentials: Credentials): void {
+  succeeded(credentials: Credentials, now: number): void {
     const key = this.clientIds.entries.size > 0 ? this.keyOf(credentials) : undefined
-    if (key !== undefined) this.clientIds.entries.delete(key)
+    if (key !== undefined && !this.clientIds.isPaused(key, now)) this.clientIds.entries.delete(key)
   }
 }

@@ -99,20 +99,43 @@ describe("FailureGuard", () => {
     for (const guess of ["1", "2", "3"]) guard.failed(client("a"), guess, 0)
     guard.failed(client("a"), "4", 2_000)
     assert.strictEqual(guard.pauseOf(client("b"), 2_001), "address")
-    assert.strictEqual(guard.pauseOf(client("a", "10.0.0.9"), 2_001), "client_id")
+    guard.failed(client("a", "10.0.0.9"), "5", 2_001)
+    assert.strictEqual(guard.pauseOf(client("a", "10.0.0.9"), 2_002), "client_id")
   })
 
-  it("pauses a client id wherever it comes from, and an address whoever comes from it", () => {
+  it("pauses a client id where the guesses come from, and an address whoever comes from it", () => {
     const guard = new FailureGuard(limits)
     assert.deepStrictEqual(guard.failed(client("a"), "guess-1", 0), [])
     assert.deepStrictEqual(guard.failed(client("a"), "guess-2", 1), [{ by: "client_id", key: "a" }])
-    assert.strictEqual(guard.pauseOf(client("a", "10.0.0.9"), 2), "client_id")
+    assert.strictEqual(guard.pauseOf(client("a"), 2), "client_id")
+    assert.isUndefined(guard.pauseOf(client("a", "10.0.0.9"), 2))
     assert.isUndefined(guard.pauseOf(client("b"), 2))
     assert.deepStrictEqual(guard.failed(client("c"), "guess-3", 3), [{ by: "address", key: "10.0.0.1" }])
     assert.strictEqual(guard.pauseOf(client("b"), 4), "address")
     assert.isUndefined(guard.pauseOf(client("b", "10.0.0.2"), 4))
     assert.strictEqual(guard.pauseOf(client("b"), 5_002), "address")
     assert.isUndefined(guard.pauseOf(client("b"), 5_003))
+  })
+
+  it("a thousand networks get at most twice the guesses of one, and do not keep the device out", () => {
+    const guard = new FailureGuard({ ...limits, failuresPerAddress: 20, failuresPerClientId: 20 })
+    guard.hasComeFrom.set((_, address) => address === "192.0.2.1")
+    let guesses = 0
+    for (let at = 0; at < 30_000; at++) {
+      const stranger = client("a", `2001:db8:${Math.floor(at / 30).toString(16)}::1`)
+      if (guard.pauseOf(stranger, 0) === undefined) guard.failed(stranger, `${guesses++}`, 0)
+      // A login of the device gives the strangers no new attempts.
+      if (guesses >= 20) guard.succeeded(client("a", "192.0.2.1"), 0)
+    }
+    assert.strictEqual(guesses, 39)
+    assert.isUndefined(guard.pauseOf(client("a", "192.0.2.1"), 1))
+    guard.failed(client("a", "192.0.2.1"), "at home", 1)
+    assert.strictEqual(guard.pauseOf(client("a", "192.0.2.1"), 1), "client_id")
+  })
+
+  it("a stranger's logins do not wait in the place of the device's", () => {
+    const guard = new FailureGuard(limits)
+    assert.notStrictEqual(guard.waitingKeyOf(client("a")), guard.waitingKeyOf(client("a", "10.0.0.9")))
   })
 
   it("the same guess again and again is no attack", () => {
@@ -207,7 +230,8 @@ describe("the chain", () => {
     assert.strictEqual(ask(), "Allow")
     for (let i = 0; i < 3; i++) assert.strictEqual(ask({ password: bytes(`${i}`) }), 0x86)
     assert.strictEqual(ask({ password: bytes("3") }), 0x89)
-    assert.strictEqual(ask({ address: "10.0.0.7" }), 0x89, "the right password, from where nobody was in")
+    assert.strictEqual(ask({ listener: "tls" }), 0x89, "the right password, where the guesses came from")
+    assert.strictEqual(ask({ address: "10.0.0.7" }), "Allow", "the right password, from where nobody has guessed")
     assert.strictEqual(ask(), "Allow", "the right password again")
     assert.strictEqual(ask({ clientId: "c2" }), "Allow", "another client id")
     assert.strictEqual(counters.authentications_paused_total, 2)
