@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
+import { asUser, withLogins } from "../support/logins.ts"
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
@@ -133,20 +134,35 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', () => {
   })
 
   it("another user does not get the session, and its client notices nothing", async () => {
-    const [a, b] = await start((settings) => ({
-      ...settings,
-      authentication: { ...settings.authentication, takeover: "same_user" }
-    }))
-    await sleepOn(a, { username: "ann" })
-    const ann = await a.durable("meter", { username: "ann" })
+    const [a, b] = await start(withLogins)
+    await sleepOn(a, { ...asUser("ann") })
+    const ann = await a.durable("meter", { ...asUser("ann") })
     const readRow = () => new Promise((done) => ownershipOf(a).batches.add({ _tag: "Read", clientId: "meter" }, done))
     const row = await readRow()
     for (const clean of [false, true]) {
-      await (await sendConnect(b, { username: "eve", clean })).expectConnectRefused(0x85)
+      await (await sendConnect(b, { ...asUser("eve"), clean })).expectConnectRefused(0x85)
     }
     expect(await readRow()).toEqual(row)
     await expectResumed(ann)
-    expect((await b.durable("meter", { username: "ann" })).connack.sessionPresent).toBe(true)
+    expect((await b.durable("meter", { ...asUser("ann") })).connack.sessionPresent).toBe(true)
+  })
+
+  it("while the database is down, the clean client of a user connects, but not with the id of another", async () => {
+    const server = PostgresServer.start()
+    onTestFinished(() => server.stop())
+    const [a, b] = await start((settings) => ({
+      ...withLogins(settings),
+      cluster: { ...settings.cluster, claimTimeoutMillis: 30_000 }
+    }), server)
+    await sleepOn(a, asUser("ann"))
+    server.pause()
+    try {
+      await b.connect(5, { clientId: "panel", ...asUser("bob") })
+      await (await sendConnect(b, { clean: true, properties: {}, ...asUser("bob") })).expectConnectRefused(0x85)
+    } finally {
+      server.resume()
+    }
+    await expectResumed(await a.durable("meter", asUser("ann")))
   })
 
   it("while the database is down, clean clients connect, durable ones wait, and nobody is disconnected", async () => {

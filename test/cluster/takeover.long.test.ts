@@ -1,5 +1,6 @@
 // A session follows its client from node to node. The brokers run in this process with stores of their own.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
+import { asUser, withLogins } from "../support/logins.ts"
 import { type PacketOf, TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, until } from "./BrokerCluster.ts"
 
@@ -11,8 +12,7 @@ class Nodes {
 
   constructor(engine: "sqlite" | "none", takeover: "anyone" | "same_user" = "anyone") {
     this.cluster = new BrokerCluster((settings) => ({
-      ...settings,
-      authentication: { ...settings.authentication, takeover },
+      ...takeover === "same_user" ? withLogins(settings) : settings,
       // No test waits for these time-outs. On a busy machine, a node may need seconds for a hundred sessions.
       cluster: { ...settings.cluster, claimTimeoutMillis: 20_000, takeoverTimeoutMillis: 20_000 },
       store: engine === "sqlite" ? settings.store : { ...settings.store, durability: "memory" }
@@ -317,7 +317,7 @@ describe.each(["sqlite", "none"] as const)('authentication.takeover = "same_user
   it.each([["kept", 1000], ["ends with its connection", 0]] as const)(
     "a stranger on another node is refused, and its own client notices nothing: the session %s",
     async (_, sessionExpiryInterval) => {
-      const options = { clientId: "s", username: "ann", clean: false, properties: { sessionExpiryInterval } }
+      const options = { clientId: "s", ...asUser("ann"), clean: false, properties: { sessionExpiryInterval } }
       const ann = await nodes.of("a").connect(5, options)
       await ann.subscribe("q", 1)
       for (const name of ["b", "c"] as const) {
@@ -325,7 +325,7 @@ describe.each(["sqlite", "none"] as const)('authentication.takeover = "same_user
           for (const username of ["eve", "ann\u0301", undefined]) {
             for (const clean of [true, false]) {
               const eve = await nodes.of(name).open(version)
-              eve.sendConnect({ clientId: "s", clean, ...username === undefined ? {} : { username } })
+              eve.sendConnect({ clientId: "s", clean, ...asUser(username) })
               const connack = await eve.receive("connack")
               expect(version === 5 ? connack.reasonCode : connack.returnCode).toBe(code)
               await eve.expectClosed()
@@ -348,14 +348,14 @@ describe.each(["sqlite", "none"] as const)('authentication.takeover = "same_user
   )
 
   it("two users who had one client id during a split do not get each other's messages", async () => {
-    const ann = await nodes.of("a").durable(5, "s", { username: "ann" })
+    const ann = await nodes.of("a").durable(5, "s", { ...asUser("ann") })
     await ann.subscribe("q", 1)
     await ann.disconnect()
     const publisher = await nodes.of("a").connect(5, { clientId: "p" })
     for (let i = 0; i < 10; i++) await publisher.publish("q", "for ann", { qos: 1 })
     const heal = await nodes.split("ab", "ac")
     await nodes.untilLater("b", "a")
-    const eve = await nodes.of("b").durable(5, "s", { username: "eve" })
+    const eve = await nodes.of("b").durable(5, "s", { ...asUser("eve") })
     expect(eve.connack.sessionPresent).toBe(false)
     await heal()
     const { counters } = nodes.of("b").broker

@@ -217,7 +217,7 @@ describe("built-in users", () => {
       assert.strictEqual((await adminCall(inner, "DELETE", "/api/v1/users/bob?kick=true")).status, 204)
       await second.receive("disconnect", { reasonCode: 0x98 })
       // Removed already, here or on another node of the cluster: its clients are sent away all the same.
-      assert.strictEqual((await adminCall(inner, "DELETE", "/api/v1/users/eve")).status, 204)
+      assert.strictEqual((await adminCall(inner, "DELETE", "/api/v1/users/eve?kick=false")).status, 204)
       await stays.ping()
       assert.strictEqual((await adminCall(inner, "DELETE", "/api/v1/users/eve?kick=true")).status, 404)
       await stays.receive("disconnect", { reasonCode: 0x98 })

@@ -6,7 +6,7 @@ import { isTenantKey, tenantNameIn } from "../../config/tenantNames.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
 
-const UserRemoval = Schema.Struct({
+export const UserRemoval = Schema.Struct({
   name: Schema.String,
   /** The key of the user's tenant. */
   tenant: Schema.optional(Schema.String),
@@ -30,7 +30,7 @@ export const userRemovalKind: RecordKind<UserRemoval> = {
     by: "tenant",
     tenantOf: ({ tenant }) => isTenantKey(tenant) ? tenant : undefined,
     tenantNameIn,
-    // `UserRemovals.add` replaces an old marker.
+    // `UserMarkers.add` replaces an old marker.
     countError: () => undefined
   },
   // The users of another cluster are other users.
@@ -49,14 +49,14 @@ export const removalOfUsers = {
   isOn: () => false
 }
 
-export class UserRemovals extends NamedRecords<UserRemoval> {
+export class UserMarkers<Marker extends UserRemoval> extends NamedRecords<Marker> {
   readonly changed = new Signal<[name: string]>()
 
-  constructor(journal: RecordJournal) {
-    super(journal, userRemovalKind, () => maxMarkers)
+  constructor(journal: RecordJournal, kind: RecordKind<Marker>) {
+    super(journal, kind, () => maxMarkers)
   }
 
-  add(marker: UserRemoval, by: "operator" | "tenant"): void {
+  add(marker: Marker, by: "operator" | "tenant"): void {
     if (this.find(marker.name) === undefined && (by === "tenant" || this.isFull)) {
       const all = [...this.all()]
       const own = all.filter(({ tenant }) => tenant === marker.tenant)
@@ -71,7 +71,7 @@ export class UserRemovals extends NamedRecords<UserRemoval> {
     for (const { name } of surplusOf(oldestFirst, ({ tenant }) => tenant, 1)) this.remove(name)
   }
 
-  protected override write(name: string, marker: UserRemoval): number {
+  protected override write(name: string, marker: Marker): number {
     const batch = super.write(name, marker)
     this.changed.emit(name)
     return batch
@@ -81,5 +81,11 @@ export class UserRemovals extends NamedRecords<UserRemoval> {
     const batch = super.erase(name)
     this.changed.emit(name)
     return batch
+  }
+}
+
+export class UserRemovals extends UserMarkers<UserRemoval> {
+  constructor(journal: RecordJournal) {
+    super(journal, userRemovalKind)
   }
 }

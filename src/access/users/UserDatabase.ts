@@ -7,7 +7,9 @@ import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
 import { isGenerated } from "../authentication/passwords/PasswordHash.ts"
 import type { Subject } from "../rules/Rule.ts"
-import { isRestricted, type User, userKind } from "./User.ts"
+import { isRestricted, isStoredLogin, type User, userKind } from "./User.ts"
+
+type Client = Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">
 
 const hasChosenPassword = (user: User | undefined): boolean => user !== undefined && !isGenerated(user.passwordHash)
 
@@ -16,6 +18,8 @@ export class UserDatabase extends NamedRecords<User> {
   readonly onChange = new Signal()
   /** Called when a user is disabled or bound to a client id, wherever the change came from. */
   readonly onRestricted = new Signal()
+  /** Called when a user is deleted, wherever the change came from. */
+  readonly onDeleted = new Signal<[name: string]>()
   /** The names in order. Made when they are needed, and again after a change. */
   private names: ReadonlyArray<string> | undefined
   private chosenPasswords = 0
@@ -39,24 +43,33 @@ export class UserDatabase extends NamedRecords<User> {
    * Refuses the client of a disabled user, and one with another client id than its user is bound to. The caller has
    * checked the names, by any authenticator. `key` is `auth_users.key`.
    */
-  refusalOf(
-    client: Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">,
-    key: string
-  ): MqttRefusal | undefined {
+  refusalOf(client: Client, key: string): MqttRefusal | undefined {
     if (this.restricted === 0) return undefined
-    const { certificateName, clientId, tenant, userName } = client
-    const certified = tenant && certificateName
-      ? qualifiedUserName(tenantNameOf(tenant), certificateName)
-      : certificateName
-    const name = key === "client_id" ? clientId : userName ?? certified
-    const user = name === undefined ? undefined : this.entries.get(name)
-    if (user?.tenant !== tenant) return undefined
+    const user = this.userOf(client, key)
     if (user?.isDisabled === true) {
       return { reasonCode: ReasonCode.NotAuthorized, reason: "the user is disabled", blame: "nobody" }
     }
     return user?.clientId === undefined || user.clientId === client.clientId
       ? undefined
       : { reasonCode: ReasonCode.ClientIdentifierNotValid, reason: "the user is bound to another client id" }
+  }
+
+  /** True if the login of this client is only valid with its client id. */
+  isBound(client: Client & Pick<Subject, "by">, key: string): boolean {
+    const { by = "anonymous", certificateName, clientId, userName } = client
+    if (key === "client_id") return isStoredLogin(by)
+    // An anonymous client may only claim its name.
+    if (this.restricted === 0 || (by === "anonymous" && certificateName !== (userName ?? certificateName))) return false
+    return this.userOf(client, key)?.clientId === clientId
+  }
+
+  private userOf({ certificateName, clientId, tenant, userName }: Client, key: string): User | undefined {
+    const certified = tenant && certificateName
+      ? qualifiedUserName(tenantNameOf(tenant), certificateName)
+      : certificateName
+    const name = key === "client_id" ? clientId : userName ?? certified
+    const user = name === undefined ? undefined : this.entries.get(name)
+    return user?.tenant === tenant ? user : undefined
   }
 
   hasRoomForMore(count: number): boolean {
@@ -108,6 +121,7 @@ export class UserDatabase extends NamedRecords<User> {
     this.names = undefined
     const batch = super.erase(name)
     this.onChange.emit()
+    this.onDeleted.emit(name)
     return batch
   }
 }

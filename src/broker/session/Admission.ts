@@ -8,7 +8,9 @@ import { limitAlertOf } from "../../metrics/ledger/limitAlertOf.ts"
 import { noOwner, type Owner, ownerOf, shownOwner } from "../../metrics/ledger/Owner.ts"
 import type { Connect } from "../../mqtt/Packet.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { claimantOf, describeUser, holderAgainst, isByUser, userOf } from "./access/sessionHolder.ts"
 import { fencedLoginOf, keepsOut, whyKeptOut } from "./access/tenantReach.ts"
+import { clientIdTaken } from "./alerts.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import type { Session } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
@@ -106,12 +108,12 @@ export class Admission {
     if (!isRestricted(connection)) return false
     const session = this.registry.transfers.current(clientId)
     if (session === undefined) return false
-    // An earlier version has stored sessions without their user.
-    const isSameUser = session.userName === undefined || session.userName === userOf(connection)
+    const holder = isByUser(connection) ? holderAgainst(session, claimantOf(connection)) : undefined
     const login = fencedLoginOf(connection)
-    const isKeptOut = login !== undefined && keepsOut(session, login, isSameUser)
-    if (!isKeptOut && (isSameUser || !isByUser(connection))) return false
-    refuseOtherUser(connection)
+    // An earlier version has stored sessions without their user.
+    const isSameUser = session.userName === undefined || session.userName === (connection.subject.userName ?? null)
+    if (holder === undefined && (login === undefined || !keepsOut(session, login, isSameUser))) return false
+    refuseOtherUser(connection, holder)
     return true
   }
 
@@ -212,30 +214,26 @@ const refuse = (request: OpenRequest, reason: string): true => {
   return true
 }
 
-// --- the user of a session -------------------------------------------------------------------------------------------
-// With `authentication.takeover = "same_user"`, only the user of a session may take it over. Plain functions of the
-// registry.
-
-export const isByUser = (connection: ClientConnection): boolean =>
-  connection.services.settings.authentication.takeover === "same_user"
+// --- the user of a session (access/sessionHolder.ts) -----------------------------------------------------------------
 
 /** True if some sessions are closed to this client. */
 export const isRestricted = (connection: ClientConnection): boolean =>
   isByUser(connection) || fencedLoginOf(connection) !== undefined
 
-export const userOf = (connection: ClientConnection): string | null => connection.subject.userName ?? null
-
-export const refuseOtherUser = (connection: ClientConnection): void => {
-  const { counters } = connection.services
+/** Without `holder`, the fence of tenants keeps the client out, or the node that has refused gives no reason. */
+export const refuseOtherUser = (connection: ClientConnection, holder: string | undefined): void => {
+  const { services: { counters, log }, sessionId } = connection
   counters.sessions_refused_total++
   counters.takeovers_refused_total++
-  connection.post({
-    _tag: "Refused",
-    reasonCode: ReasonCode.ClientIdentifierNotValid,
-    // Another node does not say which of the two reasons holds.
-    reason: [
-      ...isByUser(connection) ? ["another user has the session of this client id (authentication.takeover)"] : [],
-      ...fencedLoginOf(connection) === undefined ? [] : [whyKeptOut(connection)]
-    ].join(", or ")
-  })
+  const isFenced = holder === undefined && fencedLoginOf(connection) !== undefined
+  if (!isFenced) {
+    const client = describeUser(userOf(connection))
+    const detail = `The session belongs to ${holder ?? "another user"}, so the broker has refused ${client}.`
+    log.alerts.reportOfClient(clientIdTaken, sessionId, detail)
+  }
+  // The client may get this reason, so it does not name the holder.
+  const reason = isFenced
+    ? whyKeptOut(connection)
+    : "another user has the session of this client id (authentication.takeover)"
+  connection.post({ _tag: "Refused", reasonCode: ReasonCode.ClientIdentifierNotValid, reason })
 }

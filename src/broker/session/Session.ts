@@ -29,6 +29,7 @@ import {
   noteChecked
 } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ReadAuthorizer.ts"
+import { epochColumn, restoreEpoch } from "./access/sessionHolder.ts"
 import { reachColumn, restoreReach } from "./access/tenantReach.ts"
 import { queueFull } from "./alerts.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
@@ -206,6 +207,11 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   /** How many messages wait for the client or are in flight. */
   get pending(): number {
     return this.lazyOutgoing?.pending ?? this.stored
+  }
+
+  /** How many of the pending messages have QoS 1 or 2. */
+  countPromised(): number {
+    return this.lazyOutgoing?.countPromised() ?? this.stored
   }
 
   /** The part of its queue that is in the store. */
@@ -472,7 +478,6 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     const formerWill = takenOver ? this.lastWill : null
     invariant(this.connection === null, "at most one connection is attached to a session")
     this.connection = connection
-    this.userName = connection.subject.userName ?? null
     this.connected = true
     this.expiryMillis = expiryMillis
     this.expiresAt = Infinity
@@ -665,7 +670,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     const { clientId, connected, expiresAt, expiryMillis, services: { zone } } = this
     const will = this.lastWill?.row(clientId) ?? null
     const columns = { ...userColumns(this), ...this.isOfClient && expiryColumns(this), ...this.lazyMove?.columns }
-    return { clientId, expiryMillis, expiresAt, connected, will, zone, ...columns, ...reachColumn(this) }
+    const login = { ...reachColumn(this), ...epochColumn(this) }
+    return { clientId, expiryMillis, expiresAt, connected, will, zone, ...columns, ...login }
   }
 
   /** Records the session as it is now, for the next start of the node. */
@@ -683,6 +689,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.pendingBytes)
     this.userName = row.userName
     restoreReach(this, row)
+    restoreEpoch(this, row)
     changeOwner(this, parseOwner(row.owner))
     if (hasClusterColumns(row)) this.move.restore(row)
     this.expiryMillis = row.expiryMillis
@@ -849,7 +856,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.durable?.leave()
     if (this.durable !== null) this.services.budget.willFree(storedSizeOf(this.storedLoad))
     this.services.counters.tracker?.ended(this, "session_ended")
-    countDropped(this, this.pending, () => this.lazyOutgoing?.countPromised() ?? this.stored)
+    countDropped(this, this.pending, () => this.countPromised())
     setStored(this, 0)
     // Without a store of its own, the session may have records of the queue of a shared group.
     if (this.durable === null) this.lazyOutgoing?.finishRecords()

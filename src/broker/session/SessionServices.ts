@@ -6,6 +6,7 @@ import type { Removals } from "../../access/removal/Removals.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { Tenants } from "../../access/tenants/Tenants.ts"
+import type { UserDeletions } from "../../access/users/UserDeletions.ts"
 import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { Timed, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -38,7 +39,10 @@ export interface SessionServices {
   readonly rules: InForce
   readonly tenants: Tenants
   readonly removals: Removals
+  readonly deletions: UserDeletions
   readonly leaks: Leaks
+  /** False if anonymous clients keep the user names that they claim, because nothing on this node checks names. */
+  readonly checksUserNames: () => boolean
   /** Says whether a client that was a superuser at its CONNECT would be one now. */
   readonly isStillSuperuser: (subject: Subject) => boolean
   readonly clientHooks: { readonly subscribing: SubscribingHook | null }
@@ -69,6 +73,8 @@ export interface SessionServices {
     reconciler: Reconciler | null
     /** True while a member runs 0.4.0. */
     hasOlderMember?: () => boolean
+    /** True while a member runs a release before 0.6.0. */
+    hasMemberWithoutHolders?: () => boolean
   }
   readonly pendingEnds: PendingEnds
   readonly digestBudget: DigestBudget

@@ -15,7 +15,9 @@ import type { StoredSession } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Subscriber } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscription.ts"
+import { describeUser, isForeign, mayResume, setUser, userOf } from "./access/sessionHolder.ts"
 import { Admission, type AdmittingRegistry, type NodeOverload, type OpenRequest } from "./Admission.ts"
+import { sessionLost } from "./alerts.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import { BridgeSession } from "./bridges/BridgeSession.ts"
 import { changeOwner, charge } from "./charges.ts"
@@ -23,6 +25,7 @@ import type { ClientConnection } from "./ClientConnection.ts"
 import type { RemoteSessions } from "./move/RemoteSessions.ts"
 import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
 import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects.ts"
+import { reportDrops } from "./reportDrops.ts"
 import { type Attach, sameClientId, Session, type SessionRegistry } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
 
@@ -37,6 +40,14 @@ export type MakeSession = (clientId: string, services: SessionServices, owner: S
 const makeSession: MakeSession = (clientId, services, owner) => new Session(clientId, services, owner)
 
 const mailboxCapacity = 1_048_576
+
+/** The client of this session has not asked for its end, so the loss of its messages raises an alert. */
+const reportForeignEnd = (session: Session, connection: ClientConnection): void => {
+  if (session.expiryMillis === 0 || session.pending === 0 || !session.isOfClient) return
+  if (!isForeign(session, connection)) return
+  const reason = `${describeUser(userOf(connection))} has ended the session of another login`
+  reportDrops(session.services, session, { kind: sessionLost, count: session.countPromised(), reason })
+}
 
 export class Sessions extends MailboxActor<SessionsMessage>
   implements AdmittingRegistry, ConnectingRegistry, SessionRegistry, TransferringRegistry {
@@ -202,8 +213,10 @@ export class Sessions extends MailboxActor<SessionsMessage>
     let session = present?.isFinished === true ? undefined : present
     // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. Any CONNECT
     // ends a session that was meant to end with its connection.
-    const resume = session !== undefined && !connect.cleanStart && session.expiryMillis > 0
+    const resume = session !== undefined && !connect.cleanStart && session.expiryMillis > 0 &&
+      mayResume(session, connection)
     if (session !== undefined && !resume) {
+      reportForeignEnd(session, connection)
       session.returned()
       session.command({
         _tag: "End",
@@ -218,7 +231,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
     if (session === undefined) {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
       session = this.create(clientId, connection.services.zone, owner)
-      session.userName = connection.subject.userName ?? null
       // Another CONNECT may come before the session's first turn. Setting the expiry now keeps that CONNECT from ending
       // the session. In a cluster, this would also end the client's older sessions.
       session.expiryMillis = expiryMillis
@@ -227,6 +239,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
       counters.sessions_resumed_total++
     }
+    setUser(session, connection.subject.userName ?? null)
     changeOwner(session, owner)
     charge(session, "connection")
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present

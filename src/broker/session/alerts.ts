@@ -69,6 +69,20 @@ export const sessionReplaced: AlertKind = {
   subjectField: "node"
 }
 
+export const clientIdTaken: AlertKind = {
+  name: "client_id_taken",
+  severity: "warning",
+  title: "A client id belongs to another user",
+  advice: "If two devices have this client id, change it on one of them. If the refused user should have the session " +
+    "with its messages, run: emqttd ctl sessions assign CLIENT_ID --to USER. To discard the session, run: emqttd ctl " +
+    "sessions delete CLIENT_ID. To reserve the client id for a stored user, run: emqttd ctl users set USER " +
+    "--client-id CLIENT_ID",
+  manual: "docs/concepts/sessions.md#who-may-take-over-a-session",
+  ends: 3_600_000,
+  concern: "refused",
+  counters: ["takeovers_refused_total"]
+}
+
 export const sessionLost: AlertKind = {
   name: "session_lost",
   severity: "error",

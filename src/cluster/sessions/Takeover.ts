@@ -5,6 +5,7 @@
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { rendezvous } from "../../base/std/hash.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import type { Objection } from "../../broker/session/move/RemoteSessions.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
 import { onlyReordered } from "../alerts.ts"
 import { type BusPart, FrameKind, type Parts, type Peer } from "../Bus.ts"
@@ -14,7 +15,7 @@ import { Arrivals, type OnArrival } from "./Arrivals.ts"
 import type { ClusterContext } from "./ClusterContext.ts"
 import { Departures } from "./Departures.ts"
 import type { MoveNeeds, MovesOptions } from "./Moves.ts"
-import { Names, OwnerOrder, readRoom, readSignal, Wanted, writeSignal } from "./orderFrames.ts"
+import { Names, OwnerOrder, readRoom, readSignal, refusalOf, Wanted, writeSignal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
 import { isPinned } from "./pinAfterSlowMove.ts"
 import { readSessionPart } from "./sessionFrames.ts"
@@ -120,20 +121,17 @@ export class Takeover implements BusPart {
   }
 
   private onOrder(to: string, order: OwnerOrder): void {
-    const { bus, clock } = this.options
+    const { bus, clock, sessions } = this.options
     clock.observe(order.token)
-    const respond = (may: boolean) =>
-      may ? this.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, OwnerOrder.write(order))
-    if (order.mark === null) respond(true)
-    else this.authorizeUser(order.clientId, order.mark, respond)
+    const respond = (objection?: Objection) =>
+      objection === undefined
+        ? this.departures.order({ ...order, to })
+        : bus.send(to, FrameKind.OwnerRefused, OwnerOrder.write(refusalOf(order, objection)))
+    if (order.mark === null) respond()
+    else sessions.claiming.authorizeUser(order.clientId, order.mark, (objection) => this.post(() => respond(objection)))
   }
 
   // --- questions of the parts --------------------------------------------------------------------------------------
-
-  /** Checks whether the session here belongs to this user or to none. `reply` is called in a turn of the cluster. */
-  private authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
-    this.options.sessions.claiming.authorizeUser(clientId, mark, (may) => this.post(() => reply(may)))
-  }
 
   /** True if this node has a session of the client, and still waits for its peers' records of that client. */
   mustResync(clientId: string): boolean {

@@ -1,5 +1,6 @@
 // The short frames that lead a move: orders, offers, barriers, confirmations and refusals. A read
 // beyond the end throws a RangeError, which closes the link.
+import type { Claimed, Objection } from "../../broker/session/move/RemoteSessions.ts"
 import type { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
@@ -47,6 +48,18 @@ export const OwnerOrder = Layout.struct({
   mark: Layout.transform(Layout.texts, ([mark]) => mark ?? null, (mark) => mark === null ? [] : [mark])
 })
 export type OwnerOrder = Layout.Type<typeof OwnerOrder>
+
+/** In OwnerRefused, the holder takes the place of the mark. No mark begins like this. */
+const beforeHolder = "="
+
+export const refusalOf = (order: OwnerOrder, { holder }: Objection): OwnerOrder =>
+  holder === undefined ? order : { ...order, mark: beforeHolder + holder }
+
+/** Reads the mark of an OwnerRefused. Null means that the peer has a later connection. */
+export const claimedAfter = (mark: string | null): Claimed =>
+  mark === null
+    ? { _tag: "Superseded" }
+    : { _tag: "Refused", holder: mark.startsWith(beforeHolder) ? mark.slice(beforeHolder.length) : undefined }
 
 /** Sends a barrier, a confirmation or a refusal to the peer of a move. Returns false if the frame was not sent. */
 export type Signal = (kind: FrameKind, move: MoveName, node?: string, routes?: SetVersion) => boolean

@@ -1,6 +1,7 @@
 // Asks a peer whose session it has for a client id. A CONNECT that may be refused does this before its claim. A lookup
 // changes nothing on either node.
 import type { OwnPart } from "../../broker/session/Admission.ts"
+import type { Objection } from "../../broker/session/move/RemoteSessions.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
 import { type Owner, parseOwner } from "../../metrics/ledger/Owner.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
@@ -13,7 +14,7 @@ interface Lookup {
   readonly mark?: string
 }
 
-interface LookedUp extends OwnPart {
+interface LookedUp extends OwnPart, Objection {
   readonly exists: boolean
   /** True if another user than that of `mark` has the session, or waits for it. */
   readonly isOfOtherUser: boolean
@@ -39,8 +40,12 @@ export const sessionLookup = (slowdown: number) =>
 export const lookUp = (
   { admission, claiming, transfers }: Sessions,
   { clientId, mark = "", owner = "" }: Lookup
-): LookedUp => ({
-  ...admission.ownPartOf(clientId, owner),
-  exists: transfers.current(clientId) !== undefined,
-  isOfOtherUser: mark !== "" && !claiming.isUsers(clientId, mark)
-})
+): LookedUp => {
+  const objection = mark === "" ? undefined : claiming.objectionTo(clientId, mark)
+  return {
+    ...admission.ownPartOf(clientId, owner),
+    ...objection,
+    exists: transfers.current(clientId) !== undefined,
+    isOfOtherUser: objection !== undefined
+  }
+}

@@ -47,7 +47,7 @@ export type NewUser = typeof NewUser.Type
 const kicks = (body: unknown): boolean =>
   typeof body === "object" && body !== null && "kick" in body && body.kick === true
 
-/** "true" also disconnects the clients of the user. */
+/** Says whether the clients of the user are disconnected, whatever `authentication.when_revoked` is. */
 const kick = Schema.optional(Schema.Literals(["true", "false"]))
 const withKick = anyone(({ query }) => query.get("kick") === "true")
 
@@ -137,7 +137,7 @@ export const UsersApi = group("users", {
   HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }).pipe(declared({
     summary: "Delete a user",
     description:
-      "Clients that are connected stay connected, unless kick is true. Its sessions and messages stay; /api/v1/user-removal counts and deletes them.",
+      `Its clients are disconnected on all nodes, unless kick is false or authentication.when_revoked is "keep" and kick is missing. Its sessions and messages stay; /api/v1/user-removal counts and deletes them. A later user of this name gets the sessions only through /api/v1/sessions/assign.`,
     forTenants: ofTenant,
     combining: withKick
   })),

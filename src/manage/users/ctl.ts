@@ -206,17 +206,19 @@ const reportLeftovers = Effect.fnUntraced(function* (name: string) {
   const left = Option.isSome(found) ? countRows(found.value).map(([noun, count]) => `${noun}: ${count}`) : []
   if (left.length === 0) return
   printNotice(
-    `A new user of this name would get what is left (${
-      left.join(", ")
-    }). To delete it, repeat the command with --purge.`
+    `The user has left data (${left.join(", ")}). To delete it, repeat the command with --purge.`
   )
+  if (Option.isSome(found) && found.value.counts["sessions"] !== undefined) {
+    printNotice("To give its sessions to a user, run: emqttd ctl sessions assign --user NAME --to USER")
+  }
 })
 
+const kickAnyway = switchFlag("kick", `Disconnect its clients even if authentication.when_revoked is "keep"`)
 const purge = switchFlag("purge", "Also delete its sessions, wills, retained and delayed messages, and devices")
 
 const remove = Command.make(
   "delete",
-  { name, kick, leaked: leakedFlag, purge, ...removalFlags },
+  { name, kick: kickAnyway, leaked: leakedFlag, purge, ...removalFlags },
   ({ kick, leaked, name, purge, ...flags }) =>
     Effect.gen(function* () {
       if (purge) {
@@ -228,20 +230,20 @@ const remove = Command.make(
       }
       if (flags.isDryRun) return yield* wrongUsage("--dry-run needs --purge")
       // A kick would publish the wills before the leak is declared.
-      const query = { kick: kick && !leaked ? "true" : undefined } as const
+      const query = { kick: leaked ? "false" : kick ? "true" : undefined } as const
       yield* ask((api) =>
         isDotName(name)
           ? api.users.removeByQuery({ query: { ...query, name } })
           : api.users.remove({ params: { name }, query })
       )
-      const stopped = yield* declareIf(leaked, "user", name, kick)
+      const stopped = yield* declareIf(leaked, "user", name, true)
       yield* print({ deleted: name, stopped }, () => [`deleted: ${plain(name)}`, ...stoppedLines(stopped)])
       // The search reads all sessions and retained messages, which a script must not pay for each user.
       if (hasPerson()) yield* reportLeftovers(name)
     })
 ).pipe(
   Command.withDescription(
-    "Delete a user. Clients that are connected as this user stay connected, unless you add --kick. Its sessions and messages stay, unless you add --purge, which shows first what will go."
+    "Delete a user, and disconnect its clients. Its sessions and messages stay, unless you add --purge, which shows first what will go. A later user of this name gets the sessions only through `emqttd ctl sessions assign`."
   ),
   Command.withShortDescription("Delete a user")
 )

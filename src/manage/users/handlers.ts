@@ -5,13 +5,16 @@ import { makeUser, type NewPassword, userError } from "../../access/users/makeUs
 import { newNameError } from "../../access/users/nameError.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import { isRestricted, isStoredLogin, type User } from "../../access/users/User.ts"
+import { sessionHolders } from "../../access/users/UserDeletions.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
+import { setupProblem } from "../../metrics/generalAlerts.ts"
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, noTenant, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
+import { Author } from "../Principal.ts"
 import { ownScope, type Scope, scopeOf, tenantField, wholeBroker } from "../Scope.ts"
 import {
   auditInBulk,
@@ -23,6 +26,7 @@ import {
   requireWritable
 } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import { requestOf, whyRefused } from "../server/OtherNodes.ts"
 import { shareCheck } from "../server/shareCheck.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
@@ -41,8 +45,8 @@ export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
       const isForeign = user !== undefined && !scope.includes(user.tenant)
       return Effect.as(changedOrNotFound(isForeign ? Effect.succeed(false) : change(name, scope), noUser(given)), name)
     })
-  const remove = (given: string, kick: boolean) =>
-    Effect.asVoid(ofUser(given, (name, scope) => removeUser(node, name, kick, scope)))
+  const remove = (given: string, kick: "true" | "false" | undefined) =>
+    Effect.asVoid(ofUser(given, (name, scope) => removeUser(node, name, kick && kick === "true", scope)))
   /** Gives the new users of a tenant's principal its tenant. */
   const confined = Effect.fnUntraced(function* <A extends NewUser | UsersToGenerate>(wanted: A) {
     if (!(yield* ownScope).isConfined) return wanted
@@ -83,8 +87,8 @@ export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
         sent_away: disconnectUser(node, scope, name)
       })
     }),
-    remove: ({ params, query }) => remove(params.name, query.kick === "true"),
-    removeByQuery: ({ query }) => remove(query.name, query.kick === "true")
+    remove: ({ params, query }) => remove(params.name, query.kick),
+    removeByQuery: ({ query }) => remove(query.name, query.kick)
   }
 }
 
@@ -257,16 +261,56 @@ export const changeUser = Effect.fnUntraced(
   }
 )
 
-/** Returns false if the user does not exist. */
+/**
+ * Each node disconnects the clients of the user when it learns of the deletion (app/access/recheckClients.ts). If `kick`
+ * is given, it overrides `authentication.when_revoked`. Returns false if the user does not exist.
+ */
 export const removeUser = Effect.fnUntraced(
-  function* (node: Needs, name: string, kick = false, scope = wholeBroker) {
+  function* (node: Needs, name: string, kick?: boolean, scope = wholeBroker) {
     yield* requireWritable(node)
-    const removed = node.builtIn.users.remove(name)
+    const { deletions, settings, users } = node.builtIn
+    const user = users.find(name)
+    const olderMembers = node.clusteredNode?.guard?.restrictions.membersWithout(sessionHolders) ?? []
+    if (user !== undefined && olderMembers.length === 0) {
+      const { clock } = node.services.scheduler
+      deletions.add({
+        name,
+        ...user.tenant && { tenant: user.tenant },
+        removed_at: clock.toSystemTime(clock.now()),
+        epoch: deletions.nextEpoch(name),
+        ...kick === false && { keeps_clients: true }
+      }, scope.isConfined ? "tenant" : "operator")
+    }
+    const removed = users.remove(name)
+    const disconnects = kick ?? (removed !== undefined && settings().authentication.whenRevoked !== "keep")
     // Another node of the cluster may have removed the user already, but these clients are connected to this node.
-    const sentAway = kick ? disconnectUser(node, scope, name) : undefined
+    const sentAway = disconnects ? disconnectUser(node, scope, name) : undefined
     if (removed === undefined) return false
+    // With `kick`, all members get the request anyway.
+    if (disconnects && kick === undefined) yield* kickOn(node, olderMembers, name, scope)
     yield* commitChange(node, "user removed", { user_name: name, sent_away: sentAway }, removed.batch)
     return true
+  }
+)
+
+/** A node before 0.6.0 disconnects the clients of a deleted user only on request. */
+const kickOn = Effect.fnUntraced(
+  function* (node: Needs, members: ReadonlyArray<string>, name: string, { tenant }: Scope) {
+    const nodes = node.clusteredNode?.otherNodes
+    if (nodes === undefined || members.length === 0) return
+    const asker = { name: yield* Author, role: "administrator", tenant }
+    const request = requestOf(asker, "POST", `/api/v1/users/${encodeURIComponent(name)}/kick`)
+    const responses = yield* Effect.promise(() => Promise.all(members.map((member) => nodes.ask(member, request))))
+    for (const [at, response] of responses.entries()) {
+      const reason = "reason" in response ? response.reason : response.status < 300 ? undefined : whyRefused(response)
+      if (reason === undefined) continue
+      const fields = { user_name: name, node: members[at], reason }
+      node.services.log.warning(
+        "clients of a deleted user may still be connected to an older node",
+        fields,
+        setupProblem
+      )
+    }
   }
 )
 

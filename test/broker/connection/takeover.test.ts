@@ -1,38 +1,33 @@
 // `authentication.takeover = "same_user"`: a client id belongs to the user whose session it is, now and after a restart.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import type { Settings } from "../../../src/config/Settings.ts"
+import { asUser, withLogins } from "../../support/logins.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 
-const byUser = (settings: Settings): Settings => ({
-  ...settings,
-  authentication: { ...settings.authentication, takeover: "same_user" }
-})
 const kept = { sessionExpiryInterval: 3600 }
 const tell = (clientId: string) => `told/${clientId}`
 
 describe("same_user", () => {
   let inner: InnerBroker
   beforeAll(async () => {
-    inner = await startInnerBroker(byUser)
+    inner = await startInnerBroker(withLogins)
   })
   afterAll(() => inner.stop())
 
   const strangers: ReadonlyArray<readonly [what: string, username: string | undefined]> = [
     ["another user", "eve"],
     ["nobody", undefined],
-    ["a user with an empty name", ""],
     ["a user whose name looks like it", "ann\u0301"]
   ]
   for (const [index, [what, username]] of strangers.entries()) {
     for (const clean of [true, false]) {
       it(`${what} with a ${clean ? "clean" : "kept"} session: 0x85, or 2, and the client that is there stays`, async () => {
         const clientId = `there${index}${clean}`
-        const owner = await inner.connect(5, { clientId, username: "ann", clean: false, properties: kept })
+        const owner = await inner.connect(5, { clientId, ...asUser("ann"), clean: false, properties: kept })
         await owner.subscribe(tell(clientId))
         for (const [version, code] of [[5, 0x85], [4, 2]] as const) {
           const stranger = await inner.open(version)
-          stranger.sendConnect({ clientId, clean, ...username === undefined ? {} : { username } })
+          stranger.sendConnect({ clientId, clean, ...asUser(username) })
           const connack = await stranger.receive("connack")
           assert.strictEqual(version === 5 ? connack.reasonCode : connack.returnCode, code)
           await stranger.expectClosed()
@@ -40,7 +35,7 @@ describe("same_user", () => {
         owner.send({ cmd: "publish", topic: tell(clientId), payload: "still here", qos: 0, dup: false, retain: false })
         await owner.receive("publish", { topic: tell(clientId) })
         await owner.disconnect()
-        const back = await inner.connect(5, { clientId, username: "ann", clean: false })
+        const back = await inner.connect(5, { clientId, ...asUser("ann"), clean: false })
         assert.isTrue(back.connack.sessionPresent)
         await back.disconnect()
       })
@@ -50,7 +45,7 @@ describe("same_user", () => {
   it("the same user may, and who had no name may come back without one", async () => {
     for (const username of ["ann", undefined]) {
       const clientId = `same-${username ?? "none"}`
-      const options = { clientId, clean: false, properties: kept, ...username === undefined ? {} : { username } }
+      const options = { clientId, clean: false, properties: kept, ...asUser(username) }
       const first = await inner.connect(5, options)
       const second = await inner.connect(5, options)
       assert.isTrue(second.connack.sessionPresent)
@@ -60,16 +55,16 @@ describe("same_user", () => {
   })
 
   it("a client id whose session is over is free", async () => {
-    const first = await inner.connect(5, { clientId: "free", username: "ann" })
+    const first = await inner.connect(5, { clientId: "free", ...asUser("ann") })
     await first.disconnect()
-    const second = await inner.connect(5, { clientId: "free", username: "eve" })
+    const second = await inner.connect(5, { clientId: "free", ...asUser("eve") })
     await second.disconnect()
   })
 
   it("of two that come at once the first has it", async () => {
     const [ann, eve] = [await inner.open(5), await inner.open(5)]
-    ann.sendConnect({ clientId: "race", username: "ann" })
-    eve.sendConnect({ clientId: "race", username: "eve" })
+    ann.sendConnect({ clientId: "race", ...asUser("ann") })
+    eve.sendConnect({ clientId: "race", ...asUser("eve") })
     const codes = [(await ann.receive("connack")).reasonCode, (await eve.receive("connack")).reasonCode]
     assert.deepStrictEqual(codes.toSorted(), [0, 0x85])
     assert.isAbove(inner.broker.counters.takeovers_refused_total, 0)
@@ -78,9 +73,9 @@ describe("same_user", () => {
 
 describe("same_user, after a restart", () => {
   it("what is pending for a user is delivered to that user alone", async () => {
-    const broker = new DurableBroker(byUser)
+    const broker = new DurableBroker(withLogins)
     await broker.start()
-    const owner = await broker.connect(5, { clientId: "c", username: "ann", clean: false, properties: kept })
+    const owner = await broker.connect(5, { clientId: "c", ...asUser("ann"), clean: false, properties: kept })
     await owner.subscribe("t", 1)
     await owner.disconnect()
     const other = await broker.connect(5, { clientId: "d" })
@@ -88,18 +83,18 @@ describe("same_user, after a restart", () => {
     await broker.restart()
     for (const username of ["eve", undefined]) {
       const stranger = await broker.open(5)
-      stranger.sendConnect({ clientId: "c", clean: false, ...username === undefined ? {} : { username } })
+      stranger.sendConnect({ clientId: "c", clean: false, ...asUser(username) })
       assert.strictEqual((await stranger.receive("connack")).reasonCode, 0x85)
       await stranger.expectClosed()
     }
-    const back = await broker.connect(5, { clientId: "c", username: "ann", clean: false, properties: kept })
+    const back = await broker.connect(5, { clientId: "c", ...asUser("ann"), clean: false, properties: kept })
     assert.isTrue(back.connack.sessionPresent)
     assert.strictEqual(String((await back.receive("publish", { topic: "t" })).payload), "for ann")
     await broker.stop()
   })
 })
 
-describe("anyone", () => {
+describe("a broker that verifies no names", () => {
   it("a SUBSCRIBE of the client before, that comes late, gives the new one nothing", async () => {
     const inner = await startInnerBroker()
     await inner.connect(5, { clientId: "c", username: "ann", clean: false, properties: kept })

@@ -59,11 +59,17 @@ export interface ClaimRequest {
   readonly isAbandoned: () => boolean
 }
 
+/** Why a node keeps a session from a client. Nodes before 0.6.0 and the fence of tenants name no holder. */
+export interface Objection {
+  /** As in "the user ann". */
+  readonly holder?: string | undefined
+}
+
 export type Claimed =
   /** Another connection with this client id came later, on another node. */
   | { readonly _tag: "Superseded" }
   /** The session belongs to another user and stays where it is. */
-  | { readonly _tag: "Refused" }
+  | { readonly _tag: "Refused" } & Objection
   /** The session is out of reach at the moment. The client has to try again. A planned wait is no lockout. */
   | { readonly _tag: "Unavailable"; readonly reason: string; readonly isPlanned?: boolean }
   | Grant

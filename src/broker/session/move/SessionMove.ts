@@ -5,8 +5,11 @@
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { SessionRow } from "../../../store/Engine.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
-import { sessionReplaced } from "../alerts.ts"
+import { verifiedUserOf } from "../access/sessionHolder.ts"
+import { sessionLost, sessionReplaced } from "../alerts.ts"
+import type { SessionUser } from "../DurableState.ts"
 import type { LastWill } from "../LastWill.ts"
+import { reportDrops } from "../reportDrops.ts"
 import { MovedMessages, type ReceivingSession } from "./MovedMessages.ts"
 import {
   type ConnectionRecord,
@@ -17,9 +20,10 @@ import {
 } from "./RemoteSessions.ts"
 
 /** The session, as its move sees it. */
-export interface MovingSession extends ReceivingSession {
+export interface MovingSession extends ReceivingSession, SessionUser {
   lastWill: LastWill | null
   movedMessages: MovedMessages | null
+  countPromised(): number
   dismiss(reasonCode: number, reason: string): void
   save(): void
 }
@@ -240,6 +244,16 @@ export class SessionMove {
     this.forgetSent()
   }
 
+  /** A clean start that finds its session fetches it. So this one has not reached the session, and may be a stranger's. */
+  private reportUncheckedEnd(): void {
+    const { session, session: { services } } = this
+    const isCurrent = !this.isOutdated && !this.isLeaving && !this.mayBeCopy && session.expiryMillis > 0
+    if (!isCurrent || services.settings.authentication.takeover !== "same_user") return
+    if (verifiedUserOf(session) === null) return
+    const reason = "a client has started clean while this node was out of reach and could not check its user"
+    reportDrops(services, session, { kind: sessionLost, count: session.countPromised(), reason })
+  }
+
   /** The session or its will may be outdated. `given` comes from the database, other records from the reconciler. */
   applyRecord(given?: ConnectionRecord): void {
     const { reconciler, session, session: { clientId }, token } = this
@@ -248,6 +262,7 @@ export class SessionMove {
     const dismiss = (reasonCode: number, reason: string) =>
       session.command({ _tag: "Step", run: () => session.dismiss(reasonCode, reason) })
     if (token < record.endedBefore) {
+      if (token < record.token) this.reportUncheckedEnd()
       if (token < record.token) this.outdate()
       this.isOutdated = true
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })

@@ -7,6 +7,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { MessageId } from "../../../store/messageId.ts"
 import type { Route } from "../../router/Route.ts"
+import { restoreEpoch } from "../access/sessionHolder.ts"
 import { restoreReach } from "../access/tenantReach.ts"
 import { changeOwner } from "../charges.ts"
 import { DurableState } from "../DurableState.ts"
@@ -80,6 +81,7 @@ export class Staging implements StagedMessages, Timed {
     const donor = this.target = this.host.makeDonor(session)
     donor.userName = session.userName
     restoreReach(donor, row)
+    restoreEpoch(donor, row)
     changeOwner(donor, session.owner)
     donor.expiryMillis = session.expiryMillis
     donor.expiresAt = scheduler.now + session.expiryMillis + graceMillis

@@ -11,6 +11,7 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../../store/whenCommitted.ts"
 import { aclFilter } from "../../router/Subscription.ts"
 import { applyRules } from "../access/applyRules.ts"
+import { epochColumn, restoreEpoch, verifiedUserOf } from "../access/sessionHolder.ts"
 import { reachColumn, restoreReach } from "../access/tenantReach.ts"
 import { sessionLost } from "../alerts.ts"
 import { changeOwner } from "../charges.ts"
@@ -395,14 +396,18 @@ export class Transfers {
 
   /** `done` gets the batch that has everything. */
   private merge(present: Session, state: SessionState, done: (batch: number) => void, onEnded = () => {}): void {
-    if (this.isAnothers(present, state.row)) giveUp(present, state, done)
+    if (this.isAnothers(present, state)) giveUp(present, state, done)
     else present.command({ _tag: "Step", run: () => mergeInto(present, state, done), onEnded })
   }
 
-  private isAnothers(present: Session, { reachesTenants, userName }: SessionState["row"]): boolean {
-    if (reachesTenants === true && reachColumn(present).reachesTenants === false) return true
-    return this.registry.services.settings.authentication.takeover === "same_user" &&
-      userName !== undefined && present.userName !== undefined && userName !== present.userName
+  private isAnothers(present: Session, { from, row }: SessionState): boolean {
+    if (row.reachesTenants === true && reachColumn(present).reachesTenants === false) return true
+    if (this.registry.services.settings.authentication.takeover !== "same_user" || !present.isOfClient) return false
+    // The present user was allowed to take that very session.
+    if (present.movedMessages?.descendsFrom(from) === true) return false
+    const user = verifiedUserOf(row)
+    if (user !== null && present.userName !== undefined && user !== verifiedUserOf(present)) return true
+    return row.userName === present.userName && (row.userEpoch ?? 0) < (epochColumn(present).userEpoch ?? 0)
   }
 
   private living(clientId: string): Session | undefined {
@@ -437,6 +442,7 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   log.history.record(clientId, { event: "session_arrived" })
   session.userName = row.userName
   restoreReach(session, row)
+  restoreEpoch(session, row)
   changeOwner(session, parseOwner(row.owner))
   session.expiryMillis = row.expiryMillis
   session.expiresAt = row.expiresAt

@@ -1,16 +1,31 @@
 // In a cluster, a CONNECT waits here until this node holds its client id. This part also releases unused client ids. It
 // belongs to the registry, and runs in its turns.
 // Invariants: a client id has one claim at a time, and only its last CONNECT waits. Each CONNECT gets one response.
-import { createHash } from "node:crypto"
 import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import {
+  claimantOf,
+  holderAgainst,
+  isByUser,
+  userAgainst,
+  userDigest,
+  userOf,
+  verifiedUserOf
+} from "../access/sessionHolder.ts"
 import { fencedLoginOf, fencedLogins, keepsOut } from "../access/tenantReach.ts"
-import { type Admission, isByUser, isRestricted, type OpenRequest, refuseOtherUser, userOf } from "../Admission.ts"
+import { type Admission, isRestricted, type OpenRequest, refuseOtherUser } from "../Admission.ts"
 import type { ClientConnection, ConnectionEvent } from "../ClientConnection.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionUsage } from "../SessionTallies.ts"
-import { type Claimed, type Reconciler, type RemoteSessions, type Start, takenOverElsewhere } from "./RemoteSessions.ts"
+import {
+  type Claimed,
+  type Objection,
+  type Reconciler,
+  type RemoteSessions,
+  type Start,
+  takenOverElsewhere
+} from "./RemoteSessions.ts"
 import type { Transfers } from "./Transfers.ts"
 
 /** The registry, as the waiting CONNECTs see it. */
@@ -26,8 +41,8 @@ export interface ConnectingRegistry {
   inTurn(run: () => void): boolean
 }
 
-/** `askedAt` is the token from the arrival of the CONNECT. */
-type WaitingConnect = OpenRequest & { readonly askedAt: number }
+/** `askedAt` is the token from the arrival of the CONNECT. With `hasNoUser`, it claims as a client without a user. */
+type WaitingConnect = OpenRequest & { readonly askedAt: number; readonly hasNoUser?: true }
 
 interface Claim {
   /** The CONNECT that has caused the claim, and the one that waits for it now. */
@@ -80,24 +95,30 @@ export class WaitingConnects {
   }
 
   /**
-   * Returns true if the client with this mark may take the session. If a client waits here for the session, the session
-   * counts as that client's.
+   * Returns undefined if the client with this mark may take the session. If a client waits here for the session, the
+   * session counts as that client's.
    */
-  isUsers(clientId: string, mark: string): boolean {
-    const session = this.registry.transfers.current(clientId)
+  objectionTo(clientId: string, mark: string): Objection | undefined {
+    const { services: { settings }, transfers } = this.registry
+    const session = transfers.current(clientId)
     const waiting = this.connectionOf(clientId)
-    const userName = session !== undefined ? session.userName : waiting === undefined ? undefined : userOf(waiting)
-    const [digest, word] = mark.split(" ")
-    const isSameUser = userName === undefined || userDigest(userName) === digest
+    const [digest = "", word, binding] = mark.split(" ")
     const login = fencedLogins.find((one) => one === word)
-    if (login === undefined) return isSameUser
-    if (session !== undefined && keepsOut(session, login, isSameUser)) return false
-    return isSameUser || this.registry.services.settings.authentication.takeover !== "same_user"
+    if (login === undefined || settings.authentication.takeover === "same_user") {
+      const claimant = { digest, isBound: binding === bound }
+      const holder = session === undefined
+        ? waiting && userAgainst(userOf(waiting), claimant)
+        : holderAgainst(session, claimant)
+      if (holder !== undefined) return { holder }
+    }
+    if (login === undefined || session === undefined) return undefined
+    const isSameUser = session.userName === undefined || userDigest(verifiedUserOf(session)) === digest
+    return keepsOut(session, login, isSameUser) ? {} : undefined
   }
 
   /** Another node wants the session for this client (`markOf`). A registry that is too busy says no. */
-  authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
-    if (!this.registry.inTurn(() => reply(this.isUsers(clientId, mark)))) reply(false)
+  authorizeUser(clientId: string, mark: string, reply: (objection: Objection | undefined) => void): void {
+    if (!this.registry.inTurn(() => reply(this.objectionTo(clientId, mark)))) reply({})
   }
 
   /** An open claim may have got the client id already, so the end of an older session must not release it. */
@@ -173,7 +194,9 @@ export class WaitingConnects {
       case "Superseded":
         return last.connection.post(superseded)
       case "Refused":
-        return refuseOtherUser(last.connection)
+        return this.mayHaveNoUser(first, claimed)
+          ? this.enter({ ...last, isAdmitted: true, hasNoUser: true })
+          : refuseOtherUser(last.connection, claimed.holder)
       case "Unavailable":
         counters.sessions_unavailable_total++
         return last.connection.post({
@@ -187,18 +210,25 @@ export class WaitingConnects {
     }
   }
 
+  /** A node before 0.6.0 names no holder, and gives a session without a user only to a client without one. */
+  private mayHaveNoUser({ connection, hasNoUser }: WaitingConnect, { holder }: Objection): boolean {
+    return holder === undefined && hasNoUser !== true && isByUser(connection) && userOf(connection) !== null &&
+      this.registry.services.cluster.hasMemberWithoutHolders?.() === true
+  }
+
   private claim(waiting: WaitingConnect, reserved: SessionUsage): void {
     const { registry } = this
     const { askedAt, clientId, connect: { cleanStart }, connection, expiryMillis } = waiting
     this.claims.set(clientId, { first: waiting, last: waiting, reserved, others: null })
     registry.services.counters.sessions_claimed_total++
+    // A node of 0.4.0 would refuse each fenced login. So the session moves here, and the admission checks it.
+    const mark = registry.services.cluster.hasOlderMember?.() === true ? userMarkOf(connection) : markOf(connection)
     registry.remote?.claim({
       clientId,
       cleanStart,
       // Even for a clean start, the session has to move here if this node must check its user.
       resume: !cleanStart || isRestricted(connection),
-      // A node of 0.4.0 would refuse each fenced login. So the session moves here, and the admission checks it.
-      mark: registry.services.cluster.hasOlderMember?.() === true ? userMarkOf(connection) : markOf(connection),
+      mark: waiting.hasNoUser === true ? mark?.replace(/^\S+/, userDigest(null)) ?? null : mark,
       askedAt,
       isDurable: expiryMillis > 0,
       isAbandoned: () => this.connectionOf(clientId)?.hasClosed === true
@@ -231,21 +261,19 @@ export class WaitingConnects {
   }
 }
 
-/**
- * Makes a digest that identifies the user of a session. The digest has a bounded length, and nodes send it to each
- * other. At most 45 characters. `userName` is null if the client gave none.
- * Two digests are equal if and only if the user names are equal, or neither client gave one.
- */
-const userDigest = (userName: string | null): string =>
-  userName === null ? "-" : `+${createHash("sha256").update(userName, "utf16le").digest("base64")}`
+/** The last word in the mark of a fenced login that is bound to its client id. */
+const bound = "bound"
 
+/** Null for a bound login. It gets every session from other nodes, and then the admission decides. */
 const userMarkOf = (connection: ClientConnection): string | null =>
-  isByUser(connection) ? userDigest(userOf(connection)) : null
+  isByUser(connection) && connection.subject.isBoundToClientId !== true ? userDigest(userOf(connection)) : null
 
 /** Clients with equal marks may take the same sessions. */
 const markOf = (connection: ClientConnection): string | null => {
   const login = fencedLoginOf(connection)
-  return login === undefined ? userMarkOf(connection) : `${userDigest(userOf(connection))} ${login}`
+  if (login === undefined) return userMarkOf(connection)
+  const { digest, isBound } = claimantOf(connection)
+  return isBound ? `${digest} ${login} ${bound}` : `${digest} ${login}`
 }
 
 /** True if the client has connected to another node after this CONNECT. Such a CONNECT makes no claim. */

@@ -13,7 +13,7 @@ import { clusterTrouble } from "../../alerts.ts"
 import { FrameKind, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { inClusterTurn } from "../inClusterTurn.ts"
-import { Names, type OwnerOrder, Wanted } from "../orderFrames.ts"
+import { claimedAfter, Names, type OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../Takeover.ts"
@@ -157,7 +157,7 @@ export class DatabaseOwnership implements Ownership {
   private serveWithoutDatabase(claim: OwnerClaim): void {
     const { batches, checks, endOrdered, options: { bus, clock, isAmongOthers, members }, takeover } = this
     const { clientId, connect } = claim
-    if (connect === undefined || connect.request.resume || connect.request.isDurable || !isOfClient(clientId)) return
+    if (connect?.request.cleanStart !== true || connect.request.isDurable || !isOfClient(clientId)) return
     if (batches.silentMillis < cleanPatienceMillis || endOrdered.has(claim) || !isAmongOthers()) return
     const others = members.present.filter((name) => name !== bus.self.name)
     if (!others.every((name) => bus.peers.has(name))) return
@@ -174,7 +174,7 @@ export class DatabaseOwnership implements Ownership {
     for (const name of others) {
       takeover.order(
         name,
-        { clientId, token, wanted: Wanted.End, mark: null },
+        { clientId, token, wanted: Wanted.End, mark: connect.request.mark },
         (outcome) => outcome === "none" && confirm(name)
       )
     }
@@ -228,12 +228,13 @@ export class DatabaseOwnership implements Ownership {
     for (const clientId of Names.read(bytes)) this.checks.add(clientId)
   }
 
-  refused(peer: string, { clientId, token }: OwnerOrder): void {
+  refused(peer: string, order: OwnerOrder): void {
+    const { clientId, mark, token } = order
     const claims = this.claims.get(clientId) ?? []
     const ending = claims.find((claim) => this.endOrdered.get(claim) === token)
-    // The peer has a later claim. If the client still waits, it connects again and gets a new token.
-    if (ending !== undefined) ending.respond({ _tag: "Superseded" })
-    else claims[0]?.refused(peer, token)
+    // The peer has a later claim or another user. If the client still waits, it connects again and gets a new token.
+    if (ending !== undefined) ending.respond(claimedAfter(mark))
+    else claims[0]?.refused(peer, order)
   }
 
   /** A move between the two nodes may have broken off, or a clean start may have ended a session here. */

@@ -10,7 +10,7 @@ import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { FrameKind } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { Names, Wanted } from "../orderFrames.ts"
+import { claimedAfter, Names, type OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import { sessionLookup } from "../sessionLookup.ts"
 import type { MoveName } from "../step.ts"
@@ -116,7 +116,7 @@ export class OwnerClaim {
       }
       if (row === undefined && this.owner !== "" && without === undefined) reconciler.resync.doubt()
       const node = row?.node ?? bus.self.name
-      if (node === bus.self.name || node === without) return this.ask("Claim")
+      if (node === bus.self.name || node === without || this.goesOnWithout(node)) return this.ask("Claim")
       if (this.owner === "") this.waitsSince = now()
       this.owner = node
       requests.send(sessionLookup(slowdown), node, { clientId, mark }, (result) => {
@@ -124,10 +124,20 @@ export class OwnerClaim {
         if ("error" in result) return this.wait()
         // The session may have moved on since the row was read.
         if (!result.response.exists) this.checkUser(mark, node)
-        else if (result.response.isOfOtherUser) this.finish({ _tag: "Refused" })
+        else if (result.response.isOfOtherUser) this.finish({ _tag: "Refused", holder: result.response.holder })
         else this.ask("Claim")
       })
     }, () => this.phase === "done")
+  }
+
+  /**
+   * A row does not show whether its session is stored. A node that has crashed leaves the rows of all its clients, and
+   * those with clean sessions must not wait for it. A node that was stopped leaves only those of stored sessions.
+   */
+  private goesOnWithout(owner: string): boolean {
+    const { cause, parts: { bus, reconciler: { awaited } } } = this
+    return cause._tag === "Connect" && cause.request.cleanStart && owner !== bus.self.name && !bus.peers.has(owner) &&
+      !(awaited.isStopped(owner) && awaited.awaits(owner))
   }
 
   private readAgain(): void {
@@ -168,7 +178,7 @@ export class OwnerClaim {
       if (hasLaterSession && reconciler.hasWaitedLong(askedAt)) return this.finish({ _tag: "Superseded" })
     }
     this.owner = row.node
-    if (cause._tag === "Connect" && !cause.request.resume) return this.startClean(row)
+    if (cause._tag === "Connect" && (!cause.request.resume || this.goesOnWithout(row.node))) return this.startClean(row)
     checks.validate(clientId, row)
     if (row.node !== bus.self.name) this.fetch()
     // The new token makes the former claimant fail, so the session comes back.
@@ -292,9 +302,9 @@ export class OwnerClaim {
   }
 
   /** The owner keeps the session, because it belongs to another user. */
-  refused(peer: string, token: number): void {
+  refused(peer: string, { mark, token }: OwnerOrder): void {
     if (this.phase !== "fetching" || peer !== this.owner || token !== this.token) return
-    this.finish({ _tag: "Refused" })
+    this.finish(claimedAfter(mark))
     this.parts.takeover.arrivals.cancel(this.move)
   }
 

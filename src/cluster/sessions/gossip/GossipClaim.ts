@@ -54,6 +54,13 @@ export class GossipClaim {
     return !this.request.cleanStart && isOfClient(this.request.clientId)
   }
 
+  /** A clean start would end the persistent session on this member, which alone knows the user of that session. */
+  private needsConsentOf(member: string): boolean {
+    const { clientId, mark } = this.request
+    const latest = this.parts.index.latestOf(clientId)
+    return mark !== null && latest?.node === member && latest.token !== intent
+  }
+
   /** After a pause, a clean start has a token from before it. An absent member may have resumed the session since. */
   private get mayBeUndone(): boolean {
     const { askedAt, cleanStart, clientId } = this.request
@@ -100,7 +107,11 @@ export class GossipClaim {
     }
     if (!request.resume) return this.endAll(poll)
     if (found._tag === "Held") return found.node === bus.self.name ? this.grant() : this.fetch(found.node)
-    if (found._tag === "Absent" && this.waitsForMembers) return this.wait(found.node)
+    if (found._tag === "Absent" && (this.waitsForMembers || this.needsConsentOf(found.node))) {
+      return this.wait(found.node)
+    }
+    // A member that has voted may have the session too, and has to check the user before it ends it.
+    if (request.cleanStart && (found._tag === "Absent" || found._tag === "Changing")) return this.endAll(poll)
     if (found._tag === "Lost") this.replace(found.entries)
     this.grant()
   }

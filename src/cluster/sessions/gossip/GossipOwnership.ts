@@ -11,7 +11,7 @@ import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import { FrameKind, type MemberChange, type Peer } from "../../Bus.ts"
 import type { SessionGaps } from "../../forward/SessionGaps.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { type OwnerOrder, Wanted } from "../orderFrames.ts"
+import { claimedAfter, type OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../Takeover.ts"
@@ -225,7 +225,7 @@ export class GossipOwnership implements Ownership {
   refused(peer: string, { clientId, mark, token }: OwnerOrder): void {
     const claim = this.claims.get(clientId)
     if (claim?.phase === "ordering" && claim.token === token) {
-      claim.finish({ _tag: mark === null ? "Superseded" : "Refused" })
+      claim.finish(claimedAfter(mark))
       this.takeover.arrivals.cancel({ clientId, peer, token })
     } else if (mark === null) this.outdate(clientId, { node: peer, token })
   }
