@@ -1,5 +1,5 @@
-// Checks connected clients again after a reload, a change of access rules, when a user is disabled or bound, when the keys
-// for tokens change, and when a certificate expires or loses its trust, and when a tenant is suspended or removed.
+// Checks connected clients again after a reload, a change of access rules, when a user is deleted, disabled or bound, when
+// the keys for tokens change, and when a certificate expires or loses its trust, and when a tenant is suspended or removed.
 // Each session checks its own subscriptions in its own turn. Clients that are
 // still allowed notice nothing. The clients are checked in batches, with a pause after each, so a large broker keeps
 // serving. The wills and delayed messages of stolen credentials go at the same time.
@@ -20,6 +20,7 @@ import type { ConnectionServices } from "../../broker/connection/ConnectionServi
 import { readCertificates } from "../../broker/listener/certificateFiles.ts"
 import type { Listener } from "../../broker/listener/Listener.ts"
 import { applyChangedRules } from "../../broker/session/access/applyRules.ts"
+import { deletedUserOf } from "../../broker/session/access/sessionHolder.ts"
 import { isTlsType } from "../../config/listenerTypes.ts"
 import type { ListenerSettings, Settings } from "../../config/Settings.ts"
 import type { LiveSettings } from "../../manage/config/LiveSettings.ts"
@@ -31,6 +32,12 @@ import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 type CheckedBroker = Pick<NodeParts, "builtIn" | "listeners" | "services" | "sessions">
 
 const atATime = 256
+const userDeleted = "its user was deleted"
+/**
+ * A deletion has no marker while a member runs a release before 0.6.0. If a leak is declared next, the declaration has
+ * to arrive first, or the disconnect would publish the wills of the thief.
+ */
+const unmarkedMillis = 1_000
 
 /**
  * Returns why the client would be refused now, apart from its certificate and as far as that can be said without its
@@ -112,7 +119,7 @@ export const disconnectRevoked = (
     reason,
     listener: listener.settings.name
   }, alert)
-  if (reason === suspended.reason) {
+  if (reason === suspended.reason || reason === userDeleted) {
     return connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason })
   }
   const summary = "not allowed any more"
@@ -143,7 +150,10 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
     if (distrust !== undefined) {
       return { reason: distrust.reason, alert: distrust === revoked ? clientsRevoked : clientsDistrusted }
     }
-    const reason = extent === "all" ? reasonToDisconnect(broker, settings, listener, connection) : undefined
+    if (extent !== "all") return undefined
+    const session = sessions.get(connection.sessionId)
+    const isDeleted = session?.client === connection && deletedUserOf(session) !== undefined
+    const reason = isDeleted ? userDeleted : reasonToDisconnect(broker, settings, listener, connection)
     return reason === undefined ? undefined : { reason, alert: revokedOnPurpose }
   }
   let hasLostWills = false
@@ -236,6 +246,20 @@ export const clientRecheck = (broker: CheckedBroker, live: LiveSettings): ChildS
   }
   broker.builtIn.rules.onChange.listen(changed("all"))
   broker.builtIn.users.onRestricted.listen(changed("all"))
+  const { deletions, users } = broker.builtIn
+  // A node that was away may get only the marker, because the name is in use again.
+  deletions.changed.listen((name) => {
+    const marker = deletions.find(name)
+    if (marker !== undefined && marker.keeps_clients !== true) changed("all")()
+  })
+  const unmarked = Effect.runSync(Queue.sliding<true>(1))
+  users.onDeleted.listen((name) => {
+    if (deletions.find(name)?.keeps_clients !== true) Queue.offerUnsafe(unmarked, true)
+  })
+  const followUnmarked = Queue.take(unmarked).pipe(
+    Effect.andThen(Effect.sleep(unmarkedMillis)),
+    Effect.map(changed("all"))
+  )
   broker.builtIn.tokenKeys.onWithdrawn.listen(changed("all"))
   broker.builtIn.clientCertificates.onRevoked.listen(changed("certificates"))
   const { leaks, tenants } = broker.builtIn
@@ -258,6 +282,9 @@ export const clientRecheck = (broker: CheckedBroker, live: LiveSettings): ChildS
     id: "rejudging",
     kind: "worker",
     restart: "permanent",
-    start: Effect.forever(Effect.andThen(Queue.take(changes), recheck))
+    start: Effect.raceFirst(
+      Effect.forever(Effect.andThen(Queue.take(changes), recheck)),
+      Effect.forever(followUnmarked)
+    )
   }
 }

@@ -8,6 +8,7 @@ import { httpUsers } from "./steps/httpUsers.ts"
 import { ignoredProtection } from "./steps/ignoredProtection.ts"
 import { localLogins, sysReaders } from "./steps/localClients.ts"
 import { mountedResponseTopics } from "./steps/mountedResponseTopics.ts"
+import { sessionUsers } from "./steps/sessionUsers.ts"
 
 export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
   httpResponses,
@@ -20,5 +21,6 @@ export const upgradeSteps = async (): Promise<ReadonlyArray<UpgradeStep>> => [
   localLogins,
   sysReaders,
   httpUsers,
+  sessionUsers,
   ...(await Promise.all(features.map((feature) => feature.upgradeSteps?.() ?? []))).flat()
 ]

@@ -139,7 +139,9 @@ export const authentication = section({
       failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if
       all clients have the same address, as behind a proxy without proxy_protocol.`,
     failuresPerClientId: setting("failures_per_client_id", "Wrong passwords per client id", integer(0, 10_000), 20)`
-      The limit of wrong passwords for one client id, from any address, {range}.`,
+      The limit of wrong passwords for one client id, from any address, {range}. The addresses that have sent them then
+      have to pause for this client id, and each further address has one attempt. If as many addresses have failed,
+      only the device's last address and a generated password still get in.`,
     failureWindowMillis: setting("failure_window", "Window for wrong passwords", duration("1s", "1d"), "1m")`
       The time in which wrong passwords are counted, {range}.`,
     failurePauseMillis: setting("failure_pause", "Pause after wrong passwords", duration("1s", "1d"), "1m")`
@@ -147,11 +149,17 @@ export const authentication = section({
     failuresRemembered: setting("failures_remembered", "Tracked addresses", integer(100, 1_000_000), 10_000)`
       Addresses with wrong passwords to remember, and the same number of client ids, {range}. Above it the oldest are
       forgotten.`,
-    takeover: setting("takeover", "Who may take over a session", choice(["anyone", "same_user"]), "anyone", "uniform")`
-      The clients that may take over an existing session, with or without a connected client. "anyone": every client
-      that may connect with this client id, as the standard says. "same_user": only clients with the same user name as
-      the session's client (or without one, if it had none). Others get CONNACK 0x85 Client Identifier not valid (3.x:
-      2), and the session does not change.`
+    takeover: setting(
+      "takeover",
+      "Who may take over a session",
+      choice(["anyone", "same_user"]),
+      "same_user",
+      "uniform"
+    )`
+      The clients that may take over an existing session, with or without a connected client. "same_user": the session
+      of a verified user is only for that user, and for a login that is bound to the client id. Others get CONNACK 0x85
+      Client Identifier not valid (3.x: 2), and the session does not change. "anyone": every client that may connect
+      with this client id can read or discard the queue, also that of a deleted user.`
   }
 })
 

@@ -135,11 +135,11 @@ export const Users = () => {
 }
 
 const removeLogin = async (name: string, field: Fields): Promise<void> => {
-  const [isLeaked, kick] = [field("leaked") !== "", field("kick") !== ""]
+  const isLeaked = field("leaked") !== ""
   // A kick would publish the wills before the leak is declared.
-  await change("DELETE", removalPath("users", name, { kick: String(kick && !isLeaked) }))
+  await change("DELETE", removalPath("users", name, isLeaked ? { kick: "false" } : {}))
   if (!isLeaked || await declareLeaked("user", name)) return
-  if (kick) await change("POST", `users/${inPath(name)}/kick`).catch(showError)
+  await change("POST", `users/${inPath(name)}/kick`).catch(showError)
 }
 
 const remove = async (name: string, field: Fields): Promise<unknown> =>
@@ -180,7 +180,6 @@ const Actions = ({ client_id, disabled = false, name }: KeptUser) => (
       isDangerous
       run={(field) => remove(name, field)}
     >
-      <Check label={t.kick} name="kick" defaultChecked />
       <Check label={texts.leaks.choose} name="leaked" />
       <Check label={texts.purge.choose} name="purge" />
     </Action>

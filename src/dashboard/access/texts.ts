@@ -33,7 +33,11 @@ export const accessTexts = {
     notKicked: (error: string) => `The password has changed, but clients may still be connected. ${error}`,
     add: { verb: "Add user", title: "Add a user" },
     password: { verb: "Set password", title: "Set the password of this user" },
-    remove: { verb: "Delete", title: "Delete this user?", effect: "Access rules for this name stay." }
+    remove: {
+      verb: "Delete",
+      title: "Delete this user?",
+      effect: "Its clients are disconnected. Access rules for this name stay."
+    }
   },
   accessRules: {
     title: "Access rules",

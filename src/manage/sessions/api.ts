@@ -59,6 +59,18 @@ export const SessionsDeleted = Schema.Struct({
   missing
 })
 
+export const Assignment = Schema.Struct({
+  /** The user who gets the sessions. */
+  to: Schema.String,
+  client_id: Schema.optional(Schema.String),
+  /** The user who has them now, or had them until it was deleted. */
+  user_name: Schema.optional(Schema.String)
+}).annotate({ examples: [{ to: "meter-17", client_id: "meter-17" }] })
+
+export const SessionsAssigned = Schema.Struct({ sessions: Schema.Int, messages: Schema.Int, missing })
+
+export type Assignment = typeof Assignment.Type
+export type SessionsAssigned = typeof SessionsAssigned.Type
 export type ListedSession = typeof ListedSession.Type
 export type DeletionQuery = typeof DeletionQuery.Type
 export type SessionsDeleted = typeof SessionsDeleted.Type
@@ -87,6 +99,21 @@ export const SessionsApi = group("sessions", {
       forTenants: "Only the tenant's sessions.",
       combining: holder
     })),
+  HttpApiEndpoint.post("assign", "/assign", {
+    query: tenantQuery,
+    payload: Assignment,
+    success: SessionsAssigned,
+    error: [Invalid, NotFound, Refused]
+  }).pipe(declared({
+    summary: "Give sessions to another user",
+    description:
+      "Needs client_id or user_name, and a session must match both. The user in to can then resume the sessions, and gets the waiting messages that its access rules allow. A client of the former user is disconnected.",
+    forTenants: "Only the tenant's sessions.",
+    combining: merged<SessionsAssigned>("members", (all) => ({
+      sessions: sumOf(all, ({ sessions }) => sessions),
+      messages: sumOf(all, ({ messages }) => messages)
+    }))
+  })),
   HttpApiEndpoint.delete("end", "/:clientId", { params, query: tenantQuery, ...changeOfOne }).pipe(declared({
     summary: "End a session",
     description:

@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { parseDuration } from "../../base/std/Quantity.ts"
+import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import {
   choiceFlag,
   listFlags,
@@ -107,8 +108,34 @@ const remove = Command.make("delete", {
     ])
   )
 
+const assign = Command.make("assign", {
+  client_id: optionalArgument("client-id", "The client id of one session"),
+  user_name: textFlag("user", "NAME", "Only the sessions of this user, which may be deleted"),
+  to: textFlag("to", "USER", "The user who gets the sessions"),
+  tenant: tenantOfClient
+}, ({ tenant, to, ...filter }) =>
+  Effect.gen(function* () {
+    if (to === undefined) return yield* wrongUsage("name the user who gets the sessions with --to.")
+    if ((filter.client_id ?? filter.user_name) === undefined) return yield* wrongUsage("name a client id, or --user.")
+    const assigned = yield* ask((api) => api.sessions.assign({ query: { tenant }, payload: { ...filter, to } }))
+    yield* print(
+      assigned,
+      ({ messages, sessions }) => [`assigned sessions: ${sessions}, waiting messages: ${messages}`]
+    )
+    if (assigned.sessions === 0) return yield* exitWith(ExitCode.Refused, ["emqttd: no session matches"])
+  })).pipe(
+    Command.withDescription(
+      "Give one session, or all sessions of a user, to another user, with their subscriptions and waiting messages. A client of the former user is disconnected."
+    ),
+    Command.withShortDescription("Give sessions to another user"),
+    Command.withExamples([
+      { command: "emqttd ctl sessions assign meter-17 --to meter-17", description: "A device gets its own login" },
+      { command: "emqttd ctl sessions assign --user bob --to bob", description: "A new bob continues the deleted one" }
+    ])
+  )
+
 export const sessionsCommand = Command.make("sessions").pipe(
-  Command.withDescription("List, show and end sessions, also of clients that are away"),
-  Command.withSubcommands([list, show, remove]),
+  Command.withDescription("List, show, assign and end sessions, also of clients that are away"),
+  Command.withSubcommands([list, show, assign, remove]),
   inHelp("Clients", 2)
 )

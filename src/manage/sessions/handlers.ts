@@ -1,4 +1,4 @@
-// Lists, shows and ends sessions. It reads plain values. A change runs in the turn of the session.
+// Lists, shows, assigns and ends sessions. It reads plain values. A change runs in the turn of the session.
 import { Effect } from "effect"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import type { Session } from "../../broker/session/Session.ts"
@@ -11,6 +11,7 @@ import { changedNothing, commitChange, type Handlers, orNotFound } from "../serv
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
+import { assignSessions } from "./assignSessions.ts"
 import { SessionSteps } from "./SessionSteps.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "listeners" | "services" | "sessions" | "trafficWatch">
@@ -47,6 +48,8 @@ export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
     })
     yield* commitChange(node, "session ended by the administrator", { client_id: id }, batch)
   }),
+  assign: ({ payload, query }) =>
+    Effect.uninterruptible(Effect.flatMap(scopeOf(node, query), (scope) => assignSessions(node, scope, payload))),
   // A deletion outlasts the time limit of its request, so that it is complete and audited.
   endAll: ({ query }) => Effect.uninterruptible(endMatching(node, query))
 })
