@@ -8,6 +8,7 @@ import { defaultListener, type ListenerSettings, type Settings } from "../../src
 import { checkConnect } from "../../src/broker/connection/connect/checks.ts"
 import { ConnectAttempt } from "../../src/broker/connection/connect/ConnectAttempt.ts"
 import type { Connect } from "../../src/mqtt/Packet.ts"
+import { login, withUsers } from "../metrics/ledger/quotaSettings.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { connectBytes, publishBytes } from "../support/packets.ts"
 import { type ConnectOptions, TestClient, type Version } from "../support/TestClient.ts"
@@ -164,15 +165,12 @@ describe("somebody else's client id", () => {
   })
 
   it('with authentication.takeover = "same_user" gives nothing at all: the owner stays connected', async () => {
-    await start((settings) => ({
-      ...withRules(rules)(settings),
-      authentication: { ...settings.authentication, takeover: "same_user" }
-    }))
-    const pump = await broker.connect(5, { ...kept, ...owner })
+    await start((settings) => withUsers(withRules(rules)(settings)))
+    const pump = await broker.connect(5, { ...kept, ...login("ann", "pump") })
     for (const clean of [false, true]) {
       const thief = await broker.open(5)
-      thief.sendConnect({ ...kept, clean, username: "eve" })
-      await thief.expectConnectRefused([0x85, 0x87])
+      thief.sendConnect({ ...kept, clean, ...login("eve", "pump") })
+      await thief.expectConnectRefused(0x85)
     }
     await pump.ping()
   })

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from "vitest"
 import type { Broker } from "../../src/app/Broker.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
-import { durably, login, withUsers } from "../metrics/ledger/quotaSettings.ts"
+import { durably, login, withTakeovers, withUsers } from "../metrics/ledger/quotaSettings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
@@ -22,7 +22,7 @@ const wrongly = (options: ConnectOptions): ConnectOptions => ({ ...options, pass
 
 it("above the watermark, only the authenticated owner of a session gets in", async () => {
   let memoryHighWatermark = 0
-  const change = (all: Settings) => withUsers({ ...all, node: { ...all.node, memoryHighWatermark } })
+  const change = (all: Settings) => withTakeovers({ ...all, node: { ...all.node, memoryHighWatermark } })
   const node = await new DurableBroker(change).start()
   onTestFinished(() => node.stop())
   await (await node.connect(5, durably("ann", "meter"))).subscribe("a")

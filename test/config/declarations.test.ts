@@ -89,7 +89,7 @@ describe("the settings that nodes compare", () => {
       "access.refused_subscriptions": "",
       "authentication.links": "anonymous",
       "authentication.on_failure": "deny",
-      "authentication.takeover": "anyone",
+      "authentication.takeover": "same_user",
       "authorization.no_match": "allow",
       "authorization.deny_action": "ignore",
       "authorization.deny_covers": "true",

@@ -155,7 +155,7 @@ describe("a user with own topics", () => {
     assert.isTrue(await mayPublish(bob, "ann/a"))
     await ann.receive("publish", { topic: "ann/a" })
     assert.isTrue(await maySubscribe(bob, "#"))
-    await call("DELETE", "users/ann")
+    await call("DELETE", "users/ann?kick=false")
     assert.isFalse(await mayPublish(ann, "bob/a"))
     await addUser("ann", { own_topics: true })
     assert.deepStrictEqual(await numbers(), [1, 6, 5, 2])

@@ -117,7 +117,14 @@ it("no secret of a request or a response reaches the audit log, and no dry run d
     const [, added] = await withEntries(() => send({ method, path, body: withSecrets }))
     // The examples of these find nothing to change.
     if (
-      ["config.change", "delayed.cancelAll", "retained.removeAll", "sessions.endAll", "store.acceptLosses"].includes(id)
+      [
+        "config.change",
+        "delayed.cancelAll",
+        "retained.removeAll",
+        "sessions.assign",
+        "sessions.endAll",
+        "store.acceptLosses"
+      ].includes(id)
     ) {
       expect(added, id).toEqual([])
     }

@@ -134,9 +134,10 @@ describe("the removal of a device", () => {
     const [thief, honest] = [await addUser(node, "thief"), await addUser(node, "pump")]
     await node.connect(5, { clientId: "pump" })
     expect(kinds((await remove(node, "pump", "dry_run=true")).kept)).toEqual(["user pump", "login anonymous"])
-    await node.connect(5, { clientId: "pump", ...thief })
+    const stolen = await node.connect(5, { clientId: "pump", ...thief })
     const { changes, kept, plan } = await remove(node, "pump", "dry_run=true")
     expect([kinds(changes)[0], kinds(kept)]).toEqual(["user thief", ["user pump"]])
+    await stolen.disconnect()
     const client = await node.connect(5, { clientId: "pump", ...honest })
     expect(await remove(node, "pump", `plan=${plan}`)).toMatchObject({ _tag: "Refused" })
     await client.ping()

@@ -120,7 +120,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("gate
         own,
         change: (settings) => ({
           ...settings,
-          authentication: { ...settings.authentication, links: ["users", "anonymous"] }
+          authentication: { ...settings.authentication, links: ["users", "anonymous"], takeover: "anyone" }
         })
       }, async (at) => {
         await adminCall(at, "POST", "/api/v1/users/", { name: "ann", password: "secret" })

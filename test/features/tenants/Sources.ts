@@ -46,7 +46,7 @@ export const startSources = async (tenants: ReadonlyArray<string>) => {
   )
   const [tlsPort, pluginPort] = [await freePort(), await freePort()]
   const tables = {
-    authentication: { links: ["jwt", "users", "http"] },
+    authentication: { links: ["jwt", "users", "http"], takeover: "anyone" },
     authorization: { sources: [] },
     auth_jwt: { issuer: [issuer.issuer], audience: ["mqtt"], claim_tenant: "org" },
     "jwt_issuers.partner": { issuer: [partner.issuer], audience: ["mqtt"], claim_superuser: "root" },

@@ -1,5 +1,5 @@
 // `emqttd ctl tenants remove` and `emqttd ctl users delete` on a real process with two workers.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { afterAll, assert, beforeAll, describe, expect, it } from "@effect/vitest"
 import { WorkerNode } from "../../cli/WorkerNode.ts"
 import { socketCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -46,6 +46,21 @@ describe("removals with workers", () => {
     await node.ctlInProcess("tenants", "add", "acme")
     assert.deepStrictEqual((await preview()).counts, {})
     assert.include((await node.ctlInProcess("sessions", "list", "--json")).stdout, `"total": 0`)
+  })
+
+  it("disconnects a deleted user on all workers, and gives its queues to a later one only on request", async () => {
+    await node.ctlInProcess("tenants", "add", "gamma")
+    await addUser("dev", "gamma")
+    const clients = await Promise.all(clientIds.map((clientId) => connect(clientId, "gamma")))
+    for (const client of clients) await client.subscribe("jobs", 1)
+    await node.ctlInProcess("users", "delete", "gamma/dev")
+    for (const client of clients) await client.expectRefused(0x98)
+    await addUser("dev", "gamma")
+    await (await connect("sender", "gamma")).publish("jobs", "left", { qos: 1 })
+    for (const clientId of clientIds) await expect(connect(clientId, "gamma")).rejects.toThrow()
+    const assigned = await node.ctlInProcess("sessions", "assign", "--user", "dev", "--to", "dev", "--tenant", "gamma")
+    assert.match(assigned.stdout, /^assigned sessions: 9, waiting messages: [89]/)
+    for (const clientId of clientIds) await (await connect(clientId, "gamma")).receive("publish", { payload: "left" })
   })
 
   it("says what a deleted user has left, and deletes that with --purge", async () => {

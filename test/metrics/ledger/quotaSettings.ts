@@ -26,6 +26,10 @@ export const withUsers = (settings: Settings): Settings => {
   return { ...settings, authentication, auth_password_file: { path } }
 }
 
+/** Each of the users may take the session of another. */
+export const withTakeovers = (settings: Settings): Settings =>
+  withUsers({ ...settings, authentication: { ...settings.authentication, takeover: "anyone" } })
+
 export const changeQuotas = (broker: Broker, toml: string) =>
   Effect.runPromise(broker.change(withQuotas(toml)(broker.currentSettings)))
 

@@ -12,10 +12,10 @@ import { basic } from "../../support/httpBroker.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { stopClock } from "../../support/stopClock.ts"
 import type { ConnectOptions, Version } from "../../support/TestClient.ts"
-import { changeQuotas, durably, heldBy, login, withQuotas, withUsers } from "./quotaSettings.ts"
+import { changeQuotas, durably, heldBy, login, withQuotas, withTakeovers, withUsers } from "./quotaSettings.ts"
 
 const start = async (toml: string, change = (same: Settings) => same) => {
-  const inner = await startInnerBroker((settings) => change(withUsers(withQuotas(toml)(settings))))
+  const inner = await startInnerBroker((settings) => change(withTakeovers(withQuotas(toml)(settings))))
   onTestFinished(() => inner.stop())
   const codeOf = async (options: ConnectOptions, version: Version = 5) => {
     const client = await inner.open(version)
@@ -170,7 +170,7 @@ describe("the owner of a session", () => {
   })
 
   it("survives a crash, changes with the user, and is released at the end", async () => {
-    const node = await new DurableBroker(withUsers).start()
+    const node = await new DurableBroker(withTakeovers).start()
     onTestFinished(() => node.stop())
     await (await node.connect(5, durably("ann", "meter"))).subscribe("a")
     await node.crash()

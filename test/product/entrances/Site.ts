@@ -104,6 +104,7 @@ export class Site {
     const at = await startHttpBroker((settings) =>
       change({
         ...settings,
+        authentication: { ...settings.authentication, takeover: "anyone" },
         listeners: settings.listeners.flatMap((one) => [one, { ...one, name: "observers" }]),
         plugins: { ...settings.plugins, directory, timeLimitMillis: 30_000 },
         message_rules: [rule],

@@ -20,6 +20,7 @@ import {
   controlCharacter
 } from "../../../../src/broker/connection/alerts.ts"
 import { addressLimit } from "../../../../src/broker/listener/alerts.ts"
+import { clientIdTaken } from "../../../../src/broker/session/alerts.ts"
 import { settingsWarning } from "../../../../src/manage/config/alerts.ts"
 import { deviceListFull } from "../../../../src/features/devices/alerts.ts"
 import { telemetryFailing } from "../../../../src/manage/node/alerts.ts"
@@ -73,6 +74,17 @@ export const causes: ReadonlyArray<Cause> = [{
     const inner = await scene.start(behindProxy(`authentication.links = ["users", "anonymous"]`))
     await refusedFrom(inner, "127.0.0.1", { clientId: "backup-script" })
     return { message: /1 local connection without a user name: backup-script\./, count: 1, end: waitingOut(scene) }
+  }
+}, {
+  kind: clientIdTaken,
+  cause: async ({ pass, start }) => {
+    const inner = await start(withUsers())
+    const [shared, own] = [await addUser(inner, "fleet"), await addUser(inner, "pump")]
+    const kept = { clean: false, properties: { sessionExpiryInterval: 86_400 } }
+    await leave(inner, await connectFrom(inner, lan, { ...login("pump-1", "fleet", shared), ...kept }))
+    await refusedFrom(inner, lan, login("pump-1", "pump", own))
+    const message = /^The session belongs to the user fleet, so the broker has refused the user pump\./
+    return { subject: "pump-1", message, count: 1, end: () => pass(61 * 60_000) }
   }
 }, {
   kind: deviceListFull,
