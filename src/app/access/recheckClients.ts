@@ -79,6 +79,12 @@ const reasonToDisconnect = (
   return `${by} does not allow it any more`
 }
 
+/** A later user may have the name by now, or another authenticator may know it. */
+const deletionOf = ({ sessions }: CheckedBroker, connection: Connection): string | undefined => {
+  const session = sessions.get(connection.sessionId)
+  return session?.client === connection && deletedUserOf(session) !== undefined ? userDeleted : undefined
+}
+
 /** Such a client is in the wrong namespace or must not be served, so `authentication.when_revoked` does not keep it. */
 const tenantObjection = (
   authentication: AuthenticationInForce,
@@ -151,9 +157,7 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
       return { reason: distrust.reason, alert: distrust === revoked ? clientsRevoked : clientsDistrusted }
     }
     if (extent !== "all") return undefined
-    const session = sessions.get(connection.sessionId)
-    const isDeleted = session?.client === connection && deletedUserOf(session) !== undefined
-    const reason = isDeleted ? userDeleted : reasonToDisconnect(broker, settings, listener, connection)
+    const reason = deletionOf(broker, connection) ?? reasonToDisconnect(broker, settings, listener, connection)
     return reason === undefined ? undefined : { reason, alert: revokedOnPurpose }
   }
   let hasLostWills = false

@@ -134,7 +134,6 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const clientCertificates = new ClientCertificates(journal)
   const leaks = new Leaks(journal, { certificates: clientCertificates, userKey: () => inUse.auth_users.key })
   const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
-  const isInMemory = settings.store.durability === "memory" || settings.store.engine === "memory"
   const own = [
     rules,
     tenants,
@@ -173,7 +172,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     clientCas,
     clientCertificates,
     scram,
-    tokenKeys: new KeptKeys(isInMemory ? undefined : settings.node.dataDir, log),
+    tokenKeys: new KeptKeys(isInMemory(settings) ? undefined : settings.node.dataDir, log),
     records,
     state,
     settings: () => inUse,
@@ -183,6 +182,9 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     }
   }
 })
+
+const isInMemory = ({ store }: Foundation["settings"]): boolean =>
+  store.durability === "memory" || store.engine === "memory"
 
 /** The uploads say which CAs are the broker's own, and which of these are distrusted. */
 const followCas = (uploads: Uploads, clientCertificates: ClientCertificates): ClientCas => {

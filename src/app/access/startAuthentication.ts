@@ -47,7 +47,6 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   })
   const make = (from: Settings) => makeChains(from, parts, (listener) => ({ ...optionsOf(from, listener), load }))
   let made = yield* make(settings)
-  let checksNames = checksUserNames(settings)
   const inForce: AuthenticationInForce = { chain: made.chain, byListener: made.byListener, guard }
   /**
    * If a reload adds listeners and their authenticators cannot be made, the new listeners refuse everybody. The
@@ -68,7 +67,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   return {
     inForce,
     passwords,
-    checksUserNames: () => checksNames || parts.first !== undefined,
+    checksUserNames: () => made.checksUserNames || parts.first !== undefined,
     /** Clears the results that the chains remember, because users have changed. */
     forget: () => {
       for (const chain of [made.chain, ...made.byListener.values()]) chain.forget()
@@ -82,7 +81,6 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
         Effect.flatMap((fresh) => {
           const former = made
           made = fresh
-          checksNames = checksUserNames(next)
           inForce.chain = fresh.chain
           inForce.byListener = fresh.byListener
           const chains = [former.chain, ...former.byListener.values()]
@@ -112,6 +110,7 @@ const makeChains = Effect.fnUntraced(
       byListener: new Map([...byListener].map(([name, authenticators]) => [name, makeChain(authenticators, name)])),
       listeners: new Set(from.listeners.map(({ name }) => name)),
       commonSettings: commonSettingsOf(from),
+      checksUserNames: checksUserNames(from),
       begin: Effect.forEach(background, (work) => Effect.forkIn(work, scope), { discard: true }),
       close
     }

@@ -218,8 +218,7 @@ const makeServices = (
   made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "groups" | "streams">,
   allSessions: Sessions["all"]
 ): ConnectionServices => {
-  const { counters, ledger, log, scheduler, settings, topics } = foundation
-  const { node, sys } = settings
+  const { counters, ledger, log, scheduler, settings, settings: { node, sys }, topics } = foundation
   const direct = makePublish({ ...made, journal: store.journal, counters, log })
   const delayed = new DelayedMessages({
     retainer: made.retainer,

@@ -12,7 +12,7 @@ import { basic } from "../../support/httpBroker.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { stopClock } from "../../support/stopClock.ts"
 import type { ConnectOptions, Version } from "../../support/TestClient.ts"
-import { changeQuotas, durably, heldBy, login, withQuotas, withTakeovers, withUsers } from "./quotaSettings.ts"
+import { changeQuotas, durably, heldBy, login, withQuotas, withTakeovers } from "./quotaSettings.ts"
 
 const start = async (toml: string, change = (same: Settings) => same) => {
   const inner = await startInnerBroker((settings) => change(withTakeovers(withQuotas(toml)(settings))))

@@ -1,7 +1,7 @@
 // The upgrade step for `authentication.takeover = "same_user"`. The store has only the last user of each client id. So
 // it shows a change of users only if that user can no longer log in with the client id: the next client must be another.
 import { Effect } from "effect"
-import { type User, userKind, userOf } from "../../../access/users/User.ts"
+import { isStoredLogin, type User, userKind, userOf } from "../../../access/users/User.ts"
 import { someOf, truncated } from "../../../base/std/text.ts"
 import { verifiedUserOf } from "../../../broker/session/access/sessionHolder.ts"
 import { isOfClient, sessionIdOf, sessionIdOfRow, shownClient, shownId } from "../../../config/sessionIds.ts"
@@ -12,7 +12,7 @@ import { eachRecord, eachSession } from "../../../store/eachRecord.ts"
 /** True if a name that the store lacks cannot log in. */
 const hasOnlyStoredUsers = ({ authentication, listeners }: Settings): boolean => {
   const types = [authentication.links, ...listeners.map((one) => one.authentication)].flat()
-  return types.includes("users") && types.every((type) => type === "users" || type === "anonymous") &&
+  return types.some(isStoredLogin) && types.every((type) => isStoredLogin(type) || type === "anonymous") &&
     !listeners.some(({ certificateAs }) => certificateAs.startsWith("user_name"))
 }
 
