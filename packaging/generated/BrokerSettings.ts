@@ -77,7 +77,7 @@ export interface BrokerSettings {
     readonly hosts?: ReadonlyArray<string> | undefined
     /** A file with API keys, one a line, as key:secret or key:secret:role. The roles are administrator, viewer and publisher. A reload reads it again. `emqttd ctl keys` makes further keys. */
     readonly keys_file?: string | undefined
-    /** MQTT users may publish and receive over HTTP as if they were clients of this listener: with its authenticators, access rules and mount point. "" = they may not. */
+    /** MQTT users may publish and receive over HTTP as if they were clients of this listener: with its authenticators, access rules, mount point, allow and deny. They may not if it requires client certificates, or if this is "". Unless you set this, they also may not if neither tcp nor a listener with the same authenticators and mount point would take their password from their address. */
     readonly users_of?: string | undefined
     /** Whether programs for older brokers may publish: they use /mqtt/publish, /api/v2/mqtt/publish and /api/v4/mqtt/publish. */
     readonly legacy_publish?: boolean | undefined
@@ -504,16 +504,16 @@ export interface BrokerSettings {
   readonly plugins?: {
     /** The directory of the plugins. "" = there are none. The broker runs each file in it that ends with .ts, .js or .mjs, so nobody else may write there. */
     readonly directory?: string | undefined
-    /** Time limit for each call of a hook, "1ms" to "1m". */
+    /** Time limit for each call of a hook, "1ms" to "1m". "auto" is 1 s for onMessage, and 5 s for onConnect and onSubscribe. */
     readonly time_limit?: string | 0 | undefined
     /** Clients about which the plugins are asked at the same time, 1 to 10,000. Others wait for their turn, as for an authenticator (authentication.timeout). Raise it if onConnect waits for a slow service. */
     readonly connects_at_a_time?: number | undefined
     /** How many messages of one client go to a plugin in a thread together, 1 to 1,000. Further messages wait for the next batch. With a slow plugin, a smaller number lets other clients wait less. */
     readonly batch_size?: number | undefined
-    /** The policy if a call takes longer. "pass": the message goes on as it is. "drop": nobody gets it, but it is acknowledged. "refuse": its publisher gets an error. "pass" lets clients and subscriptions in, and the other two refuse them. */
-    readonly on_timeout?: "pass" | "drop" | "refuse" | undefined
-    /** What happens when a plugin fails. The policy, as in on_timeout, for a plugin that throws, ends, returns an invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or subscriptions. */
-    readonly on_failure?: "pass" | "drop" | "refuse" | undefined
+    /** The policy if a call takes longer. "auto" refuses the client, subscription or message so that it can be tried again, unless the plugin declares itself optional. "pass" admits them unchecked. "drop" and "refuse" refuse clients and subscriptions, and discard a message: "drop" acknowledges it, and "refuse" tells a publisher with MQTT 5. */
+    readonly on_timeout?: "auto" | "pass" | "drop" | "refuse" | undefined
+    /** The policy, as in on_timeout, for a plugin that throws, ends, returns an invalid value, is switched off, or does not load. With "drop" and "refuse", the broker does not start if a plugin does not load. */
+    readonly on_failure?: "auto" | "pass" | "drop" | "refuse" | undefined
     /** A hook is switched off when it has failed or timed out for this many different users or addresses without a success in between, 1 to 1,000,000; 1 counts as 2. The log has an error then. The hook comes on again by itself, after a second at first and a minute at most. */
     readonly max_failures?: number | undefined
     /** The limit for the values that one plugin keeps in context.state, "1KiB" to "16MiB". */
@@ -734,7 +734,7 @@ export interface BrokerSettings {
     readonly refusal_ttl?: string | 0 | undefined
     /** The number of different wrong passwords after which an address has to pause, 0 to 10,000; 0 = any number. They count within failure_window, and for IPv6 per /64 network. Its clients then get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
     readonly failures_per_address?: number | undefined
-    /** The limit of wrong passwords for one client id, from any address, 0 to 10,000. */
+    /** The limit of wrong passwords for one client id, from any address, 0 to 10,000. The addresses that have sent them then have to pause for this client id, and each further address has one attempt. If as many addresses have failed, only the device's last address and a generated password still get in. */
     readonly failures_per_client_id?: number | undefined
     /** The time in which wrong passwords are counted, "1s" to "1d". */
     readonly failure_window?: string | 0 | undefined
@@ -742,7 +742,7 @@ export interface BrokerSettings {
     readonly failure_pause?: string | 0 | undefined
     /** Addresses with wrong passwords to remember, and the same number of client ids, 100 to 1,000,000. Above it the oldest are forgotten. */
     readonly failures_remembered?: number | undefined
-    /** The clients that may take over an existing session, with or without a connected client. "anyone": every client that may connect with this client id, as the standard says. "same_user": only clients with the same user name as the session's client (or without one, if it had none). Others get CONNACK 0x85 Client Identifier not valid (3.x: 2), and the session does not change. */
+    /** The clients that may take over an existing session, with or without a connected client. "same_user": the session of a verified user is only for that user, and for a login that is bound to the client id. Others get CONNACK 0x85 Client Identifier not valid (3.x: 2), and the session does not change. "anyone": every client that may connect with this client id can read or discard the queue, also that of a deleted user. */
     readonly takeover?: "anyone" | "same_user" | undefined
   } | undefined
   /** The authenticator "jwt": a client may connect with a valid token that was signed with a known key. */

@@ -11,13 +11,10 @@ import {
 import type { Authenticator } from "../../access/authentication/Authenticator.ts"
 import type { AuthenticatorParts } from "../../access/authentication/AuthenticatorFactory.ts"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
-import {
-  checksUserNames,
-  makeAllAuthenticators,
-  unknownClientReason
-} from "../../access/authentication/makeAuthenticators.ts"
+import { makeAllAuthenticators, unknownClientReason } from "../../access/authentication/makeAuthenticators.ts"
 import { hashCapacity } from "../../access/authentication/passwords/hashCapacity.ts"
 import { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
+import { checksUserNames } from "../../config/anonymousAccess.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { ProgramParts } from "../ProgramParts.ts"
