@@ -18,7 +18,8 @@ export const noteInstallation = Effect.fnUntraced(function* (
   { currentSettings, engine, journal }: Parts<"currentSettings" | "engine" | "journal">
 ) {
   if (engine === undefined || currentSettings.node.worker > 1) return []
-  const names = yield* readStepNames(engine)
+  // The restore reads the same rows next, and reports those that cannot be read.
+  const names = yield* Effect.catchDefect(readStepNames(engine), () => Effect.succeed("all" as const))
   if (names === undefined) save(journal, [])
   return names ?? []
 })

@@ -46,9 +46,8 @@ export const messageWithControl: AlertKind = {
   name: "message_with_control_character",
   severity: "error",
   title: "Stored messages with a control character were not delivered",
-  advice:
-    "`emqttd ctl events CLIENT_ID` names their topics. Correct their publisher, and publish them again or export " +
-    "them from their stream. Then acknowledge this alert.",
+  advice: "Find their topics with `emqttd ctl events CLIENT_ID`. Correct their publisher, and publish them again or " +
+    "export them from their stream. Then acknowledge this alert.",
   manual: "docs/reference/topics.md#control-characters",
   ends: "acknowledgement",
   concern: "dropped",

@@ -6,7 +6,6 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { denyAll } from "../../../src/access/rules/ruleFileErrors.ts"
 import { patch } from "../../manage/config/calls.ts"
-import { onlyIf } from "../../support/applicable.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 
@@ -93,7 +92,6 @@ it("a denial of the dynamic security with an unknown type is refused", async () 
 
 it(
   "an insecure set-up is a warning until a reload finds it corrected",
-  onlyIf(process.platform !== "win32"),
   async () => {
     const file = write("")
     chmodSync(file, 0o644)

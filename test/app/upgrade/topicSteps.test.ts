@@ -18,7 +18,7 @@ const loadedOf = (toml: string) => {
 describe("the step for control characters", () => {
   const stepsAfter = async (use: (node: InnerBroker) => Promise<unknown>) => {
     const node = await startInnerBroker(fromToml(
-      `connection.refuse_control_characters = false\nauthentication.links = ["users", "anonymous"]`
+      `connection.refuse_control_characters = false\naccess.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]`
     ))
     onTestFinished(node.stop)
     await use(node)

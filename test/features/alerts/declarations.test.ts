@@ -3,6 +3,7 @@ import { assert, it } from "@effect/vitest"
 import { readdirSync } from "node:fs"
 import { join } from "node:path"
 import { alertChecks } from "../../../src/manage/health/alertChecks.ts"
+import { upgradeStepOpen } from "../../../src/manage/upgrade/alerts.ts"
 import { alertDeclarations, alertKinds } from "../../../src/app/alertKinds.ts"
 import { type AlertKind, isAlertKind } from "../../../src/metrics/AlertKind.ts"
 import { channelFailing, heartbeatFailing, mailRefused } from "../../../src/features/alerts/channels/alerts.ts"
@@ -47,6 +48,8 @@ it("a kind that a check finds has one check, and no other kind has one", async (
   )
   assert.sameMembers(endedWhileOff, ofFeatures)
   const checked = [...alertChecks().flatMap((check) => check.kinds), ...ofFeatures, channelFailing, mailRefused]
+  // The start adds this check.
+  checked.push(upgradeStepOpen)
   assert.sameMembers(
     checked.map(({ name }) => name),
     kinds.filter(({ ends }) => ends === "check").map(({ name }) => name)

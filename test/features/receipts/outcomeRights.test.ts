@@ -14,7 +14,7 @@ import { addTenant, loginOf } from "../tenants/support.ts"
 import { durable, read, sleeper, start, subscriber } from "./receiptSupport.ts"
 import { as, namesIn } from "./senderSupport.ts"
 
-const settings = `access.anonymous = "loopback"\nauthorization.sources = [{ type = "built_in" }]\n`
+const settings = `authorization.sources = [{ type = "built_in" }]\n`
 const asking = (topic: string) => ({ userProperties: { "emqttd-receipt": topic } })
 
 const call = async (node, method: string, path: string, body?: object) => {
@@ -111,7 +111,7 @@ describe("an outcome message", () => {
 
   it("keeps its user through a crash, and raises an alert if an access rule denies it", async () => {
     const node = await new DurableBroker((given) => ({
-      ...fromToml(`authentication.links = ["users", "anonymous"]\n${settings}`)(given),
+      ...fromToml(`authentication.links = ["users", "anonymous"]\naccess.anonymous = "loopback"\n${settings}`)(given),
       admin: defaultSettings.admin
     })).start()
     onTestFinished(() => node.stop())

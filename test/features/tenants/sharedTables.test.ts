@@ -196,7 +196,6 @@ it("only tables that need no share evict without one", () => {
     "FailureGuard.ts": "a refused client has proved no tenant",
     "LoginLinks.ts": "only the operator makes links",
     "Overload.ts": "an address has no tenant",
-    "Retainer.ts": "it keeps examples for an alert of the operator",
     "RuleTexts.ts": "the operator writes the texts"
   }
   const files = globSync("src/**/*.{ts,tsx}").filter((file) => readFileSync(file, "utf8").includes("evictOldest("))
