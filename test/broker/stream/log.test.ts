@@ -105,6 +105,7 @@ describe("the log of a stream", () => {
     streams.freeSpace(Infinity, 500_000)
     assert.closeTo(streams.bytes, 625_000, 125_000)
     assert.isAbove(streams.find("quiet").bytes, 0)
+    await committed()
     const { losses, payloads } = await readAll(node.broker, "#", position)
     assert.deepStrictEqual([losses, Number(payloads[0])], [["expired"], streams.find("s").totals.deletedForSpace])
     streams.freeSpace(Infinity, 0)
