@@ -153,7 +153,7 @@ it("a tenant sees its own names without a prefix, and none of the operator", asy
   await (await node.connect(5, as("acme/edge", "e"))).publish("v/t", "", { properties: forged })
   assert.deepStrictEqual(await nextSender(reader, "v/t"), ["root", "boss"])
   for (const name of ["ann", "edge"]) {
-    await (await node.connect(5, as(name, "o"))).publish("tenants/acme/v/t", "", { properties: forged })
+    await (await node.connect(5, as(name, name))).publish("tenants/acme/v/t", "", { properties: forged })
     assert.deepStrictEqual(await nextSender(reader, "v/t"), [undefined, ""])
   }
 })
