@@ -512,7 +512,7 @@ export interface BrokerSettings {
     readonly batch_size?: number | undefined
     /** The policy if a call takes longer. "auto" refuses the client, subscription or message so that it can be tried again, unless the plugin declares itself optional. "pass" admits them unchecked. "drop" and "refuse" refuse clients and subscriptions, and discard a message: "drop" acknowledges it, and "refuse" tells a publisher with MQTT 5. */
     readonly on_timeout?: "auto" | "pass" | "drop" | "refuse" | undefined
-    /** The policy, as in on_timeout, for a plugin that throws, ends, returns an invalid value, is switched off, or does not load. With "drop" and "refuse", the broker does not start if a plugin does not load. */
+    /** The policy for a plugin that throws, ends, returns an invalid value, is switched off, or does not load. The values are those of on_timeout. With "drop" and "refuse", the broker does not start if a plugin does not load. */
     readonly on_failure?: "auto" | "pass" | "drop" | "refuse" | undefined
     /** A hook is switched off when it has failed or timed out for this many different users or addresses without a success in between, 1 to 1,000,000; 1 counts as 2. The log has an error then. The hook comes on again by itself, after a second at first and a minute at most. */
     readonly max_failures?: number | undefined

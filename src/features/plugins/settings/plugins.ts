@@ -32,8 +32,8 @@ export const plugins = section({
       again, unless the plugin declares itself optional. "pass" admits them unchecked. "drop" and "refuse" refuse clients
       and subscriptions, and discard a message: "drop" acknowledges it, and "refuse" tells a publisher with MQTT 5.`,
     onFailure: setting("on_failure", "When a hook fails", choice(policies), "auto")`
-      The policy, as in on_timeout, for a plugin that throws, ends, returns an invalid value, is switched off, or does
-      not load. With "drop" and "refuse", the broker does not start if a plugin does not load.`,
+      The policy for a plugin that throws, ends, returns an invalid value, is switched off, or does not load. The values
+      are those of on_timeout. With "drop" and "refuse", the broker does not start if a plugin does not load.`,
     maxFailures: setting("max_failures", "Failures until a hook is off", integer(1, 1_000_000), 5)`
       A hook is switched off when it has failed or timed out for this many different users or addresses without a
       success in between, {range}; 1 counts as 2. The log has an error then. The hook comes on again by itself, after a
