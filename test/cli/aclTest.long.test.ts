@@ -29,13 +29,16 @@ describe("emqttd acl test", () => {
     [[...good, "--user", "bob", "--address", "10.0.0.1", "publish", "plant/a"], "allow: acl.config:1"],
     [[...good, "--user", "eve", "--address", "10.0.0.1", "publish", "plant/a"], "deny: acl.config:2"],
     [[...good, "--listener", "tls", "--qos", "2", "publish", "big/a"], "deny: rules.toml:1"],
-    [[...good, "--listener", "tls", "--qos", "1", "--retain", "publish", "big/a"], "allow: default rules:2"],
+    [
+      [...good, "--listener", "tls", "--qos", "1", "--retain", "publish", "big/a"],
+      `deny: authorization.no_match = "deny"`
+    ],
     [[...good, "--address", "11.0.0.1", "--client", "c", "subscribe", "$share/g/$SYS/#"], "deny: default rules:1"],
     [
       ["--set", "authorization.sources=", "--set", "authorization.no_match=deny", "subscribe", "a"],
       `deny: authorization.no_match = "deny"`
     ],
-    [["subscribe", "#"], "allow: default rules:2"]
+    [["subscribe", "#"], `allow: authorization.no_match = "allow"`]
   ]
   it("a service that is asked", async () => {
     const server = http.createServer(({ url = "" }, response) => {

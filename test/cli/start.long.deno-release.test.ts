@@ -85,10 +85,10 @@ describe("a start", () => {
 
   it("a secret for a cluster that nothing asks for is told, and a variable that was meant to be a setting", () =>
     withProcess([...loopback, "--set", "cluster.secret=a long enough secret"], {
-      environment: { EMQTTD_ACCESS_ANONYMOUS: "nowhere" }
+      environment: { EMQTTD_LOG_LEVEL: "debug" }
     }, async (emqttd) => {
       await emqttd.told(/is ready/)
-      assert.match(emqttd.stderr, /level=warning msg="EMQTTD_ACCESS_ANONYMOUS is not a setting/)
+      assert.match(emqttd.stderr, /level=warning msg="EMQTTD_LOG_LEVEL is not a setting/)
       assert.match(emqttd.stderr, /level=warning msg="the cluster has a secret, but this node is in no cluster\. /)
     }))
 

@@ -30,10 +30,12 @@ it.skipIf(chromiumMissing ?? opensslMissing)(
     await passphrase.press("Enter")
     await passphrase.waitFor({ state: "detached" })
     await ui.page.locator("form").getByText("More settings").click()
+    await ui.page.getByLabel("Client certificates", { exact: true }).selectOption("required")
+    await ui.upload("ca", files.file("ca.crt"))
     await ui.upload("crl", files.file("padded.crl"))
     await ui.press("Save")
     await ui.sees(/^Saved as revision/)
     const used = (await broker.api("GET", "files")).files.flatMap(({ used_by }) => used_by)
-    assert.sameMembers(used, ["certificate", "key", "crl"].map((key) => `listeners.tls.${key}`))
+    assert.sameMembers(used, ["certificate", "key", "ca", "crl"].map((key) => `listeners.tls.${key}`))
   }
 )

@@ -60,7 +60,9 @@ const passwordSource =
 /** A node of an earlier release ignores `own_topics`. The user must not stay without its limit. */
 const confirmOwnTopics = Effect.fnUntraced(function* (name: string) {
   const query = { action: "publish", topic: `${name}-other`, user_name: name, client_id: name } as const
-  if (!(yield* ask((api) => api.rules.test({ query }))).allowed) return
+  // The user exists by now, so a failed test must not fail the command.
+  const decision = yield* ask((api) => Effect.orElseSucceed(api.rules.test({ query }), () => undefined))
+  if (decision?.allowed !== true) return
   yield* ask((api) => api.users.remove({ params: { name }, query: {} }))
   return yield* exitWith(ExitCode.Refused, [
     "emqttd: the user was not added, because the node does not apply --own-topics. Upgrade and restart the node."
@@ -69,7 +71,8 @@ const confirmOwnTopics = Effect.fnUntraced(function* (name: string) {
 
 /** Where some users have own topics, a device without the flag is probably a mistake. A back end is not. */
 const noteWideRights = Effect.fnUntraced(function* (name: string) {
-  const { rules } = yield* ask((api) => api.rules.page({ query: {} }))
+  // The key of a tenant may not read the access rules.
+  const { rules } = yield* ask((api) => Effect.orElseSucceed(api.rules.page({ query: {} }), () => ({ rules: [] })))
   const [other] = rules.flatMap(({ rule: { client, effect, topics, user = client } }) =>
     effect === "allow" && typeof user === "string" && user !== name && /^%[uc]\/#$/.test(String(topics)) ? user : []
   )
@@ -80,7 +83,7 @@ const noteWideRights = Effect.fnUntraced(function* (name: string) {
     `${plain(name)} may also use the own topics of other users, such as ${plain(other)}/#. ` +
       "If it is a device, delete it and add it with --own-topics, or limit it with: emqttd ctl acl add"
   )
-}, (effect) => Effect.ignore(effect))
+})
 
 const printPasswords = Effect.fnUntraced(function* (response: object, users: ReadonlyArray<UserWithPassword>) {
   yield* print(response, () => users.map(({ name, password }) => `${plain(name)}:${password}`))

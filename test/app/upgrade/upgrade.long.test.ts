@@ -97,7 +97,7 @@ it("the backup of an earlier release brings its steps into a new installation", 
   const backup = path.join(old.folder, "backup.sqlite")
   expect(await old.command("store", "backup", backup)).toMatchObject({ code: 0 })
   await (await fresh.start())()
-  expect(await fresh.command("store", "restore", backup, "--yes")).toMatchObject({ code: 0 })
+  expect(await fresh.command("store", "restore", backup)).toMatchObject({ code: 0 })
   expect((await fresh.command("check")).code).toBe(78)
 })
 

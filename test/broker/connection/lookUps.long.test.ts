@@ -5,6 +5,7 @@ import { Attribute, Change, Client } from "ldapts"
 import { afterAll, assert, beforeAll, describe, it, type TestContext } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
+import { onlyIf } from "../../support/applicable.ts"
 import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
@@ -149,7 +150,7 @@ for (const [type, missing, open] of databases) {
       assert.strictEqual((await listener.receive("publish")).topic, "a")
     })
 
-    it.skipIf(type === "redis")("with in_query, refuses a count of 0, and sees a removed user", async (context) => {
+    it("with in_query, refuses a count of 0, and sees a removed user", onlyIf(type !== "redis"), async (context) => {
       const query = "select count(*) from mqtt_user where username = '%u' and password = '%P'"
       const broker = await startOn(context, "in_query", `auth_query = "${query}"`)
       const wrong = await broker.open(5)

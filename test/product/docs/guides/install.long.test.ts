@@ -64,7 +64,7 @@ it("Compose starts a secured broker that keeps its data and its passwords", canR
   await guide.run("Persist data and update the image")
   assert.strictEqual(await logIn(guide, "$DASHBOARD_PASSWORD"), "204")
   assert.strictEqual(await logIn(guide, "$MQTT_PASSWORD"), "401")
-  await expect(guide.shell("emqttd pub -t a -m b")).rejects.toThrow("not authorized")
+  await expect(guide.shell("emqttd pub --anonymous -t a -m b")).rejects.toThrow("not authorized")
   await expect(guide.shell("emqttd pub -u ann -P wrong -t a -m b")).rejects.toThrow("refuses the connection")
   const visible = await guide.shell("docker compose logs; cat /proc/$container/{cmdline,environ}")
   for (const password of (await guide.shell("echo -n $MQTT_PASSWORD $DASHBOARD_PASSWORD")).split(" ")) {
