@@ -9,7 +9,7 @@ export const authenticatorsOf = (
 ): ReadonlyArray<AuthenticatorType> =>
   listener.authentication.length > 0 ? listener.authentication : authentication.links
 
-const allAuthenticators = ({ authentication, listeners }: Settings): ReadonlyArray<AuthenticatorType> =>
+export const allAuthenticators = ({ authentication, listeners }: Settings): ReadonlyArray<AuthenticatorType> =>
   [authentication.links, ...listeners.map((one) => one.authentication)].flat()
 
 /**

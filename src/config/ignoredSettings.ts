@@ -1,10 +1,13 @@
 // Finds the settings that ask for a protection which the rest of their table leaves off, such as client certificates on
 // a listener without TLS. Each is an error. An upgrade step shows the same choices for stored ones. Pure.
+import { Record } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { unixPath } from "../base/platform/hostPort.ts"
+import { allAuthenticators } from "./anonymousAccess.ts"
 import { declarationsOf } from "./Catalog.ts"
 import { enabledHttpListeners, httpTable, usesHttps } from "./httpListeners.ts"
 import { isTlsType, isWebSocketType } from "./listenerTypes.ts"
+import { authenticatorDeclarations } from "./sections/authentication.ts"
 import { isClustered } from "./sections/cluster.ts"
 import { coreSections, type ListenerSettings, type Settings } from "./Settings.ts"
 import type { CrossError, IgnoredSettings } from "./SettingsDeclaration.ts"
@@ -16,12 +19,19 @@ export const ignoredIn = <Values extends object>(
   names: ReadonlyArray<keyof Values & string>,
   cause: Pick<IgnoredSettings, "because" | "remedy">
 ): ReadonlyArray<IgnoredSettings> => {
-  const keys = names.flatMap((name) => {
-    const setting = fields[name]
-    return setting === undefined || isSame(values[name], setting.default) ? [] : [setting.key]
-  })
+  const keys = changedKeysOf(fields, values, names)
   return keys.length === 0 ? [] : [{ table, keys, ...cause }]
 }
+
+const changedKeysOf = (
+  fields: Fields,
+  values: object,
+  names: ReadonlyArray<string> = Object.keys(fields)
+): ReadonlyArray<string> =>
+  names.flatMap((name) => {
+    const setting = fields[name]
+    return setting === undefined || isSame(Reflect.get(values, name), setting.default) ? [] : [setting.key]
+  })
 
 const isSame = (one: unknown, other: unknown): boolean =>
   Array.isArray(one) && Array.isArray(other) ? isDeepStrictEqual(new Set(one), new Set(other)) : one === other
@@ -100,3 +110,19 @@ export const ignoredErrors = (settings: Settings): ReadonlyArray<CrossError> =>
       remedy === undefined ? "Remove" : `Set ${remedyLine(table, remedy)}, or remove`
     } ${keys.join(", ")}`
   }))
+
+/** These are no errors, because an operator tests the table of a back end before a list names it. */
+export const unusedAuthenticators = (settings: Settings): ReadonlyArray<string> =>
+  Record.toEntries(authenticatorDeclarations).flatMap(([type, { checks, fields, hasRules }]) => {
+    const table = `auth_${type}` as const
+    const isLink = allAuthenticators(settings).includes(type)
+    if (checks !== undefined || settings.authorization.sources.some((source) => source.type === type)) return []
+    const keys = changedKeysOf(fields, settings[table])
+    if (!isLink) {
+      return keys.length === 0 ? [] : `[${table}] checks nobody, because authentication.links lacks "${type}"`
+    }
+    const ofRules = keys.find((key) => hasRules === true && /^acl_(?:req|query|cmd)$/.test(key))
+    return ofRules === undefined
+      ? []
+      : `${table}.${ofRules} denies nothing, because authorization.sources lacks "${type}"`
+  })

@@ -2,6 +2,7 @@
 import { declarationsOf } from "./Catalog.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
+import { unusedAuthenticators } from "./ignoredSettings.ts"
 import { jwtWarnings } from "./sections/authenticators/jwt.ts"
 import type { Settings } from "./Settings.ts"
 import { firstPlaceholder } from "./TopicTemplate.ts"
@@ -10,6 +11,7 @@ export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
   ...declarationsOf(settings).flatMap(({ warnings }) => warnings?.(settings) ?? []),
   ...placeholderWarnings(plainTopics(settings)),
   ...clusterWarnings(settings),
+  ...unusedAuthenticators(settings),
   ...jwtWarnings(settings),
   ...databaseWarnings(settings)
 ]

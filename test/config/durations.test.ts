@@ -113,7 +113,7 @@ describe("a stored duration without a unit", () => {
       const [values, isDoubtful] of [
         [{ [key]: 31_536_000 }, true],
         [{ "session.max_expiry": 3600 }, true],
-        [{ "auth_jwt.leeway": 30 }, true],
+        [{ "auth_jwt.leeway": 30, "authentication.links": ["jwt"] }, true],
         [{ "authorization.cache_ttl": 300 }, true],
         [{ "sys.interval": 3600 }, true],
         [{ [`zones.a.${key}`]: 3600 }, true],

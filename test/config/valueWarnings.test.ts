@@ -1,6 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem } from "effect"
 import { loadSettings } from "../../src/app/settings/catalog.ts"
+import { withStored } from "../../src/config/stored/withStored.ts"
 import type { Environment } from "../../src/config/environment.ts"
 import type { Assignment } from "../../src/config/SettingsSource.ts"
 
@@ -12,6 +13,24 @@ const load = (text: string, environment: Environment = {}, flags: ReadonlyArray<
 
 const warningsOf = (...given: Parameters<typeof load>) =>
   Effect.map(load(...given), ({ warnings }) => warnings.join("\n"))
+
+describe("the table of an authenticator", () => {
+  const service = `auth_http.auth_req = "http://127.0.0.1:9/user"\nauth_http.acl_req = "http://127.0.0.1:9/acl"`
+
+  it.effect("gets a warning until the lists name it", () =>
+    Effect.gen(function* () {
+      const link = `${service}\nauthentication.links = ["http"]`
+      assert.include(yield* warningsOf(service), `[auth_http] checks nobody, because authentication.links lacks "http"`)
+      assert.include(yield* warningsOf(link), "auth_http.acl_req denies nothing, because authorization.sources lacks")
+      assert.strictEqual(yield* warningsOf(`${link}\nauthorization.sources = [{ type = "http" }]`), "")
+    }))
+
+  it.effect("gets none if the stored lists name it", () =>
+    Effect.gen(function* () {
+      const stored = new Map([["authentication.links", ["http"]], ["authorization.sources", [{ type: "http" }]]])
+      assert.deepStrictEqual((yield* Effect.fromResult(withStored(yield* load(service), stored))).warnings, [])
+    }))
+})
 
 describe("a variable", () => {
   it.effect("gets a warning that names the cause, but not the value", () =>
@@ -48,6 +67,7 @@ describe("a variable", () => {
   it.effect("gets no warning for what is usual or harmless", () =>
     Effect.gen(function* () {
       const environment = {
+        EMQTTD_AUTHENTICATION__LINKS: "jwt",
         EMQTTD_AUTH_JWT__SECRET: `"se#sa'me`,
         EMQTTD_ACCESS__REFUSED_SUBSCRIPTIONS: "a/#, #, $SYS/#\r",
         EMQTTD_SESSION__MAX_INFLIGHT: "5\r"

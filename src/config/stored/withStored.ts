@@ -64,9 +64,11 @@ export const withStored = (
     Result.flatMap((decoded) => confineStored(decoded, values.keys())),
     Result.map((confined) => {
       const settings = workerSettings(originOf(["listeners", "ws"]) === undefined ? withUnasked(confined) : confined)
+      // The stored values may have removed their cause.
+      const outdated = new Set(settingsWarnings(base.settings))
       const warnings = [
         ...new Set([
-          ...base.warnings,
+          ...base.warnings.filter((warning) => !outdated.has(warning)),
           ...durationWarnings(catalog, values),
           ...secretWarnings(catalog, stored),
           ...settingsWarnings(settings)

@@ -91,6 +91,19 @@ it("a step that has ended does not return", async () => {
   expect(await command("check")).toMatchObject({ code: 0 })
 })
 
+it("a stored list of authenticators gives effect to an issuer in the file", async () => {
+  const { command, start, write } = await install()
+  const issuer = `[jwt_issuers.partner]\nissuer = ["https://127.0.0.1:9"]\naudience = ["mqtt"]`
+  const stop = await start()
+  await command("ctl", "config", "set", "authentication.links=users,anonymous", "access.anonymous=loopback")
+  write(issuer)
+  expect(await command("ctl", "reload")).toMatchObject({ code: 0 })
+  expect(await command("ctl", "config", "set", "authentication.links=jwt,anonymous")).toMatchObject({ code: 0 })
+  await stop()
+  expect(await command("check")).toMatchObject({ code: 0 })
+  await start()
+})
+
 it("the backup of an earlier release brings its steps into a new installation", async () => {
   const [old, fresh] = [await install(), await install()]
   await old.runEarlierRelease()

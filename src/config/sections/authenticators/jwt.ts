@@ -120,6 +120,7 @@ export const issuerDefaults = defaultsOf(issuerFields)
 export const jwtIssuers = namedSection({
   example: "partner",
   hasUniformTables: true,
+  canWait: true,
   isLive: true,
   explanation: `
     A further issuer for the authenticator "jwt", with its own keys, audiences and claims. Each table [jwt_issuers.NAME]
