@@ -8,12 +8,16 @@ import { projectRoot } from "./brokers.ts"
 
 /** 0.5.0. Set it to the new commit after each release. */
 export const lastReleaseCommit = "46495d01"
-/** The release before it. A cluster refuses its nodes. */
+/** 0.3.0. A cluster refuses its nodes. */
 const olderReleaseCommit = "c9556edf"
+/** 0.4.0, the last release that links to those nodes. */
+const intermediateReleaseCommit = "963614f6"
 
 export const lastRelease = (): string => executableOf(lastReleaseCommit)
 
 export const olderRelease = (): string => executableOf(olderReleaseCommit)
+
+export const intermediateRelease = (): string => executableOf(intermediateReleaseCommit)
 
 const executableOf = (commit: string): string => {
   const program = path.join(cacheFolder(), "releases", `emqttd-${commit}`)

@@ -1,4 +1,4 @@
-// Nodes of releases before 0.4.0 are refused. OLDER names the executable of 0.3.0, and FORMER that of 0.4.0.
+// Nodes of releases before 0.4.0 are refused. OLDER names the executable of 0.3.0, and INTERMEDIATE that of 0.4.0.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { connect as connectNow, connectAsync } from "mqtt"
 import { once } from "node:events"
@@ -109,7 +109,7 @@ const isClosedUntil = async (young: ClusterNode, remedy: () => Promise<unknown>,
   await eventually("clients are served", () => isServed(young))
 }
 
-const [older, former] = [process.env["OLDER"], process.env["FORMER"]]
+const [older, intermediate, former] = [process.env["OLDER"], process.env["INTERMEDIATE"], process.env["FORMER"]]
 
 describe("a new node beside an old one", () => {
   it("disconnects and refuses its clients while the old node runs", async () => {
@@ -140,7 +140,10 @@ describe("a new node beside an old one", () => {
 })
 
 describe("a cluster that has had a member of 0.3.0", () => {
-  const withBoth = { ...onlyIf(older !== undefined && former !== undefined), timeout: 90_000 }
+  const withReleases = {
+    ...onlyIf(older !== undefined && intermediate !== undefined && former !== undefined),
+    timeout: 90_000
+  }
   const current = undefined
   const running = new Map<string, ClusterNode>()
 
@@ -186,9 +189,9 @@ describe("a cluster that has had a member of 0.3.0", () => {
     for (const name of ["b", "a"]) assert.isTrue(await resumes(name), name)
   }
 
-  it("upgrades node by node through both releases, and keeps a session that moves", withBoth, async () => {
+  it("upgrades node by node through each release, and keeps a session that moves", withReleases, async () => {
     await begin({ a: older, b: older, c: older })
-    for (const executable of [former, current]) {
+    for (const executable of [intermediate, former, current]) {
       for (const name of "abc") {
         await start(name, executable)
         await allLinked()
@@ -198,24 +201,24 @@ describe("a cluster that has had a member of 0.3.0", () => {
     for (const one of farm.nodes) assert.strictEqual(one.count("cluster: clients are refused", ""), 0)
   })
 
-  it.each(["upgraded", "removed"])("refuses the upgrade until a stopped one is %s", withBoth, async (remedy) => {
-    await begin({ a: former, b: former, c: older })
+  it.each(["upgraded", "removed"])("refuses the upgrade until a stopped one is %s", withReleases, async (remedy) => {
+    await begin({ a: intermediate, b: intermediate, c: older })
     await stop("c")
     const a = await start("a", current)
     await running.get("b").logged("cluster: refused by a node", "c@t last ran 0.3.0")
     assert.isTrue(await isServed(running.get("b")))
     assert.strictEqual(a.count("cluster: link up", ""), 0)
     const remove = () => removeC("b").then(() => removeC("a"))
-    await isClosedUntil(a, remedy === "removed" ? remove : () => start("c", former), "c@t last ran 0.3.0")
+    await isClosedUntil(a, remedy === "removed" ? remove : () => start("c", intermediate), "c@t last ran 0.3.0")
     await findsSession()
     assert.isTrue(await isServed(await start("a", current)))
   })
 
   it(
     "refuses the upgrade while it runs, and opens after a start of all nodes with this release",
-    withBoth,
+    withReleases,
     async () => {
-      await begin({ a: former, b: former, c: older })
+      await begin({ a: intermediate, b: intermediate, c: older })
       assert.isFalse(await isServed(await start("a", current)))
       await running.get("c").logged("cluster: refused by a node", way)
       for (const name of "bc") assert.isTrue(await isServed(running.get(name)))
@@ -226,8 +229,8 @@ describe("a cluster that has had a member of 0.3.0", () => {
     }
   )
 
-  it("closes the new node while a node of 0.4.0 has taken such a member", withBoth, async () => {
-    await begin({ a: current, b: former })
+  it("closes the new node while a node of 0.4.0 has taken such a member", withReleases, async () => {
+    await begin({ a: current, b: intermediate })
     await (await start("c", older)).linkedTo("b")
     await stop("c")
     const a = running.get("a")
