@@ -3,13 +3,11 @@
 import { isLoopback } from "../../base/platform/addresses.ts"
 import { admitsBy } from "../../base/platform/network.ts"
 import { unknownAddress } from "../../base/platform/Tcp.ts"
+import { authenticatorsOf } from "../../config/anonymousAccess.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { authenticatorDeclarations } from "../../config/sections/authentication.ts"
 import { httpDefaults } from "../../config/sections/http.ts"
 import type { ListenerSettings, Settings } from "../../config/Settings.ts"
-
-const linksOf = ({ authentication }: Settings, listener: ListenerSettings) =>
-  listener.authentication.length === 0 ? authentication.links : listener.authentication
 
 const listenerOfUsers = ({ http, listeners }: Settings) => listeners.find(({ name }) => name === http.usersOf)
 
@@ -17,7 +15,7 @@ const listenerOfUsers = ({ http, listeners }: Settings) => listeners.find(({ nam
 export const usersMayCall = (settings: Settings): boolean => {
   const listener = listenerOfUsers(settings)
   return listener !== undefined &&
-    linksOf(settings, listener).some((link) =>
+    authenticatorsOf(settings, listener).some((link) =>
       link !== "anonymous" && authenticatorDeclarations[link].checks !== "client_certificate"
     )
 }
@@ -51,6 +49,7 @@ export const whyNoUsers = (settings: Settings, isChosen: boolean, address: strin
   if (objection !== undefined || isChosen) return objection
   const takesPassword = (one: ListenerSettings): boolean =>
     one.enabled && (!isOnlyLocal(one) || isLoopback(address)) && objectionOf(one, address) === undefined &&
-    one.mountpoint === named.mountpoint && linksOf(settings, one).join() === linksOf(settings, named).join()
+    one.mountpoint === named.mountpoint &&
+    authenticatorsOf(settings, one).join() === authenticatorsOf(settings, named).join()
   return settings.listeners.some(takesPassword) ? undefined : `the listener ${named.name} is closed to this address`
 }

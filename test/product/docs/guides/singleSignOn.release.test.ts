@@ -55,9 +55,10 @@ it("people log in and out through Keycloak, and a disabled one loses the page", 
       await keycloak.admin("GET", `roles/${role}`)
     ])
   }
+  const login = `fetch("dashboard/login", { headers: { "emqttd-token": localStorage.getItem("emqttd-token /") } })`
   await eventually(
     "a recheck finds the new role",
-    () => ui.page.evaluate(`fetch("dashboard/login").then((one) => one.json()).then(({ role }) => role === "viewer")`)
+    () => ui.page.evaluate(`${login}.then((one) => one.json()).then(({ role }) => role === "viewer")`)
   )
   await keycloak.admin("PUT", await userOf("ann"), { enabled: false })
   await ui.sees("this command prints a link")
