@@ -1,4 +1,4 @@
-// What the broker keeps of a login at a back end, so that it can look the user up again while the client is connected.
+// The broker keeps this much of a login at a back end, so that it can look the user up again while the client is connected.
 // Invariant: it has neither the password nor the stored hash.
 import { createHmac, randomBytes } from "node:crypto"
 

@@ -49,7 +49,7 @@ export interface DynamicSecurity {
   readonly hasPlaceholders: boolean
   /** Entries that have no effect, here as in Mosquitto. */
   readonly warnings: ReadonlyArray<string>
-  /** Those of the warnings that are about a denial. They are errors if the file is a source of access rules. */
+  /** The warnings that are about a denial. They are errors if the file is a source of access rules. */
   readonly lostDenials: ReadonlyArray<string>
   /** Each begins with the name of the file. If there is one, the rest must not be used. */
   readonly errors: ReadonlyArray<string>

@@ -1,5 +1,6 @@
 // Lists the sources of logins in the settings, with the tenants that each reaches and the reason. Pure.
 // `emqttd check`, the log, the alert and the API all show this list.
+import { authenticatorsOf } from "../../config/anonymousAccess.ts"
 import { anyTenant, type Grant, grantLine, grantTo, mayName, operator } from "../../config/grants.ts"
 import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
 import { authenticatorDeclarations } from "../../config/sections/authentication.ts"
@@ -52,9 +53,6 @@ const ofIssuers = ({ auth_jwt, jwt_issuers }: Settings) =>
     ofTable(table, allowedTenants, tenant === "" ? ["claim_tenant", claimTenant] : ["tenant", tenant])
   )
 
-const linksOf = (settings: Settings, { authentication }: ListenerSettings): ReadonlyArray<AuthenticatorType> =>
-  authentication.length > 0 ? authentication : settings.authentication.links
-
 /** True if certificates or plugins give each client of the listener a tenant. */
 const placesAll = ({ tenants }: Settings, { certificateTenant, name }: ListenerSettings): boolean =>
   certificateTenant !== "none" || tenants.fromPlugins.includes(name)
@@ -64,7 +62,7 @@ const shownCas = 5
 function* ofCas(settings: Settings, listener: ListenerSettings, cas: ClientCas): Iterable<ListedSource> {
   const { allowedTenants: entries, certificateTenant, name } = listener
   const [table, namesTenants] = [`listeners.${name}`, certificateTenant !== "none"]
-  const logsIn = linksOf(settings, listener).some(trustsCertificates)
+  const logsIn = authenticatorsOf(settings, listener).some(trustsCertificates)
   if (!namesTenants && (!logsIn || placesAll(settings, listener))) return
   const [key, listed, roots] = [`${table}.allowed_tenants`, cas.listedBy(name) ?? [], cas.foreignRoots(listener)]
   if (!namesTenants && listed.some((ca) => cas.isOwn(ca))) {
@@ -130,10 +128,12 @@ export const listSources = (
       []
     return [ofTable(who, values.allowedTenants, [fields[name]?.key ?? "", String(value)])]
   }
-  const unplaced = listeners.filter((one) => !placesAll(settings, one)).flatMap((one) => linksOf(settings, one))
+  const unplaced = listeners.filter((one) => !placesAll(settings, one)).flatMap((one) =>
+    authenticatorsOf(settings, one)
+  )
   const ofScram = settings.auth_scram.mechanisms.length > 0 ? ["users" as const] : []
   return [
-    ...[...new Set([...listeners.flatMap((one) => linksOf(settings, one)), ...ofScram])].flatMap((type) =>
+    ...[...new Set([...listeners.flatMap((one) => authenticatorsOf(settings, one)), ...ofScram])].flatMap((type) =>
       ofAuthenticator(type).filter(({ missing_line }) => missing_line === undefined || unplaced.includes(type))
     ),
     ...listeners.flatMap((listener) => [...ofCas(settings, listener, cas)]),

@@ -22,7 +22,7 @@ export interface TokenRefusal {
    * after a change of keys. "genuine": its signature is right. Only a forged token can be a guess.
    */
   readonly signature: "forged" | "unchecked" | "genuine"
-  /** Those of the token, if it is refused only because the verifier has no audience. */
+  /** The audiences of the token, if it is refused only because the verifier has no audience. */
   readonly audiences?: ReadonlyArray<unknown>
 }
 

@@ -48,7 +48,7 @@ const dollar = 0x24
 
 const notRewritten = (reason: string): TopicError => ({ error: `it cannot be rewritten: ${reason}` })
 
-/** What one version of the settings does to topics and filters. Pure. */
+/** Maps topics and filters by one version of the settings. Pure. */
 export class TopicMapping {
   readonly ofMessages: RewriteRules
   readonly ofFilters: RewriteRules

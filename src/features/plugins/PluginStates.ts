@@ -25,7 +25,7 @@ const nothing = new Uint8Array()
 
 type Reader = Pick<Engine, "readRecords"> | undefined
 
-/** What a node knows about its plugins before it has loaded them. */
+/** A node knows this about its plugins before it has loaded them. */
 export interface KnownPlugins {
   readonly unloaded: Set<string>
   readonly scopes: Map<string, PluginScope>

@@ -58,7 +58,7 @@ export type SideEffect =
   /** `json` is null if the key was deleted. */
   | { readonly _tag: "State"; readonly key: string; readonly json: string | null }
 
-/** What a plugin decides about. */
+/** The requests about which a plugin decides. */
 export interface PluginScope {
   readonly topics: ReadonlyArray<string>
   readonly hooks: ReadonlyArray<Hook>

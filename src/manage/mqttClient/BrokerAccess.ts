@@ -28,7 +28,7 @@ export interface BrokerAccess {
     open(): Promise<Socket | undefined>
     /** True once the client has got in this way. */
     readonly isUsed: boolean
-    /** What the user can do if `open` has not found the broker. */
+    /** Advice for the user if `open` has not found the broker. */
     readonly advice: string | undefined
   }
 }

@@ -37,7 +37,7 @@ export const ownerConnection = (node: Parts<"currentSettings" | "listeners">, re
   const { currentSettings: settings } = node
   const needsNoLogin = settings.access.anonymous === "loopback" &&
     authenticatorsOf(settings, listener.settings).includes("anonymous")
-  // Whoever tries such a listener without a certificate wants to see the refusal.
+  // An operator who tries such a listener without a certificate wants to see the refusal.
   const needsCertificate = listener.settings.type === "tls" && listener.settings.clientCertificate === "required"
   if (needsNoLogin || needsCertificate) return new Response(null, { status: OwnerStatus.UsePort })
   // The limits of the listener bound these connections, and they leave the admin socket free for ctl.

@@ -8,7 +8,7 @@ import { isListenerChosen, isOnlyLocal, usersMayCall, whyNoUsers } from "../../.
 
 const local = "127.0.0.1"
 
-/** Whoever has chosen a listener wants its filter. Then only the loss of all users needs a decision. */
+/** An operator who has chosen a listener wants its filter. Then only the loss of all users needs a decision. */
 const lossOf = (settings: Settings, isChosen: boolean): string | undefined => {
   const http = enabledHttpListeners(settings)
   if (http.length === 0 || !usersMayCall(settings)) return undefined

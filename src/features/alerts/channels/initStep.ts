@@ -24,7 +24,7 @@ const askType = Effect.fnUntraced(function* ({ ask }: InitHost) {
 const askKeys = Effect.fnUntraced(function* ({ ask, askSecret }: InitHost, type: ChannelType) {
   const values: Record<string, string> = { type }
   if (type === "ntfy") {
-    // Whoever knows a topic can read it.
+    // The name of a topic is its only secret.
     const random = `https://ntfy.sh/emqttd-${randomBytes(12).toString("hex")}`
     values["url"] = (yield* ask(`URL of the topic [${random}]: `)) || random
     return values

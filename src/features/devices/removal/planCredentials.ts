@@ -2,6 +2,7 @@
 // Any client can claim any client id. So credentials belong to a device because it has logged in with them. A name that
 // only equals the client id counts if the device has never logged in.
 import type { ClientCertificate } from "../../../access/certificates/ClientCertificates.ts"
+import { authenticatorsOf } from "../../../config/anonymousAccess.ts"
 import { authenticatorDeclarations } from "../../../config/sections/authentication.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { DeviceTraces, Login, RemovalItem } from "./api.ts"
@@ -96,10 +97,10 @@ export const planCredentials = (known: Known): CredentialPlan => {
 /** Returns the types of the authenticators that may still let the device in. */
 const openLogins = ({ certificates, logins, settings, users }: Known): ReadonlyArray<string> => {
   if (logins.length === 0) return []
-  const { access, authentication, listeners } = settings
+  const { access, listeners } = settings
   const links = new Set<string>(
     listeners.filter(({ enabled }) => enabled)
-      .flatMap((one) => one.authentication.length > 0 ? one.authentication : authentication.links)
+      .flatMap((one) => authenticatorsOf(settings, one))
   )
   const isIssued = ({ certificate, user_name }: Login) =>
     certificates.some(({ id, name }) => certificate ? id === certificate.id : name === user_name)
