@@ -10,6 +10,8 @@ export const beginOn = async ({ cluster, credentials, diary, plant }: Installati
 }
 
 export const upgrade = async ({ cluster, diary, plant }: Installation): Promise<void> => {
+  diary.step("the operator decides about the changed defaults")
+  await cluster.set({ "access.anonymous": "nowhere" })
   for (const { name, node } of cluster.machines) {
     diary.step(`${name} is upgraded`)
     await node.stop("SIGTERM")
