@@ -352,6 +352,9 @@ describe("the executable", () => {
       stderr.trim().split("\n").map((line) => line.replace(/^warning: |, (?:so|which) .*|: an .*/g, "")),
       [
         "emqttd.toml:5: auth_mysql.password begins with white space",
+        ...["mysql", "redis", "ldap"].map((type) =>
+          `[auth_${type}] checks nobody, because authentication.links lacks "${type}"`
+        ),
         "auth_jwt.audience is not set",
         "auth_jwt.issuer is not set",
         `jwt_issuers.wide.audience has "account"`,

@@ -173,5 +173,5 @@ it("the chart's broker admits the new user, and no anonymous client", canRunGuid
     }
     kubectl() { if [ "$1" = exec ]; then while [ "$1" != -- ]; do shift; done; "\${@:2}"; fi; }`)
   assert.include(await guide.run(), "18083/login?token=")
-  await expect(guide.shell("emqttd pub -t a -m b")).rejects.toThrow("not authorized")
+  await expect(guide.shell("emqttd pub --anonymous -t a -m b")).rejects.toThrow("not authorized")
 })
