@@ -7,7 +7,7 @@ import { spaceWarnings } from "../app/store/spaceWarnings.ts"
 import { checkUpgrade } from "../app/upgrade/checkUpgrade.ts"
 import { ExitCode, exitWith } from "../base/terminal/Exit.ts"
 import { filesOf, type LoadedSettings } from "../config/loadSettings.ts"
-import { checkFeatures, fileWarnings } from "../manage/config/stored/fileErrors.ts"
+import { fileWarnings } from "../manage/config/stored/fileErrors.ts"
 import { startErrors } from "./startErrors.ts"
 
 /** Errors of the settings themselves are printed before, when they are loaded. */
@@ -19,10 +19,8 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   const errors = yield* startErrors(loaded, (warning) => ofChecks.push(warning))
   if (errors.length > 0) return yield* exitWith(ExitCode.Configuration, errors)
   yield* checkUpgrade(loaded)
-  const ofFeatures = yield* checkFeatures(settings, ({ advice }) => advice?.(settings, loaded.originOf))
   const ofFiles = [
     ...yield* fileWarnings(settings),
-    ...ofFeatures,
     ...spaceWarnings(settings),
     ...yield* missingGrants(settings)
   ]

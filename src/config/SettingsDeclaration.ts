@@ -5,7 +5,7 @@ import type { CommonSettings } from "./settingsByTask.ts"
 import type { UrlSettings } from "./database/databaseOf.ts"
 import type { DatabaseKind } from "./database/splitUrl.ts"
 import type { CoreSettings, Settings, TableName } from "./Settings.ts"
-import type { Path, SettingsSource, Tree } from "./SettingsSource.ts"
+import type { Path, Tree } from "./SettingsSource.ts"
 import type { Category, Section } from "./table.ts"
 
 export interface SettingsDeclaration {
@@ -54,8 +54,6 @@ export interface FileChecks {
   readonly trial?: (
     settings: Settings
   ) => Effect.Effect<{ readonly errors: ReadonlyArray<FileError>; readonly warnings: ReadonlyArray<string> }>
-  /** Warnings that only `emqttd check` prints. */
-  readonly advice?: (settings: Settings, originOf: SettingsSource["originOf"]) => Effect.Effect<ReadonlyArray<string>>
 }
 
 export interface KeyError {
