@@ -13,7 +13,6 @@ import { fenceOf } from "../access/tenants/sourceGrants.ts"
 import { TenantGate } from "../access/tenants/TenantGate.ts"
 import { Tenants } from "../access/tenants/Tenants.ts"
 import { UserDatabase } from "../access/users/UserDatabase.ts"
-import { openIfStored } from "../app/settings/storedOnDisk.ts"
 import { InputError } from "../base/std/InputError.ts"
 import { ExitCode, exitWith, orExit } from "../base/terminal/Exit.ts"
 import { plain } from "../base/terminal/render.ts"
@@ -27,6 +26,7 @@ import { eachRecord } from "../store/eachRecord.ts"
 import { storeFailure } from "../store/Engine.ts"
 import type { RecordJournal } from "../store/ReplicatedRecords.ts"
 import { loader } from "../store/StoredState.ts"
+import { openIfStored } from "../store/workers/workerStores.ts"
 
 export interface AccessQuery extends AccessRequest {
   readonly client: string | undefined

@@ -12,7 +12,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { loader } from "../../store/StoredState.ts"
 import { features } from "../features.ts"
-import { openIfStored } from "../settings/storedOnDisk.ts"
+import { openIfStored } from "../../store/workers/workerStores.ts"
 
 /** It opens the store only if the settings have such a source. */
 export const missingGrants = Effect.fnUntraced(

@@ -1,25 +1,20 @@
 // Reads and writes the stored settings without a broker, for commands such as `emqttd check` and `emqttd init`.
 import { Clock, Console, Effect, Result } from "effect"
-import * as fs from "node:fs"
-import { errorCode } from "../../base/std/errors.ts"
 import { settingsBy } from "../../config/Catalog.ts"
 import type { KeyError } from "../../config/guard/tablesOf.ts"
 import { type LoadedSettings, type LoadOptions, SettingsInvalid } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
-import type { Settings } from "../../config/Settings.ts"
 import type { SettingsSource } from "../../config/SettingsSource.ts"
 import { type Change, changeValues } from "../../config/stored/changeValues.ts"
 import { sectionOf, tableOf } from "../../config/stored/keys.ts"
 import { noRevision, recordOf, revisionAfter } from "../../config/stored/Revision.ts"
 import { errorLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
 import type { Named } from "../../config/table.ts"
-import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { readApplied, writeApplied } from "../../manage/config/stored/appliedFile.ts"
 import { readLatestRevision, revisionKindName } from "../../manage/config/stored/Revisions.ts"
 import { checkOnNode, type UsableSettings, usableSettings } from "../../manage/config/stored/usableSettings.ts"
 import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
-import { memberStore } from "../../store/workers/WorkerStore.ts"
-import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
+import { keepsNothing, openIfStored } from "../../store/workers/workerStores.ts"
 import { catalog, decodeSettings, loadSettings } from "./catalog.ts"
 
 /**
@@ -38,20 +33,6 @@ export const latestOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
   for (const row of reader.damaged) yield* Console.warn(`warning: ${reader.description}: damaged row: ${row}`)
   return latest
 }, Effect.scoped)
-
-/** Opens the store of the node, or of its first worker, for reading. Returns undefined if there is none. */
-export const openIfStored = Effect.fnUntraced(function* (settings: Settings) {
-  if (keepsNothing(settings)) return undefined
-  const first = yield* memberStore(settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
-  return settings.store.engine === "sqlite" && isMissing(first.file) ? undefined : yield* openReader(first)
-})
-
-/** False if this user may not look into the data directory. Opening the store then says so. */
-const isMissing = (file: string): boolean =>
-  Result.match(Result.try(() => fs.statSync(file)), {
-    onSuccess: ({ size }) => size === 0,
-    onFailure: (error) => errorCode(error) !== "EACCES"
-  })
 
 const invalid = (errors: ReadonlyArray<KeyError>) =>
   new SettingsInvalid({ errors: errors.map((error) => `${storedOrigin}: ${errorLine(error)}`) })

@@ -3,9 +3,7 @@
 import { Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import type { FileChecks, FileError } from "../../config/SettingsDeclaration.ts"
-import { settingsOfWorker } from "../../config/workerSettings.ts"
-import { memberStore } from "../../store/workers/WorkerStore.ts"
-import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
+import { openIfStored } from "../../store/workers/workerStores.ts"
 import { type PluginInfo, startOf } from "./calls.ts"
 import type { PluginError } from "./loadPlugin.ts"
 import { findPlugins } from "./pluginFiles.ts"
@@ -27,13 +25,12 @@ export const openGuardWarning = (
     `if it ${when}. To keep clients out, remove that setting.`
 }
 
-/** Without a store that can be read, nothing is known. */
+/** Without a store that can be read, nothing is known. `emqttd check` reports such a store by itself. */
 const knownOnDisk = (settings: Settings) =>
-  Effect.gen(function* () {
-    if (keepsNothing(settings)) return yield* readKnownPlugins(undefined)
-    const first = yield* memberStore(settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
-    return yield* readKnownPlugins(yield* openReader(first))
-  }).pipe(Effect.scoped, Effect.catch(() => Effect.orDie(readKnownPlugins(undefined))))
+  Effect.flatMap(openIfStored(settings), readKnownPlugins).pipe(
+    Effect.scoped,
+    Effect.catch(() => Effect.orDie(readKnownPlugins(undefined)))
+  )
 
 /** An error is what ends a start, or makes the broker refuse clients. */
 export const trial: Required<FileChecks>["trial"] = Effect.fn("checkPlugins")(function* (settings: Settings) {

@@ -1,13 +1,14 @@
 // Finds and reads the stores of a node's workers. The stores that exist count, whatever `node.workers` says, because the
 // node may have run with another number of workers. The store of a node without workers is that of worker 1.
-import { Effect, type Scope } from "effect"
+import { Effect, Result, type Scope } from "effect"
 import * as fs from "node:fs"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { errorCode, errorMessage } from "../../base/std/errors.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { type OpenReader, type StoreFailure, storeFailure, type StoreReader } from "../Engine.ts"
 import { mayHaveData } from "../transfer/emptyStore.ts"
-import { possibleStores, type WorkerStore } from "./WorkerStore.ts"
+import { memberStore, possibleStores, type WorkerStore } from "./WorkerStore.ts"
 
 interface OpenStore extends WorkerStore {
   readonly reader: StoreReader
@@ -56,3 +57,17 @@ export const openAllReaders = Effect.fnUntraced(function* (
   )
   return [...readers.slice(0, 1), ...filled]
 })
+
+/** Opens the store of the node, or of its first worker, for reading. Returns undefined if there is none. */
+export const openIfStored = Effect.fnUntraced(function* (settings: Settings) {
+  if (keepsNothing(settings)) return undefined
+  const first = yield* memberStore(settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
+  return settings.store.engine === "sqlite" && isMissing(first.file) ? undefined : yield* openReader(first)
+})
+
+/** False if this user may not look into the data directory. Opening the store then says so. */
+const isMissing = (file: string): boolean =>
+  Result.match(Result.try(() => fs.statSync(file)), {
+    onSuccess: ({ size }) => size === 0,
+    onFailure: (error) => errorCode(error) !== "EACCES"
+  })
