@@ -38,6 +38,7 @@ import type { Foundation } from "../start/makeFoundation.ts"
 import { thisNode } from "../start/startSystemTopics.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { clockKind } from "../store/StoredClock.ts"
+import { translationsFor } from "../upgrade/formerLink.ts"
 import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
@@ -145,6 +146,7 @@ const makeLinksAndMembership = Effect.fnUntraced(
     const secrets = yield* readSecrets(settings.cluster)
     const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
     const links: Links = new Links({
+      translationsFor,
       settings: settings.cluster,
       secrets,
       localSecret: yield* ownSecret(settings.node.dataDir),

@@ -60,6 +60,12 @@ export interface LinkGuard {
   refused(name: string, detail: string): void
 }
 
+/** Converts the body of one kind of frame to and from the version of the protocol that a link has agreed on. */
+export interface FrameTranslation {
+  outgoing(body: Uint8Array): Uint8Array
+  incoming(body: Buffer): Buffer
+}
+
 export interface LinkOwner {
   readonly guard: LinkGuard | undefined
   /** Returns the identity of this node for a new link, with a new nonce. */
@@ -80,6 +86,8 @@ export interface LinkOwner {
   /** Serves a new node that presents a token. Its connection has the limits of a handshake, and never comes up. */
   readonly invited: SetOnce<(socket: TcpSocket) => Exchange<void>>
   readonly olderNodes: Pick<OlderNodes, "whyRefused">
+  /** By the kind of the frame. Undefined if the peer speaks this node's highest version. */
+  translationsFor(peer: Peer): ReadonlyMap<number, FrameTranslation> | undefined
   /** Called when the link has input to handle. */
   woken(link: Link): void
   /** Called when the link has bytes to write. */
@@ -139,6 +147,7 @@ export class Link {
   /** The acceptor expects one of these proofs. */
   private expected: ReadonlyArray<{ readonly secret: string; readonly proof: Buffer }> = []
   private invitation: Exchange<void> | undefined = undefined
+  private translations: ReadonlyMap<number, FrameTranslation> | undefined = undefined
   private inbox: Array<Buffer> = []
   private inboxed = 0
   private paused = false
@@ -162,7 +171,8 @@ export class Link {
 
   /** Returns false if the queue is full or the link is not up. */
   send(kind: number, body: Uint8Array): boolean {
-    if (this.phase !== "up" || !this.queue.push(kind, body)) return false
+    if (this.phase !== "up") return false
+    if (!this.queue.push(kind, this.translations?.get(kind)?.outgoing(body) ?? body)) return false
     if (mayWait(kind)) this.owner.paced(this)
     else this.owner.unflushed(this)
     return true
@@ -291,8 +301,8 @@ export class Link {
       if (kind === FrameKind.Credit) return this.credited(new BodyReader(body).uint64())
       if (kind === FrameKind.Refused) return this.refusedBy(body)
       // The compiler knows only the kinds of this version. The parts ignore unknown ones.
-      if (this.peer !== undefined && kind > FrameKind.Credit) parts.receive(this.peer, kind as FrameKind, body)
-      return
+      if (this.peer === undefined || kind <= FrameKind.Credit) return
+      return parts.receive(this.peer, kind as FrameKind, this.translations?.get(kind)?.incoming(body) ?? body)
     }
     if (kind === FrameKind.Refused) return this.refusedBy(body)
     if (this.role === "acceptor") {
@@ -429,6 +439,7 @@ export class Link {
     this.phase = "up"
     this.upAt = this.lastHeard
     this.peer = peerOf(this.ours, theirs)
+    this.translations = this.owner.translationsFor(this.peer)
     this.cutter.maximum = this.opened.maximum = Math.max(this.owner.maxFrameBytes, longestRecordFrame)
     // Both proofs cover what each node said about its protection. So an attacker between them cannot turn the
     // encryption off.

@@ -73,6 +73,7 @@ export interface LinksOptions {
   readonly onAdopted?: () => void
   /** Called when no process listens at the address of a member. */
   readonly onPortClosed?: (name: string) => void
+  readonly translationsFor?: LinkOwner["translationsFor"]
   readonly tls?: ClientTls | undefined
   readonly random?: () => number
   /** For tests of upgrades. */
@@ -157,6 +158,10 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       isProtected: this.tls !== undefined || remotePort === 0,
       secretFile: isNamed ? this.options.localSecret.file : ""
     }
+  }
+
+  translationsFor(peer: Peer): ReturnType<LinkOwner["translationsFor"]> {
+    return this.options.translationsFor?.(peer)
   }
 
   readSecret(file: string, done: (secret: string | undefined) => void): void {

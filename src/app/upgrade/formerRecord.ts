@@ -1,0 +1,6 @@
+// Gives the value of a record the shape that 0.5.0 reads. `currentRecord` reverses this. Pure.
+import type { RecordRow } from "../../store/Engine.ts"
+
+const byKind: ReadonlyMap<string, (row: RecordRow) => RecordRow> = new Map([])
+
+export const formerRecord = (row: RecordRow): RecordRow => byKind.get(row.kind)?.(row) ?? row

@@ -1,0 +1,12 @@
+// Gives the value of a record the shape of store format 4. Pure, idempotent, and the same on all nodes.
+import type { RecordRow } from "../../Engine.ts"
+
+/** Returns null to drop the record. A value that is current or unreadable is returned as it is. */
+export type RecordMigration = (row: RecordRow) => RecordRow | null
+
+const byKind: ReadonlyMap<string, RecordMigration> = new Map([])
+
+export const currentRecord: RecordMigration = (row) => {
+  const migrate = byKind.get(row.kind)
+  return migrate === undefined ? row : migrate(row)
+}
