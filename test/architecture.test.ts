@@ -89,7 +89,7 @@ const readsOwnJson = [
   "store/postgres/cluster/PgSharedDatabase.ts",
   "features/messageRules/Envelope.ts",
   "broker/publish/storedSubject.ts",
-  "store/records/rows.ts",
+  "store/migration/format3/rows.ts",
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
   // Retained messages that the broker itself has published.

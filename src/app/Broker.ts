@@ -13,6 +13,7 @@ import { makeCore } from "./start/makeCore.ts"
 import { makeRunningNode, type RunningNode } from "./start/makeRunningNode.ts"
 import { openListeners, openManagement, startMonitor } from "./start/openListeners.ts"
 import { addStoredSettings, openNode } from "./start/openNode.ts"
+import { finishMigration } from "./store/finishMigration.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
 import { followUpgrade, noteInstallation } from "./upgrade/followUpgrade.ts"
 
@@ -68,7 +69,7 @@ export const Broker = {
       yield* extensions.enter("listening", broker)
 
       followUpgrade(broker, upgradeSteps)
-      if (!made.isRecovery) yield* startMonitor(broker)
+      if (!made.isRecovery) yield* Effect.andThen(startMonitor(broker), finishMigration(broker))
       yield* extensions.enter("ready", broker)
 
       yield* openManagement(joined, broker)

@@ -5,6 +5,7 @@
 import { Deferred, Effect, type Scope } from "effect"
 import type { Broker, StartOptions } from "../app/Broker.ts"
 import { AwaitWorkers } from "../app/cluster/meetWorkers.ts"
+import { OnMigration } from "../app/store/OnMigration.ts"
 import { runtimeName } from "../base/platform/runtimeName.ts"
 import { onSignals } from "../base/platform/Signals.ts"
 import { hostPort } from "../base/platform/Tcp.ts"
@@ -27,7 +28,7 @@ import type { HealthListener } from "../manage/health/nodeHealth.ts"
 import type { Engine } from "../store/Engine.ts"
 import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
 import { previewReload, reloadSettings } from "./reloadSettings.ts"
-import { type Systemd, systemd } from "./systemd.ts"
+import { extendingStart, type Systemd, systemd } from "./systemd.ts"
 import { fitStoresToWorkers } from "./workers/fitStoresToWorkers.ts"
 import { reportMemory } from "./workers/memorySum.ts"
 import {
@@ -37,7 +38,8 @@ import {
   hearOfAllWorkers,
   hearOfFailures,
   tellParent,
-  tellParentOfHealth
+  tellParentOfHealth,
+  tellParentOfMigration
 } from "./workers/WorkerProcess.ts"
 
 /** The running broker as this file needs it. app/startNode.ts returns one. */
@@ -107,6 +109,7 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     const starting = startBroker(loaded, { program, offerShutdown: (offered) => shutdown = offered })
     const broker = yield* orExit(Effect.tapError(starting, logWarnings))
       .pipe(
+        Effect.provideService(OnMigration, isWorker ? tellParentOfMigration : extendingStart(serviceEnvironment())),
         Effect.provideService(SumCheck, isSumHigh),
         Effect.provideService(AwaitWorkers, awaitOtherWorkers)
       )

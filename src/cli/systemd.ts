@@ -23,6 +23,16 @@ const silent: Systemd = {
   showHealth: () => {}
 }
 
+/** As long as `TimeoutStartSec` of the packaged unit. */
+const extensionMicros = 10 * 60 * 1e6
+
+/** Returns a function that asks for more time to start. `systemd` reports it later if the manager cannot be reached. */
+export const extendingStart = ({ notifySocket: target }: ServiceEnvironment): () => void => {
+  let notify: ReturnType<typeof notifySocket>
+  return () =>
+    void (target !== undefined && (notify ??= notifySocket(target))?.(`EXTEND_TIMEOUT_USEC=${extensionMicros}`))
+}
+
 /**
  * Until the scope ends, this also reports three times per `watchdogMillis` that the event loop still runs. systemd
  * restarts a silent service.

@@ -9,13 +9,17 @@ import type { CrossError } from "./SettingsDeclaration.ts"
 /** The most that a frame between nodes adds to a message: topics, group names and properties. */
 const aroundMessage = 256 * 1024
 
+/** True for a node of a cluster, and for a node with workers. */
+export const isMember = ({ cluster, node }: Settings): boolean =>
+  isClustered(cluster) || node.workers > 1 || node.worker > 0
+
 /**
  * Lowers the default packet size to the largest size that other nodes also accept. A frame between nodes has less room
  * than the default for a single node.
  */
 export const fitPacketSize = (settings: Settings): Settings => {
-  const { cluster, connection, node } = settings
-  if (!isClustered(cluster) && node.workers === 1 && node.worker === 0) return settings
+  const { cluster, connection } = settings
+  if (!isMember(settings)) return settings
   const maxPacketSize = Math.min(connection.maxPacketSize, Math.max(128, cluster.maxFrameBytes - aroundMessage))
   return { ...settings, connection: { ...connection, maxPacketSize } }
 }

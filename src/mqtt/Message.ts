@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer"
+import type { Attempts } from "./Attempts.ts"
 import type { Mark } from "./bridgeMark.ts"
 import { haveControlBytes } from "./controlCharacters.ts"
 import type { Crossed } from "./kafkaPath.ts"
@@ -44,6 +45,8 @@ export interface Identity {
   readonly crossed?: Crossed | undefined
   /** True if the broker has made the message for this client, so No Local does not keep it away. Only this node knows. */
   readonly passesNoLocal?: boolean
+  /** Set for a job of a shared group that has failed. */
+  readonly attempts?: Attempts
 }
 
 /**
@@ -51,6 +54,12 @@ export interface Identity {
  * publisher of a message from the store or from another node.
  */
 export type Origin = Identity | string
+
+export const originWithAttempts = (origin: Origin, attempts: Attempts | undefined): Origin =>
+  attempts === undefined ? origin : {
+    ...typeof origin === "string" ? { clientId: origin, userName: undefined, address: undefined } : origin,
+    attempts
+  }
 
 /** A range of bytes that is exactly one packet. */
 export interface Frame {
@@ -183,6 +192,10 @@ export class Message implements Frame, PublishBytes {
   /** The checked user name of the publisher. */
   get userName(): string | undefined {
     return typeof this.origin === "string" ? undefined : this.origin.userName
+  }
+
+  get attempts(): Attempts | undefined {
+    return typeof this.origin === "string" ? undefined : this.origin.attempts
   }
 
   get address(): string | undefined {

@@ -4,7 +4,7 @@
 import type { Recorded } from "../mqtt/Message.ts"
 import type { Deferral } from "./Deferrals.ts"
 import { DeliveryState, type StoredDelivery } from "./Engine.ts"
-import { messageIdIn, type RecordedWithId } from "./messageId.ts"
+import type { RecordedWithId } from "./messageId.ts"
 
 export class DurableDelivery {
   readonly session: number
@@ -46,7 +46,7 @@ export class DurableDelivery {
 
   static stored(row: StoredDelivery): DurableDelivery {
     // Only a QoS 2 message is checked for a repeat when it is sent.
-    const id = row.qos === 2 ? messageIdIn(row.stored.publisher) : undefined
+    const id = row.qos === 2 ? row.stored.id : undefined
     const recorded: RecordedWithId = { batch: 0, number: row.message, users: 1, withdrawn: false, id }
     const delivery = new DurableDelivery(
       row.session,

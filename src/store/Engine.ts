@@ -4,7 +4,9 @@
 // Invariants: an engine never blocks the event loop. A batch is committed before the next one begins. A committed
 // change survives everything that the `durability` setting promises.
 import type { Effect, Scope } from "effect"
+import type { Attempts } from "../mqtt/Attempts.ts"
 import type { Loss, LossFeed } from "./Loss.ts"
+import type { MessageId } from "./messageId.ts"
 import type { Space } from "./Space.ts"
 
 /**
@@ -37,7 +39,7 @@ export interface SessionRow {
   readonly will: WillRow | null
   /** The zone whose limits apply. "" or missing: the limits of the node. */
   readonly zone?: string
-  /** The user name of the client. Null if the client gave none. Rows of earlier versions do not have this field. */
+  /** The user name of the client. Null if the client gave none. Missing: not known. */
   readonly userName?: string | null
   /**
    * The token with which the cluster gave the client id to this node. The session with the greater token is the newer
@@ -52,9 +54,9 @@ export interface SessionRow {
   readonly reachesTenants?: boolean
   /** The epoch of its user name at the last login (access/users/UserDeletions.ts). Missing: 0. */
   readonly userEpoch?: number
-  /** `Session.expirySetting`. Rows of earlier versions do not have this field. */
+  /** `Session.expirySetting`. Missing: not known. */
   readonly expirySetting?: number | null
-  /** When the client left. Missing if that is `expiresAt - expiryMillis`, and in rows of earlier versions. */
+  /** When the client left. Missing if that is `expiresAt - expiryMillis`, or not known. */
   readonly leftAt?: number
 }
 
@@ -73,14 +75,22 @@ export interface SubscriptionRow {
   readonly isAutomatic?: true
 }
 
+export interface MessageFields {
+  /** Only for a queued message in a cluster. */
+  readonly id?: MessageId | undefined
+  /** Only for a retained or delayed message (ledger/Owner.ts). */
+  readonly owner?: string | undefined
+  readonly attempts?: Attempts | undefined
+}
+
 /** The bytes of a PUBLISH as in `Message`. All sessions that must get the message share one row. */
-export interface MessageRow {
+export interface MessageRow extends MessageFields {
   /** Chosen by the broker, in ascending order. */
   readonly message: number
   readonly packet: Uint8Array
   /** `Message.shape`, which says how to read the packet. */
   readonly shape: number
-  /** The client id. The id of the message (messageId.ts) or its owner (storedMessage.ts) may follow it. */
+  /** The client id. */
   readonly publisher: string
   readonly receivedAt: number
   /** 0 = never. */
@@ -149,8 +159,8 @@ export interface Changes {
   readonly awaitingPubrel: ReadonlyArray<{
     readonly session: number
     readonly packetIdentifier: number
-    /** 0 = the PUBREL has arrived. Otherwise a time, or a digest (session/AwaitingPubrel.ts). */
-    readonly since: number
+    /** Null: the PUBREL has arrived. */
+    readonly digest: number | null
   }>
   /** By topic. Null deletes the retained message. */
   readonly retained: ReadonlyArray<{ readonly topic: string; readonly message: StoredContent | null }>
@@ -158,10 +168,16 @@ export interface Changes {
   readonly records: ReadonlyArray<Omit<RecordRow, "value"> & { readonly value: Uint8Array | null }>
 }
 
+/** A QoS 2 message from the client that waits for its PUBREL. The digest is a signed number of 32 bits. */
+export interface AwaitedPubrel {
+  readonly packetIdentifier: number
+  readonly digest: number
+}
+
 export interface StoredSession {
   readonly row: SessionRow
   readonly subscriptions: ReadonlyArray<SubscriptionRow>
-  readonly awaitingPubrel: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>
+  readonly awaitingPubrel: ReadonlyArray<AwaitedPubrel>
   /** The number of stored deliveries, and the highest sequence among them (0 = none). */
   readonly pending: number
   readonly lastSequence: number
@@ -252,6 +268,15 @@ export interface StoreStats {
   readonly bytes: number
 }
 
+/** The migration of an open store to today's format (migration/EngineMigration.ts). */
+export interface Migration {
+  readonly isFinished: boolean
+  /** New rows have today's format from then on, and no other release opens the store. */
+  readonly begin: Effect.Effect<void, StoreFailure>
+  /** Call it after `begin`. `pause` runs between the steps. After a failure, the next call goes on from there. */
+  finish(pause: Effect.Effect<void>): Effect.Effect<void, StoreFailure>
+}
+
 /** To read a page, pass the last key of the previous page. An empty page means the end. */
 export interface Engine {
   /** A name for the log, such as "sqlite ./data/store.sqlite". */
@@ -268,6 +293,8 @@ export interface Engine {
   readonly losses?: LossFeed | undefined
   /** Fails when another broker has taken the store over. Undefined if that cannot happen. */
   readonly whenLost?: Effect.Effect<never, StoreFailure> | undefined
+  /** Set if the store was opened with rows of another format. */
+  readonly migration?: Migration | undefined
   /**
    * Finishes when the batch is as durable as configured. Only one commit may run at a time. `now` becomes
    * `committedAt`.

@@ -359,8 +359,8 @@ export class Journal implements Task {
   }
 
   /** `since` 0 = the PUBREL has arrived. */
-  awaitingPubrel(session: number, packetIdentifier: number, since: number): number {
-    this.openBatch.awaiting(session, packetIdentifier, since)
+  awaitingPubrel(session: number, packetIdentifier: number, digest: number | null): number {
+    this.openBatch.awaiting(session, packetIdentifier, digest)
     return this.changed()
   }
 

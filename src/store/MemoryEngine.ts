@@ -42,9 +42,9 @@ class MemoryEngine implements Engine {
       rowsAfter(this.sessions, after).slice(0, limit).map(([, held]) => ({
         row: held.row,
         subscriptions: rowsAfter(held.subscriptions, "").map(([, row]) => row),
-        awaitingPubrel: rowsAfter(held.awaitingPubrel, 0).map(([packetIdentifier, since]) => ({
+        awaitingPubrel: rowsAfter(held.awaitingPubrel, 0).map(([packetIdentifier, digest]) => ({
           packetIdentifier,
-          since
+          digest
         })),
         pending: held.deliveries.size,
         pendingBytes: sumOf(held.deliveries.values(), (row) => {
@@ -142,10 +142,10 @@ class MemoryEngine implements Engine {
       this.release(row.message)
     }
     for (const message of fresh) if (this.messages.get(message)?.users === 0) this.messages.delete(message)
-    for (const { packetIdentifier, session, since } of changes.awaitingPubrel) {
+    for (const { packetIdentifier, session, digest } of changes.awaitingPubrel) {
       const awaiting = this.sessions.get(session)?.awaitingPubrel
-      if (since === 0) awaiting?.delete(packetIdentifier)
-      else awaiting?.set(packetIdentifier, since)
+      if (digest === null) awaiting?.delete(packetIdentifier)
+      else awaiting?.set(packetIdentifier, digest)
     }
     for (const { message, topic } of changes.retained) {
       if (message === null) this.retained.delete(topic)

@@ -13,8 +13,8 @@ import type {
   StoredContent,
   SubscriptionRow
 } from "./Engine.ts"
-import { recordedId, withId } from "./messageId.ts"
-import { contentOf, publisherWithOwner } from "./storedMessage.ts"
+import { recordedId } from "./messageId.ts"
+import { contentOf, contentWithOwner } from "./storedMessage.ts"
 
 const noIdentifiers: ReadonlyArray<number> = []
 /** Number of finished deliveries at which the arrays are compacted. */
@@ -112,9 +112,9 @@ export class OpenBatch {
     this.subscriptions.set(`${session} ${topicFilter}`, { session, topicFilter, row: null })
   }
 
-  awaiting(session: number, packetIdentifier: number, since: number): void {
+  awaiting(session: number, packetIdentifier: number, digest: number | null): void {
     this.bytes += rowBytes
-    this.pubrels.set(session * 65_536 + packetIdentifier, { session, packetIdentifier, since })
+    this.pubrels.set(session * 65_536 + packetIdentifier, { session, packetIdentifier, digest })
   }
 
   record(kind: string, key: string, value: Uint8Array | null): void {
@@ -209,7 +209,7 @@ export class OpenBatch {
   private retainedRows(onUnstorable: OnUnstorable): Changes["retained"] {
     const rows: Array<Changes["retained"][number]> = []
     this.retained.forEach((message, topic) => {
-      const content = message === null ? null : storableContent(message, onUnstorable, publisherWithOwner(message))
+      const content = message === null ? null : storableContent(message, onUnstorable, contentWithOwner)
       if (content !== undefined) rows.push({ topic, message: content })
     })
     return rows
@@ -227,10 +227,10 @@ export const retainedBytes = (topic: string, message: Message | null): number =>
 const storableContent = (
   message: Message,
   onUnstorable: OnUnstorable,
-  publisher?: string
+  encode: (message: Message) => StoredContent = contentOf
 ): StoredContent | undefined => {
   try {
-    return contentOf(message, publisher)
+    return encode(message)
   } catch (defect) {
     onUnstorable(message.topic, defect)
     return undefined
@@ -239,12 +239,17 @@ const storableContent = (
 
 const messageRowOf = (
   recorded: Recorded,
-  { expiresAt, packet, publisher, receivedAt, shape }: StoredContent
-): MessageRow => {
-  const id = recordedId(recorded)
-  const tagged = id === undefined ? publisher : withId(publisher, id)
-  return { message: recorded.number, packet, shape, publisher: tagged, receivedAt, expiresAt }
-}
+  { attempts, expiresAt, packet, publisher, receivedAt, shape }: StoredContent
+): MessageRow => ({
+  message: recorded.number,
+  packet,
+  shape,
+  publisher,
+  receivedAt,
+  expiresAt,
+  id: recordedId(recorded),
+  attempts
+})
 
 const rowOf = (delivery: DurableDelivery): DeliveryRow => ({
   session: delivery.session,

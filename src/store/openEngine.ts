@@ -4,6 +4,7 @@ import * as path from "node:path"
 import { isMemorySmall, memoryLimit } from "../base/platform/memoryLimit.ts"
 import { slowdownOf } from "../config/crowding.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
+import { isClustered } from "../config/sections/cluster.ts"
 import type { StoreSettings } from "../config/sections/store.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { LogSink } from "../metrics/EventLog.ts"
@@ -15,6 +16,7 @@ import { openSqlite } from "./sqlite/SqliteEngine.ts"
 
 /** A burst for a persistent session fills SQLite's caches. So on a small machine each gets only this part of the memory. */
 const partOfMemory = 1 / 24
+const leastCopyMillis = 5_000
 
 export const storeFile = (dataDirectory: string): string => path.join(dataDirectory, "store.sqlite")
 
@@ -22,11 +24,11 @@ export const openEngine = (
   { ca, durability, engine, maxBytes, url }: StoreSettings,
   dataDirectory: string,
   log: LogSink,
-  watch?: Pick<OpenOptions, "cacheBytes" | "savesMemory" | "storesOnDisk" | "watchMillis">
+  watch?: Pick<OpenOptions, "cacheBytes" | "copyMillis" | "savesMemory" | "storesOnDisk" | "watchMillis">
 ): Effect.Effect<Engine, StoreFailure, Scope.Scope> => {
   if (durability === "memory" || engine === "memory") return openMemory
   if (engine === "sqlite") {
-    return openSqlite({ file: storeFile(dataDirectory), durability, log, maxBytes, ...watch })
+    return openSqlite({ file: storeFile(dataDirectory), durability, log, maxBytes, copyMillis: Infinity, ...watch })
   }
   // Loaded only if it is needed.
   return Effect.flatMap(
@@ -47,6 +49,8 @@ export const openNodeEngine = Effect.fnUntraced(function* (
     const cacheBytes = memoryLimit() * (node.memoryHighWatermark || 1) / stores * partOfMemory
     const watch = {
       cacheBytes,
+      // The other members replace the sessions of a node that stays away for too long.
+      copyMillis: isClustered(cluster) ? Math.max(cluster.restartTimeoutMillis / 5, leastCopyMillis) : Infinity,
       savesMemory: isMemorySmall(),
       storesOnDisk: stores,
       watchMillis: diskWatchMillis * slowdownOf(settings)

@@ -6,7 +6,7 @@ import { errorMessage } from "../base/std/errors.ts"
 import { messageOwner, noOwner, originWithOwner, parseOwner } from "../metrics/ledger/Owner.ts"
 import { headerLength } from "../mqtt/FrameReader.ts"
 import { markApart } from "../mqtt/markApart.ts"
-import { Message, type Origin } from "../mqtt/Message.ts"
+import { Message, type Origin, originWithAttempts } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import { readReceiptId } from "../mqtt/receiptId.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
@@ -37,18 +37,25 @@ export const storedSize = (message: Message): number =>
   isStoredAsReceived(message) ? message.end - message.start : outgoingSize(withMark(message), hopToStore(message))
 
 /** Returns the message's own bytes if nothing has to be replaced. */
-export const contentOf = (message: Message, publisher = message.publisher): StoredContent => {
-  const { buffer, end, expiresAt, receivedAt, shape, start } = message
+export const contentOf = (message: Message, owner?: string): StoredContent => {
+  const { attempts, buffer, end, expiresAt, publisher, receivedAt, shape, start } = message
   if (isStoredAsReceived(message)) {
     // The first view of a small buffer is expensive, because the runtime has to make an ArrayBuffer for it.
     const packet = end - start === buffer.length ? buffer : buffer.subarray(start, end)
-    return { packet, shape, publisher, receivedAt, expiresAt }
+    return { packet, shape, publisher, receivedAt, expiresAt, owner, attempts }
   }
   const source = withMark(message)
   const hop = hopToStore(message)
   const packet = Buffer.allocUnsafeSlow(outgoingSize(source, hop))
   writeOutgoing(source, hop, packet, 0)
-  return { packet, shape: (source.shape | Shape.Version5) & ~Shape.TopicAlias, publisher, receivedAt, expiresAt }
+  const written = (source.shape | Shape.Version5) & ~Shape.TopicAlias
+  return { packet, shape: written, publisher, receivedAt, expiresAt, owner, attempts }
+}
+
+/** For a retained or delayed message, which counts against the quota of its owner after a restart too. */
+export const contentWithOwner = (message: Message): StoredContent => {
+  const owner = messageOwner(message)
+  return contentOf(message, owner === noOwner ? undefined : owner)
 }
 
 /** Returns undefined for a damaged row, and passes the reason to `unreadable`. */
@@ -93,7 +100,7 @@ export const messageOf = (content: StoredContent, topics: TopicTable): Message =
   if (payload > size) throw new RangeError("a stored message ends too early")
   const message = new Message(
     topics.lookup(buffer, topicStart, topicEnd),
-    storedOrigin(content.publisher),
+    originWithAttempts(storedOrigin(content), content.attempts),
     buffer,
     0,
     size,
@@ -106,26 +113,13 @@ export const messageOf = (content: StoredContent, topics: TopicTable): Message =
   return (shape & Shape.Marked) === 0 ? message : markApart(message)
 }
 
-/** Neighbouring rows usually have the same publisher, so they share these. */
-const written: { origin: Origin; text: string } = { origin: "", text: "" }
-const read = { ...written }
+/** Neighbouring rows usually have the same publisher, so they share its identity. */
+const last: { publisher: string; owner: string; origin: Origin } = { publisher: "", owner: "", origin: "" }
 
-/**
- * Keeps the owner of a retained or delayed message in its row, after the publisher's client id and U+0000. Earlier
- * releases cut that off, as they do with the id of a queued message (messageId.ts). Invariant: a row has an owner or a
- * message id, never both. No node name looks like an owner, because it has no space.
- */
-export const publisherWithOwner = (message: Message): string => {
-  if (message.origin === written.origin) return written.text
-  const owner = messageOwner(message)
-  written.origin = message.origin
-  return written.text = owner === noOwner ? message.publisher : `${message.publisher}\0${owner}`
-}
-
-export const storedOrigin = (text: string): Origin => {
-  const end = text.indexOf("\0")
-  if (end < 0) return text
-  if (text === read.text) return read.origin
-  read.text = text
-  return read.origin = originWithOwner(text.slice(0, end), parseOwner(text.slice(end + 1)))
+const storedOrigin = ({ owner, publisher }: StoredContent): Origin => {
+  if (owner === undefined) return publisher
+  if (owner === last.owner && publisher === last.publisher) return last.origin
+  last.publisher = publisher
+  last.owner = owner
+  return last.origin = originWithOwner(publisher, parseOwner(owner))
 }

@@ -3,7 +3,6 @@ import { Effect } from "effect"
 import { afterEach, describe, expect, it } from "vitest"
 import type { GroupPolicy } from "../../src/config/sections/router.ts"
 import type { Settings } from "../../src/config/Settings.ts"
-import { firstPublisher } from "../../src/mqtt/firstPublisher.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { jobs, peek, publishJobs, range, take } from "../support/groupMembers.ts"
@@ -123,7 +122,7 @@ describe("a job that crashes its worker", () => {
     await crash(worker)
     await peek(await broker.durable(5, "one"), 1)
     const { message } = broker.broker.sessions.get("one").outgoing.inflight.inOrder()[0]
-    expect([firstPublisher(message.publisher), message.userName, message.address]).toEqual(["a b", "ann", "127.0.0.1"])
+    expect([message.publisher, message.userName, message.address]).toEqual(["a b", "ann", "127.0.0.1"])
   })
 
   it("counts the takeover by its restarted worker", async () => {

@@ -209,7 +209,11 @@ describe("the same payload with a waiting identifier", () => {
 })
 
 const startWithoutDigests = (identifiers: ReadonlyArray<number>) => {
-  const awaitingPubrel = identifiers.map((packetIdentifier) => ({ session: 1, packetIdentifier, since: Date.now() }))
+  const awaitingPubrel = identifiers.map((packetIdentifier) => ({
+    session: 1,
+    packetIdentifier,
+    digest: unrecordedDigest
+  }))
   const sessions = [{ ...session(1), clientId: "service", expiryMillis: Infinity, expiresAt: Infinity }]
   return start(
     {},

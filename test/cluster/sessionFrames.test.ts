@@ -47,7 +47,7 @@ const part: SessionPart = {
       connected: false,
       will: null
     },
-    awaitingPubrel: [{ packetIdentifier: 77, since: 950 }],
+    awaitingPubrel: [{ packetIdentifier: 77, digest: 950 }],
     restored: 0,
     seen: [{ node: "n2", epoch: 5, sequence: 9 }],
     taken: [{ node: "n1", session: 7, sequence: 12, descends: true }]
@@ -85,7 +85,7 @@ describe("a session as frames", () => {
   it("times are those that are left, by a clock that is ten minutes ahead", () => {
     const [first, second] = through(part, 600_000)
     assert.strictEqual(first?.head?.row.expiresAt, 605_000)
-    assert.strictEqual(first?.head?.awaitingPubrel[0]?.since, 600_950)
+    assert.strictEqual(first?.head?.awaitingPubrel[0]?.digest, 950)
     assert.strictEqual(first?.deliveries[0]?.stored.expiresAt, 0)
     assert.strictEqual(first?.deliveries[1]?.stored.expiresAt, 604_000)
     assert.strictEqual(second?.deliveries[0]?.stored.receivedAt, 600_900)
@@ -99,7 +99,7 @@ describe("a session as frames", () => {
   })
 
   it("makes progress if the head alone fills a frame", () => {
-    const awaitingPubrel = Array.from({ length: 7_000 }, (_, index) => ({ packetIdentifier: index + 1, since: 950 }))
+    const awaitingPubrel = Array.from({ length: 7_000 }, (_, index) => ({ packetIdentifier: index + 1, digest: 950 }))
     const head = part.head && { ...part.head, awaitingPubrel }
     assert.strictEqual(sessionFrame({ ...part, head }, 0, 0).next, 1)
     assert.strictEqual(sessionFrame({ ...part, head, subscriptions: [] }, 0, 0).next, 1)

@@ -184,7 +184,7 @@ export const engineContract = (
           subscriptions: [subscription(1, "old")],
           messages: [message(1)],
           deliveries: [delivery(1, 1, 1)],
-          awaitingPubrel: [{ session: 1, packetIdentifier: 9, since: 5 }]
+          awaitingPubrel: [{ session: 1, packetIdentifier: 9, digest: 5 }]
         }),
         changes({
           sessionsEnded: [1],
@@ -199,9 +199,9 @@ export const engineContract = (
           ],
           deliveriesDone: [{ session: 2, sequence: 1 }],
           awaitingPubrel: [
-            { session: 2, packetIdentifier: 1, since: 77 },
-            { session: 2, packetIdentifier: 2, since: 78 },
-            { session: 2, packetIdentifier: 1, since: 0 }
+            { session: 2, packetIdentifier: 1, digest: 77 },
+            { session: 2, packetIdentifier: 2, digest: 78 },
+            { session: 2, packetIdentifier: 1, digest: null }
           ],
           retained: [{ topic: "t", message: retainedOf(1) }, { topic: "t", message: null }]
         })
@@ -218,7 +218,7 @@ export const engineContract = (
             lastSequence: 0
           })
           assert.deepStrictEqual(second?.subscriptions, [subscription(2, "kept")])
-          assert.deepStrictEqual(second?.awaitingPubrel, [{ packetIdentifier: 2, since: 78 }])
+          assert.deepStrictEqual(second?.awaitingPubrel, [{ packetIdentifier: 2, digest: 78 }])
           assert.deepStrictEqual(yield* engine.readDeliveries(2, 0, 10), [
             {
               ...delivery(2, 2, 3, { state: DeliveryState.AwaitingPuback, packetIdentifier: 4 }),
@@ -249,8 +249,8 @@ export const engineContract = (
             { session: 1, sequence: 1, state: DeliveryState.AwaitingPubcomp, packetIdentifier: 3 }
           ],
           awaitingPubrel: [
-            { session: 1, packetIdentifier: 9, since: 1 },
-            { session: 1, packetIdentifier: 9, since: 2 }
+            { session: 1, packetIdentifier: 9, digest: 1 },
+            { session: 1, packetIdentifier: 9, digest: 2 }
           ],
           retained: [{ topic: "t", message: retainedOf(1) }, { topic: "t", message: retainedOf(2) }]
         })
@@ -260,7 +260,7 @@ export const engineContract = (
           assert.deepStrictEqual(yield* engine.readSessions(0, 10), [{
             row: session(1, { connected: false }),
             subscriptions: [subscription(1, "a", { qos: 2 })],
-            awaitingPubrel: [{ packetIdentifier: 9, since: 2 }],
+            awaitingPubrel: [{ packetIdentifier: 9, digest: 2 }],
             pending: 1,
             pendingBytes: "second".length + "packet 1".length + "publisher".length,
             lastSequence: 1
@@ -282,7 +282,7 @@ export const engineContract = (
             subscriptions: [subscription(1, "a"), subscription(2, "a")],
             messages: [message(1), message(2)],
             deliveries: [delivery(1, 1, 1), delivery(1, 2, 2), delivery(2, 1, 1)],
-            awaitingPubrel: [{ session: 1, packetIdentifier: 1, since: 1 }]
+            awaitingPubrel: [{ session: 1, packetIdentifier: 1, digest: 1 }]
           }),
           1
         )
@@ -374,7 +374,7 @@ export const engineContract = (
             unsubscriptions: [{ session: 3, topicFilter: "a" }],
             deliveryStates: [{ session: 3, sequence: 1, state: DeliveryState.AwaitingPuback, packetIdentifier: 1 }],
             deliveriesDone: [done(3, 1)],
-            awaitingPubrel: [{ session: 3, packetIdentifier: 1, since: 0 }],
+            awaitingPubrel: [{ session: 3, packetIdentifier: 1, digest: null }],
             retained: [{ topic: "t", message: null }]
           }),
           1
@@ -421,7 +421,7 @@ export const engineContract = (
             messages: numbers.map((number) => message(number)),
             deliveries: numbers.filter((number) => number % 3 === 0)
               .flatMap((number) => [delivery(number, 4, number), delivery(number, 6, number)]),
-            awaitingPubrel: numbers.map((number) => ({ session: number, packetIdentifier: number, since: 5 }))
+            awaitingPubrel: numbers.map((number) => ({ session: number, packetIdentifier: number, digest: 5 }))
           }),
           1
         )
@@ -429,7 +429,7 @@ export const engineContract = (
         assert.deepStrictEqual(read.map(({ row }) => row.session), numbers)
         for (const { awaitingPubrel, lastSequence, pending, row, subscriptions } of read) {
           assert.deepStrictEqual(subscriptions, [subscription(row.session, `s/${row.session}`)])
-          assert.deepStrictEqual(awaitingPubrel, [{ packetIdentifier: row.session, since: 5 }])
+          assert.deepStrictEqual(awaitingPubrel, [{ packetIdentifier: row.session, digest: 5 }])
           assert.deepStrictEqual([pending, lastSequence], row.session % 3 === 0 ? [2, 6] : [0, 0])
         }
       }))

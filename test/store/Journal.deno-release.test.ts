@@ -6,7 +6,7 @@ import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/base/otp/Scheduler.ts"
 import { type Changes, DeliveryState, type SessionRow, type StoreFailure } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
-import { messageIdIn, recordedId, setMessageId } from "../../src/store/messageId.ts"
+import { recordedId, setMessageId } from "../../src/store/messageId.ts"
 import { messageOf } from "../../src/store/storedMessage.ts"
 import { settle } from "../base/otp/turns.ts"
 
@@ -146,7 +146,7 @@ describe("Journal", () => {
     for (const message of messages) deliver(message)
     park()
     await settle()
-    const stored = batches[0].messages.map(({ publisher }) => messageIdIn(publisher))
+    const stored = batches[0].messages.map(({ id }) => id)
     assert.deepStrictEqual(stored.sort((one, other) => one.sequence - other.sequence), ids)
   })
 

@@ -44,7 +44,9 @@ const randomBatch = (random, content, number) => {
     if (random.chance(3)) batch.unsubscriptions.push({ session, topicFilter: name() })
     if (random.chance(3)) batch.subscriptions.push(subscription(session, name(), { qos: random.below(3) }))
     if (random.chance(2)) batch.deliveries.push(delivery(session, number, shared))
-    if (random.chance(3)) batch.awaitingPubrel.push({ session, packetIdentifier: 1, since: random.one([0, number]) })
+    if (random.chance(3)) {
+      batch.awaitingPubrel.push({ session, packetIdentifier: 1, digest: random.one([null, number]) })
+    }
   }
   if (batch.deliveries.length > 0) batch.messages.push(message(shared))
   for (const { sequence, session } of [...content.deliveries, ...batch.deliveries]) {

@@ -7,6 +7,7 @@ import { packBatch } from "../../src/store/log/packBatch.ts"
 import { PageReader } from "../../src/store/log/PageReader.ts"
 import type { Lost } from "../../src/store/log/Tables.ts"
 import { type Loss, lossKind } from "../../src/store/Loss.ts"
+import { readersFor } from "../../src/store/migration/versions.ts"
 import { StoreFile } from "../../src/store/sqlite/StoreFile.ts"
 import { storeContent } from "../support/storeContent.ts"
 import { bytes, changes, message, numbers, packetOf, queued, session, subscription } from "./rows.ts"
@@ -39,7 +40,7 @@ const checkpointed: ReadonlyArray<Changes> = [
   changes({
     sessions: numbers(8).map((number) => session(number, { clientId: `${number}`.repeat(600) })),
     subscriptions: numbers(10).map((number) => subscription(1 + number % 8, long(`filter/${number}`))),
-    awaitingPubrel: numbers(4).map((number) => ({ session: number, packetIdentifier: 7, since: 5 })),
+    awaitingPubrel: numbers(4).map((number) => ({ session: number, packetIdentifier: 7, digest: 5 })),
     retained: numbers(16).map(retained),
     records: [
       ...numbers(16).map((number) => record(number % 2 === 0 ? "rule" : "user", number)),
@@ -92,7 +93,7 @@ export const readAll = ({ file }: SqliteFolder, sync = false) => {
   const errors: Array<string> = []
   const store = new StoreFile(optionsOf(file, sync), (_, line) => errors.push(line), (loss) => losses.push(loss))
   try {
-    const reader = new PageReader((request) => Effect.sync(() => store.read(request)))
+    const reader = new PageReader((request) => Effect.sync(() => store.read(request)), () => readersFor(store.version))
     Object.defineProperty(reader, "recordKinds", { value: Effect.succeed(["ban", "rule", "stream_block", "user"]) })
     const highest = store.highest()
     const content = Effect.runSync(storeContent(Object.assign(reader, { description: file, highest }), 7))

@@ -108,7 +108,7 @@ export class RandomBatches {
     }
     if (random.chance(6)) {
       const packetIdentifier = random.one([1, 2, 65_535])
-      batch.awaitingPubrel.push({ session: number, packetIdentifier, since: random.one([0, now]) })
+      batch.awaitingPubrel.push({ session: number, packetIdentifier, digest: random.one([null, now | 0]) })
     }
   }
 

@@ -45,7 +45,7 @@ const everything = changes({
     delivery(5, 4, 11, { retain: true, subscriptionIdentifiers: [1, 2] }),
     delivery(9, 1, 70)
   ],
-  awaitingPubrel: [{ session: 5, packetIdentifier: 8, since: 1_699_999_999_999 }],
+  awaitingPubrel: [{ session: 5, packetIdentifier: 8, digest: -1_699_999_999 }],
   retained: [{ topic: "t/1", message: retained }, { topic: "t/2", message: retained }],
   records: [
     { kind: "ban", key: "\u{1F600}", value: Uint8Array.of(0, 255, 10) },

@@ -18,7 +18,6 @@ import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import { dropReasons } from "../../metrics/dropReasons.ts"
 import { lostByFailure, qos0Dropped, raisedBeside } from "../../metrics/generalAlerts.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import { memberKind, peerStoreKind } from "../../store/workers/storedMember.ts"
 import type { Core } from "../start/startCore.ts"
@@ -114,7 +113,7 @@ const lossReports = (
     counters.forward_failed_total++
     log.error("cluster: a message from another node cannot be processed", {
       topic,
-      client_id: firstPublisher(publisher),
+      client_id: publisher,
       defect: String(defect)
     }, lostByFailure)
   },

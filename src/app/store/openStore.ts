@@ -13,6 +13,7 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
 import { Journal } from "../../store/Journal.ts"
 import { Losses } from "../../store/Losses.ts"
+import { isProgress } from "../../store/migration/progress.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { SpaceBudget } from "../../store/SpaceBudget.ts"
@@ -20,6 +21,8 @@ import { budgetKind } from "../../store/StoredState.ts"
 import { reading, StoreReads } from "../../store/StoreReads.ts"
 import { describePart, type Part, writing } from "../../store/StoreWriter.ts"
 import type { Foundation } from "../start/makeFoundation.ts"
+import { keepingFormat } from "../upgrade/formerRows.ts"
+import { OnMigration } from "./OnMigration.ts"
 import { maxSilenceMillis, restoreClock, type StoredClock } from "./StoredClock.ts"
 
 export interface DurableStore {
@@ -40,13 +43,15 @@ export const openStore = Effect.fn("openStore")(function* (
   const { clock, counters, log, settings, sink } = foundation
   const { durability, engine: kind, maxBytes } = settings.store
   const isVolatile = given === undefined && (durability === "memory" || kind === "memory")
+  const onMigration = yield* OnMigration
   // The other notices of an engine come with a failure or a loss, which has its alert.
   const notice: LogSink = (level, message, fields) => {
     sink(level, message, fields)
+    if (isProgress(fields)) onMigration()
     const { remedy } = fields
     if (remedy !== undefined) log.alerts.report(storeRescued, thisNode, `${message}: ${remedy}`)
   }
-  const engine = isVolatile ? undefined : yield* given ?? openNodeEngine(settings, notice)
+  const engine = isVolatile ? undefined : yield* keepingFormat(settings, given ?? openNodeEngine(settings, notice))
   const reads = new StoreReads()
   const journal = makeJournal(foundation, engine, reads)
   const alive = engine === undefined ? 0 : yield* aliveAt(settings.node.dataDir)

@@ -6,7 +6,6 @@ import { fnv1a } from "../../base/std/hash.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { type Accepts, type GroupElsewhere, groupKey, noQueues, type Queue, type Queues } from "./Queues.ts"
 import { Route, type Share, type Subscriber } from "./Route.ts"
@@ -156,7 +155,7 @@ export class SharedGroup implements Share {
       case "random":
         return this.members[this.randomConnected(message, accepts)]
       case "hash_clientid":
-        return this.members[this.nextConnected(hash(firstPublisher(message.publisher)) % count, message, accepts)]
+        return this.members[this.nextConnected(hash(message.publisher) % count, message, accepts)]
       case "hash_topic":
         return this.members[this.nextConnected(hash(message.topic) % count, message, accepts)]
       case "sticky": {

@@ -2,29 +2,15 @@
 // of its message. The set belongs to the session, so that it recognises a duplicate after a reconnect. The attached
 // connection reads and writes it. An exchange that an earlier connection has begun is a leftover.
 // Invariant: a message whose identifier is in the set was published exactly once [MQTT-4.3.3-2] [MQTT5-4.3.3-10].
+import type { AwaitedPubrel } from "../../store/Engine.ts"
 import { type DigestBudget, pageSize } from "./DigestBudget.ts"
 import type { DurableState } from "./DurableState.ts"
 
 /** The digest of an exchange for which there was no memory. */
 export const unknownDigest = 0
-/** The digest of an exchange that an earlier release has begun. */
-export const legacyDigest = 2
-export const isPlaceholder = (digest: number): boolean => digest === unknownDigest || digest === legacyDigest
-
-/** An exchange as the store and other nodes have it. */
-interface StoredExchange {
-  readonly packetIdentifier: number
-  readonly since: number
-}
-
-/**
- * The digest is stored as `since`, where earlier releases have a time. They cannot skip a further field, and they take
- * this one for a time long ago. It is so large that it does not change when a move adds the difference of two clocks.
- * The real time is not needed, because a restored exchange is a leftover.
- */
-const digestUnit = -(2 ** 100)
-const sinceOf = (digest: number): number => ((digest >>> 0) + 1) * digestUnit
-const digestIn = (since: number): number => since > digestUnit ? legacyDigest : (since / digestUnit - 1) | 0
+/** The digest of an exchange that was stored without one. */
+export const unrecordedDigest = 2
+export const isPlaceholder = (digest: number): boolean => digest === unknownDigest || digest === unrecordedDigest
 
 /** This many exchanges have their own arrival time. Further ones are kept in an `Overflow`. */
 const timedAtMost = 256
@@ -80,7 +66,7 @@ export class AwaitingPubrel {
   /** The identifier must not be in the set. */
   add(packetIdentifier: number, digest: number, now: number): void {
     this.keep(packetIdentifier, digest, now)
-    this.record(packetIdentifier, sinceOf(digest))
+    this.record(packetIdentifier, digest)
     this.forgetRefusal(packetIdentifier)
   }
 
@@ -103,30 +89,30 @@ export class AwaitingPubrel {
   }
 
   /** Takes the identifiers that the store has from before a restart. */
-  restore(exchanges: ReadonlyArray<StoredExchange>): void {
-    for (const { packetIdentifier, since } of exchanges) {
+  restore(exchanges: ReadonlyArray<AwaitedPubrel>): void {
+    for (const { digest, packetIdentifier } of exchanges) {
       this.remove(packetIdentifier)
-      this.keep(packetIdentifier, digestIn(since), 0)
+      this.keep(packetIdentifier, digest, 0)
     }
   }
 
   /** Takes the identifiers that another node has for this session. */
-  takeOver(exchanges: ReadonlyArray<StoredExchange>): void {
+  takeOver(exchanges: ReadonlyArray<AwaitedPubrel>): void {
     this.restore(exchanges)
-    for (const { packetIdentifier, since } of exchanges) this.record(packetIdentifier, sinceOf(digestIn(since)))
+    for (const { digest, packetIdentifier } of exchanges) this.record(packetIdentifier, digest)
   }
 
-  toArray(): ReadonlyArray<StoredExchange> {
+  toArray(): ReadonlyArray<AwaitedPubrel> {
     return this.all().map((packetIdentifier) => ({
       packetIdentifier,
-      since: sinceOf(this.digestOf(packetIdentifier) ?? unknownDigest)
+      digest: this.digestOf(packetIdentifier) ?? unknownDigest
     }))
   }
 
   /** Returns false if no such exchange is open. */
   release(packetIdentifier: number): boolean {
     if (!this.remove(packetIdentifier)) return false
-    this.record(packetIdentifier, 0)
+    this.record(packetIdentifier, null)
     return true
   }
 
@@ -181,8 +167,8 @@ export class AwaitingPubrel {
     return packetIdentifiers.length
   }
 
-  private record(packetIdentifier: number, since: number): void {
-    if (this.durable !== null) this.changedIn = this.durable.awaitingPubrel(packetIdentifier, since)
+  private record(packetIdentifier: number, digest: number | null): void {
+    if (this.durable !== null) this.changedIn = this.durable.awaitingPubrel(packetIdentifier, digest)
   }
 
   private keep(packetIdentifier: number, digest: number, now: number): void {

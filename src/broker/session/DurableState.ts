@@ -13,8 +13,7 @@ import { subscriptionRow } from "./subscriptions/Subscriptions.ts"
 export type SessionUser = { readonly owner: Owner; readonly userName: string | null | undefined }
 
 /**
- * The user name and the owner in a session's row. A row from an earlier version does not record the name. That differs
- * from a client without a user name.
+ * The user name and the owner in a session's row. A name that is not known differs from a client without a user name.
  */
 export const userColumns = ({ owner, userName }: SessionUser): Pick<SessionRow, "owner" | "userName"> =>
   userName === undefined ? {} : owner === noOwner ? { userName } : { userName, owner }
@@ -31,7 +30,7 @@ export const expiryColumns = (
   ...!connected && leftAt !== expiresAt - expiryMillis && { leftAt }
 })
 
-/** Undefined while the client is connected, and if an earlier version stored a session that never expires. */
+/** Undefined while the client is connected, and if the row of a session that never expires does not say it. */
 export const leftAtOf = ({ expiresAt, expiryMillis, leftAt }: Omit<SessionRow, "session">): number | undefined =>
   leftAt ?? (expiresAt < Infinity ? expiresAt - expiryMillis : undefined)
 
@@ -106,11 +105,11 @@ export class DurableState {
   }
 
   /**
-   * `since` 0 releases the identifier. Returns the batch that has the change. 0: the session is over, and nothing is
+   * Null releases the identifier. Returns the batch that has the change. 0: the session is over, and nothing is
    * recorded.
    */
-  awaitingPubrel(packetIdentifier: number, since: number): number {
-    return this.over ? 0 : this.journal.awaitingPubrel(this.number, packetIdentifier, since)
+  awaitingPubrel(packetIdentifier: number, digest: number | null): number {
+    return this.over ? 0 : this.journal.awaitingPubrel(this.number, packetIdentifier, digest)
   }
 
   /** Ends the session in the store. Use it if no ack has to wait for the commit. */

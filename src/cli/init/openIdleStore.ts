@@ -5,6 +5,7 @@ import { accountKind } from "../../access/accounts/Account.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { type Upload, uploadKind, uploadOf } from "../../access/uploads/Upload.ts"
 import { userKind } from "../../access/users/User.ts"
+import { openKeepingFormat } from "../../app/upgrade/formerRows.ts"
 import { hints, installationOf } from "../../base/platform/installation.ts"
 import { probeSocket } from "../../base/platform/unixSocket.ts"
 import { prepareDataDirectory } from "../../base/terminal/dataDirectory.ts"
@@ -16,7 +17,6 @@ import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { revisionKindName } from "../../manage/config/stored/Revisions.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import { openNodeEngine } from "../../store/openEngine.ts"
 import { keepsNothing } from "../../store/workers/workerStores.ts"
 
 const refuse = (reason: string, hint?: string) =>
@@ -50,7 +50,7 @@ export const openIdleStore = Effect.fnUntraced(function* (base: LoadedSettings) 
   }
   yield* prepareDataDirectory(settings.node.dataDir)
   const ofFirstWorker = settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings
-  const engine = yield* openNodeEngine(
+  const engine = yield* openKeepingFormat(
     ofFirstWorker,
     (level, message) => void (level === "info" || printNotice(message))
   )

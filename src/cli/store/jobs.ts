@@ -4,7 +4,7 @@ import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { StringDecoder } from "node:string_decoder"
-import { NewerContent } from "../../app/store/NewerContent.ts"
+import { openKeepingFormat } from "../../app/upgrade/formerRows.ts"
 import { createDataFolder } from "../../base/platform/dataFiles.ts"
 import { hints, installationOf } from "../../base/platform/installation.ts"
 import { sumOf } from "../../base/std/collections.ts"
@@ -26,7 +26,6 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreStats } from "../../store/Engine.ts"
 import { nameOf } from "../../store/log/LossRecorder.ts"
 import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "../../store/Loss.ts"
-import { openNodeEngine } from "../../store/openEngine.ts"
 import { attempt } from "../../store/sqlite/openReader.ts"
 import { salvage } from "../../store/sqlite/salvage.ts"
 import { requireNoRestore, takeLock } from "../../store/sqlite/takeLock.ts"
@@ -90,7 +89,7 @@ const repairStore = Effect.fnUntraced(function* (store: WorkerStore, member: Set
     Effect.catchIf(({ kind }) => kind === "damaged", ({ message }) => Effect.succeed([message]))
   )
   if (store.store.engine === "sqlite" && error !== undefined) yield* rebuildFile(store, error, log)
-  const engine = yield* openNodeEngine(member, log)
+  const engine = yield* openKeepingFormat(member, log)
   if (store.store.engine === "postgres") {
     const { reindex } = yield* Effect.promise(() => import("../../store/workers/postgresStores.ts"))
     yield* Effect.catch(
@@ -206,7 +205,6 @@ export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, f
 
 export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string = standardStream) {
   const name = file === standardStream ? "stdout" : file
-  const newer = new NewerContent()
   const damaged = yield* runJob(Effect.scoped(Effect.gen(function* () {
     const stores = yield* openAllReaders(settings)
     const handle = file === standardStream ? standardOutput : yield* Effect.acquireRelease(
@@ -221,7 +219,6 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
     const room = yield* attempt(name, () => roomOfOutput(settings.store.engine === "sqlite" ? stores : [], handle))
     const write = (lines: ReadonlyArray<Line>) =>
       onFile("write", name, () => {
-        newer.count(lines)
         const bytes = Buffer.from(lines.map((line) => `${JSON.stringify(line)}\n`).join(""))
         room.take(bytes.length)
         writeAll(handle, bytes)
@@ -238,7 +235,6 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
     }
     return found
   })))
-  for (const warning of newer.warnings) yield* Console.error(`emqttd: note: ${warning}`)
   if (damaged.length === 0) return
   return yield* exitWith(
     ExitCode.InputOutput,
@@ -283,13 +279,13 @@ export const importNode = Effect.fnUntraced(function* (settings: Settings, texts
 
 const openEmpty = Effect.fnUntraced(function* (member: Settings, log: LogSink) {
   const store = yield* memberStore(member)
-  // The engine would migrate the store of an earlier release. The reader fails if there is no store yet.
+  // The engine would migrate a store that is not empty. The reader fails if there is no store yet.
   yield* Effect.scoped(Effect.flatMap(openReader(store), requireEmpty)).pipe(
     Effect.catchTag("StoreFailure", () => Effect.void)
   )
   const { dataDir } = member.node
   yield* onFile("create", dataDir, () => createDataFolder(dataDir))
-  return yield* openNodeEngine(member, log)
+  return yield* openKeepingFormat(member, log)
 })
 
 /** It never holds the whole file in memory. */

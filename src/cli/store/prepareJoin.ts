@@ -7,6 +7,7 @@ import { join } from "node:path"
 import { isAccountName, isCaName, uploadKind } from "../../access/uploads/Upload.ts"
 import { archivedKinds, changesForJoin } from "../../app/cluster/changesForJoin.ts"
 import { recordKinds } from "../../app/recordKinds.ts"
+import { openKeepingFormat } from "../../app/upgrade/formerRows.ts"
 import { replaceDataFile, syncFolder } from "../../base/platform/dataFiles.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { acmePrefix, renewedNamesIn } from "../../broker/listener/renewedCertificates.ts"
@@ -18,7 +19,6 @@ import { onFile } from "../../manage/store/storeJob.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow } from "../../store/Engine.ts"
-import { openNodeEngine } from "../../store/openEngine.ts"
 import type { Merge } from "../../store/RecordKind.ts"
 import { headerLine } from "../../store/transfer/exportStore.ts"
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
@@ -52,7 +52,7 @@ export const prepareJoin = Effect.fnUntraced(function* (
   const hasWorkers = workers.length > 1 || settings.node.workers > 1
   const engines = yield* Effect.forEach(
     workers,
-    (worker) => openNodeEngine(hasWorkers ? settingsOfWorker(settings, worker) : settings, log)
+    (worker) => openKeepingFormat(hasWorkers ? settingsOfWorker(settings, worker) : settings, log)
   )
   const lines: Array<Line> = []
   for (const engine of engines) {

@@ -15,11 +15,13 @@ import type { BriefHealth } from "../../manage/health/nodeHealth.ts"
 export const readyMessage = "emqttd: ready"
 const loadedMessage = "emqttd: the store is read"
 const allReadyMessage = "emqttd: all workers are ready"
+const migratingMessage = "emqttd: the store is being migrated"
 const restartMessage = "emqttd: restart all workers"
 
 export interface WorkerEvents {
   readonly loaded: () => void
   readonly ready: () => void
+  readonly migrating: () => void
   readonly asksToRestart: () => void
   readonly reportedMemory: () => void
   readonly reportedHealth: () => void
@@ -64,6 +66,7 @@ export class WorkerProcess {
         this.health = message.health as BriefHealth
         return events.reportedHealth()
       }
+      if (message === migratingMessage) return events.migrating()
       if (message === restartMessage) return events.asksToRestart()
       // A worker of an earlier release only says that it is ready.
       if (!this.isLoaded && (message === loadedMessage || message === readyMessage)) {
@@ -188,6 +191,11 @@ export const askParentToRestart = (): void => {
 /** Runs in the worker. */
 export const tellParentOfHealth = (health: BriefHealth): void => {
   process.send?.({ health }, () => {})
+}
+
+/** Runs in the worker. */
+export const tellParentOfMigration = (): void => {
+  process.send?.(migratingMessage, () => {})
 }
 
 /** Runs in the worker. Reports that it listens. */

@@ -20,7 +20,7 @@ import { healthStates } from "../../metrics/AlertRow.ts"
 import { EventLog, type LogFields } from "../../metrics/EventLog.ts"
 import { logSink } from "../../metrics/logSink.ts"
 import { logLayer } from "../logLayer.ts"
-import { systemd } from "../systemd.ts"
+import { extendingStart, systemd } from "../systemd.ts"
 import { fitStoresToWorkers } from "./fitStoresToWorkers.ts"
 import { memorySum } from "./memorySum.ts"
 import { WorkerProcess } from "./WorkerProcess.ts"
@@ -93,6 +93,7 @@ export const runWorkers = (
     yield* claimDataDirectory(dataDir)
     yield* fitStoresToWorkers(loaded)
     const manager = yield* systemd(serviceEnvironment())
+    const migrating = extendingStart(serviceEnvironment())
     const pool = new Map<number, WorkerProcess>()
     const reviewMemory = memorySum(pool, workers, watermarkShare(settings.node))
     const endings = yield* Queue.unbounded<Ending>()
@@ -122,6 +123,7 @@ export const runWorkers = (
       restarts.started(worker, performance.now())
       const one: WorkerProcess = new WorkerProcess(worker, workers, args, {
         loaded: tellLoading,
+        migrating,
         ready: () => {
           reviewMemory()
           showHealth()

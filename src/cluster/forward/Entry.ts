@@ -5,7 +5,8 @@
 import { Buffer } from "node:buffer"
 import { type Forward, RouteLevel, type Slack } from "../../broker/router/RemoteRoutes.ts"
 import { messageOwner, noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
-import type { Message } from "../../mqtt/Message.ts"
+import type { Attempts } from "../../mqtt/Attempts.ts"
+import { type Message, type Origin, originWithAttempts } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 
@@ -83,6 +84,7 @@ export class Run {
   /** The shape of each packet, without the flags in its first byte. */
   readonly shape: number
   readonly publisher: string
+  readonly attempts: Attempts | undefined
   /** Set only if the run has a birth of Sparkplug B, for which the peer charges this owner. */
   birthOwner: Owner
   readonly receivedAt: number
@@ -92,6 +94,7 @@ export class Run {
   constructor(message: Message, target: Target) {
     const { expiresAt, mark, publisher, receivedAt, shape } = message
     this.publisher = publisher
+    this.attempts = message.attempts
     this.birthOwner = message.topicName.isBirth ? messageOwner(message) : noOwner
     this.receivedAt = receivedAt
     this.expiresAt = expiresAt
@@ -110,6 +113,10 @@ export class Run {
     }
   }
 
+  get origin(): Origin {
+    return originWithAttempts(this.publisher, this.attempts)
+  }
+
   get size(): number {
     return this.end - this.start
   }
@@ -119,7 +126,8 @@ export class Run {
     if (
       message.start !== this.end || message.buffer !== this.buffer || target !== this.target ||
       (message.shape & (alone | Shape.Version5)) !== this.shape || message.receivedAt !== this.receivedAt ||
-      message.publisher !== this.publisher || message.end - this.start > maxRunBytes || message.mark !== undefined
+      message.publisher !== this.publisher || message.end - this.start > maxRunBytes || message.mark !== undefined ||
+      message.attempts !== this.attempts
     ) return false
     if (message.topicName.isBirth) this.birthOwner = messageOwner(message)
     this.end = message.end

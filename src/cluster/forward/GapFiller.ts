@@ -174,10 +174,10 @@ export class GapFiller implements BusPart, MembersListener {
     const { bus, deliverTo, journal, matches, names, topics } = this.options
     const number = names.numberOf(source)
     for (let at = entry.start, sequence = entry.sequence; at < entry.end; sequence++) {
-      const { buffer, end, epoch, expiresAt, publisher, receivedAt, shape } = entry
+      const { buffer, end, epoch, expiresAt, origin, receivedAt, shape } = entry
       const owed = job.groups.filter((group) => isMissing(group, number, recipients, entry, { epoch, sequence }))
       if (owed.length === 0 && entry.count === 1) return
-      const message = packetAt(buffer, at, end, shape, publisher, receivedAt, expiresAt, topics)
+      const message = packetAt(buffer, at, end, shape, origin, receivedAt, expiresAt, topics)
       at = message.end
       if (owed.length === 0) continue
       if (job.node === bus.self.name) {

@@ -5,8 +5,9 @@
 import { Buffer } from "node:buffer"
 import type { Slack } from "../../broker/router/RemoteRoutes.ts"
 import { noOwner, originWithOwner } from "../../metrics/ledger/Owner.ts"
+import { joinAttempts, splitAttempts } from "../../mqtt/Attempts.ts"
 import { markApart } from "../../mqtt/markApart.ts"
-import { Message, type Origin } from "../../mqtt/Message.ts"
+import { Message, type Origin, originWithAttempts } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import { readReceiptId } from "../../mqtt/receiptId.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
@@ -59,7 +60,7 @@ export const writeRunWithoutOwner = (writer: BodyWriter, run: Run, offset: numbe
       (expiresAt === 0 ? 0 : expires) | ((shape & Shape.Version5) === 0 ? 0 : version5) | (hops << hopsShift)
   )
   if (offset >= 0) writer.uint32(offset)
-  writer.text(run.publisher).uint32(Math.min(maxAge, Math.max(0, now - run.receivedAt)))
+  writer.text(joinAttempts(run.publisher, run.attempts)).uint32(Math.min(maxAge, Math.max(0, now - run.receivedAt)))
   if (expiresAt !== 0) writer.float64(expiresAt - now)
   if (groups.length > 0) {
     writer.uint16(groups.length)
@@ -97,7 +98,8 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
     if (size > reader.left) throw new FrameMalformed("a run of messages")
     const start = reader.offset
     reader.offset += size
-    const origin = originWithOwner(publisher, owner)
+    const job = splitAttempts(publisher)
+    const origin = originWithAttempts(originWithOwner(job?.publisher ?? publisher, owner), job?.attempts)
     owner = size === 0 ? publisher : undefined
     if (owner === "") slack[flags === isDelay ? "delayMillis" : "slackMillis"] = age
     if (size === 0 || !take.run(epoch, sequence)) continue
@@ -116,9 +118,9 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
 
 /** The messages of a run that this node keeps. A bridge mark is still among their properties. */
 export function* messagesOf(run: Run, topics: TopicTable): IterableIterator<Message> {
-  const { buffer, end, expiresAt, publisher, receivedAt, shape } = run
+  const { buffer, end, expiresAt, origin, receivedAt, shape } = run
   for (let at = run.start; at < end;) {
-    const message = packetAt(buffer, at, end, shape, publisher, receivedAt, expiresAt, topics)
+    const message = packetAt(buffer, at, end, shape, origin, receivedAt, expiresAt, topics)
     at = message.end
     yield message
   }

@@ -4,9 +4,12 @@
 import { Buffer } from "node:buffer"
 import { tryOr } from "../../base/std/errors.ts"
 import type { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
+import { originWithAttempts } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
+import type { MessageFields } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
+import { messageFields } from "../../store/records/rows.ts"
 import { Entry, noGroupKeys, type Position } from "./Entry.ts"
 import { packetAt } from "./forwardFrames.ts"
 
@@ -54,6 +57,7 @@ export const outboxValue = (entry: Entry, names: NodeNames): Uint8Array => {
   for (const number of recipients ?? []) writer.text(names.nameOf(number))
   writer.data(buffer.subarray(start, end))
   writer.float64(entry.stamp)
+  if (entry.attempts !== undefined) messageFields.append(writer, { attempts: entry.attempts })
   return writer.finish()
 }
 
@@ -89,13 +93,15 @@ const readEntry = (
   const recipients = count === notKnown ? undefined : Array.from({ length: count }, () => names.numberOf(reader.text()))
   const packets = reader.data()
   const buffer = Buffer.from(packets.buffer, packets.byteOffset, packets.byteLength)
-  const message = packetAt(buffer, 0, buffer.length, shape, publisher, receivedAt, expiresAt, topics)
+  const stamp = reader.atEnd ? 1 : reader.float64()
+  const fields = reader.atEnd ? undefined : messageFields.readInto<MessageFields>(reader, {})
+  const origin = originWithAttempts(publisher, fields?.attempts)
+  const message = packetAt(buffer, 0, buffer.length, shape, origin, receivedAt, expiresAt, topics)
   const entry = new Entry(position, message, { routes, groups, hops }, level, now, null, recipients)
   entry.end = buffer.length
   entry.count = messages
   entry.storedIn = -1
-  // A record of 0.3.0 has no stamp.
-  entry.stamp = reader.atEnd ? 1 : reader.float64()
+  entry.stamp = stamp
   return entry
 }
 

@@ -4,7 +4,7 @@
 import type { FoundBy, RetainedReplicas, Retainer } from "../../broker/retain/Retainer.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import { contentOf, messageOf, publisherWithOwner } from "../../store/storedMessage.ts"
+import { contentWithOwner, messageOf } from "../../store/storedMessage.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 
@@ -57,17 +57,18 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
       },
       codec: {
         write: (to, message, now) => {
-          const { expiresAt, packet, receivedAt, shape } = contentOf(message)
-          to.uint32(shape).text(publisherWithOwner(message)).float64(now - receivedAt)
+          const { expiresAt, owner, packet, publisher, receivedAt, shape } = contentWithOwner(message)
+          // No client id contains U+0000.
+          to.uint32(shape).text(owner === undefined ? publisher : `${publisher}\0${owner}`).float64(now - receivedAt)
           to.float64(expiresAt === 0 ? Infinity : expiresAt - now).data(packet)
         },
         read: (from, now) => {
           const shape = from.uint32()
-          const publisher = from.text()
+          const [publisher = "", owner] = from.text().split("\0")
           const receivedAt = now - from.float64()
           const left = from.float64()
           const expiresAt = left === Infinity ? 0 : Math.max(1, now + left)
-          return messageOf({ packet: from.data(), shape, publisher, receivedAt, expiresAt }, topics)
+          return messageOf({ packet: from.data(), shape, publisher, owner, receivedAt, expiresAt }, topics)
         }
       }
     })

@@ -4,7 +4,6 @@
 import { fnv1a, mixed } from "../../base/std/hash.ts"
 import { type Random, tiesMessages } from "../../broker/router/SharedGroup.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { NodeMembers, RemoteGroup } from "./RemoteTable.ts"
 import { backlogBit, connectedOf, membersOf } from "./routeRows.ts"
@@ -88,7 +87,7 @@ export class SharedPick {
       case "random":
         return this.byChance(candidates)
       case "hash_clientid":
-        return this.byHash(candidates, firstPublisher(message.publisher))
+        return this.byHash(candidates, message.publisher)
       case "hash_topic":
         return this.byHash(candidates, message.topic)
       case "sticky": {

@@ -1,5 +1,5 @@
 // The frames of a session that moves between two nodes: first its state, then its messages. Plain functions. The rows
-// are those of the store, whose layouts only grow with its version. A read beyond the end throws a RangeError, which
+// are those of the store. A read beyond the end throws a RangeError, which
 // closes the link.
 import { readDedup, readIds, writeDedup, writeIds } from "../../broker/session/move/DedupWindow.ts"
 import type { SessionHead } from "../../broker/session/move/RemoteSessions.ts"
@@ -11,19 +11,19 @@ import {
   writeRemainders,
   writeTaken
 } from "../../broker/session/move/TakenDeliveries.ts"
-import type { StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
+import type { StoredDelivery } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import {
   exchangeOf,
   readDelivery,
   readMessage,
-  readSession,
-  readSubscription,
+  type RowReaders,
+  rowReaders,
+  type RowWriters,
+  rowWriters,
   writeDelivery,
-  writeMessage,
-  writeSession,
-  writeSubscription
+  writeMessage
 } from "../../store/records/rows.ts"
 
 export interface SessionPart {
@@ -67,7 +67,14 @@ const withRemainder = 128
 const page = 256
 const lastPage = 512
 
-const to = new RecordWriter(partBytes)
+/** How a frame is written. A link to a node with another version of the protocol has its own. */
+export interface FrameOutput {
+  readonly to: RecordWriter
+  readonly rows: RowWriters
+  readonly maxBytes: number
+}
+
+const usualOutput: FrameOutput = { to: new RecordWriter(partBytes), rows: rowWriters, maxBytes: partBytes }
 
 /**
  * Writes one frame. Subscriptions and deliveries are counted together, and the frame begins with number `from`. The
@@ -77,9 +84,11 @@ const to = new RecordWriter(partBytes)
 export const sessionFrame = (
   part: SessionPart,
   from: number,
-  now: number
+  now: number,
+  output = usualOutput
 ): { readonly body: Uint8Array; readonly next: number } => {
   const { deliveries, subscriptions } = part
+  const { maxBytes, rows, to } = output
   const head = from === 0 ? part.head : null
   to.length = 0
   to.float64(part.token)
@@ -88,7 +97,7 @@ export const sessionFrame = (
   const flagsAt = to.length
   to.uint32(0)
   to.text(part.clientId)
-  if (head !== null) writeHead(head)
+  if (head !== null) writeHead(output, head)
   if (head?.received !== undefined) writeDedup(to, head.received)
   const hasRanges = head !== null && hasRemainders(head.taken)
   if (hasRanges) writeRemainders(to, head.taken)
@@ -98,21 +107,21 @@ export const sessionFrame = (
   }
   let next = from
   // The head alone can fill a frame. Without a first item, the next frame would be the same one.
-  const hasRoom = () => next === from || to.length < partBytes
+  const hasRoom = () => next === from || to.length < maxBytes
   const withSome = next < subscriptions.length
   if (withSome) {
     const countAt = to.length
     to.uint32(0)
     for (; next < subscriptions.length && hasRoom(); next++) {
       const subscription = subscriptions[next]
-      if (subscription !== undefined) writeSubscription(to, forFrame({ session: 0, ...subscription }))
+      if (subscription !== undefined) rows.subscription(to, { session: 0, ...subscription })
     }
     to.overwriteUint32(countAt, next - from)
   }
   const size = subscriptions.length + deliveries.length
   for (; next >= subscriptions.length && next < size && hasRoom(); next++) {
     const delivery = deliveries[next - subscriptions.length]
-    if (delivery !== undefined) writePending(delivery)
+    if (delivery !== undefined) writePending(output, delivery)
   }
   to.overwriteUint32(
     flagsAt,
@@ -130,7 +139,7 @@ export const sessionFrame = (
  * The clocks of two nodes may differ by minutes, so all times are shifted by the difference. `now` is in ms since 1970,
  * by the clock of this node.
  */
-export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
+export const readSessionPart = (body: Uint8Array, now: number, rows = rowReaders): SessionPart => {
   const from = new RecordReader(body)
   const token = from.float64()
   const session = from.float64()
@@ -139,15 +148,15 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
   const clientId = from.text()
   const head = (flags & withHead) === 0
     ? null
-    : { ...readHead(from, ahead), ...((flags & withDedup) === 0 ? {} : { received: readDedup(from) }) }
+    : { ...readHead(from, ahead, rows), ...((flags & withDedup) === 0 ? {} : { received: readDedup(from) }) }
   if (head !== null && (flags & missedClient) !== 0) head.hasMissedClient = true
   if (head !== null && (flags & withRemainders) !== 0) head.taken = readRemainders(from, head.taken)
   const remainder = (flags & withRemainder) === 0 ? undefined : { last: from.float64(), count: from.float64() }
   const subscriptions = (flags & withSubscriptions) === 0
     ? []
-    : Array.from({ length: bounded(from.uint32()) }, () => fromFrame(readSubscription(from, 0)))
+    : Array.from({ length: bounded(from.uint32()) }, () => rows.subscription(from, 0))
   const deliveries: Array<StoredDelivery> = []
-  while (!from.atEnd) deliveries.push(readPending(from, ahead))
+  while (!from.atEnd) deliveries.push(readPending(from, ahead, rows))
   return {
     clientId,
     token,
@@ -163,38 +172,26 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
   }
 }
 
-/**
- * The released layout of a subscription has no room for a further field. So the
- * bookmark in a stream travels within such a filter.
- */
-const bookmarkPrefix = "$share//"
-
-const forFrame = ({ bookmark, ...row }: SubscriptionRow): SubscriptionRow =>
-  bookmark === undefined ? row : { ...row, topicFilter: `${bookmarkPrefix}${row.topicFilter}\0${bookmark}` }
-
-const fromFrame = (row: SubscriptionRow): SubscriptionRow => {
-  if (!row.topicFilter.startsWith(bookmarkPrefix)) return row
-  const [topicFilter = "", bookmark = ""] = row.topicFilter.slice(bookmarkPrefix.length).split("\0")
-  return { ...row, topicFilter, bookmark }
-}
-
-const writeHead = ({ awaitingPubrel, restored, row, seen, taken }: Omit<SessionHead, "subscriptions">): void => {
-  writeSession(to, { session: 0, ...row })
+const writeHead = (
+  { rows, to }: FrameOutput,
+  { awaitingPubrel, restored, row, seen, taken }: Omit<SessionHead, "subscriptions">
+): void => {
+  rows.session(to, { session: 0, ...row })
   to.uint32(awaitingPubrel.length)
-  for (const { packetIdentifier, since } of awaitingPubrel) {
+  for (const { digest, packetIdentifier } of awaitingPubrel) {
     to.uint16(packetIdentifier)
-    to.float64(since)
+    rows.awaitingPubrel(to, digest)
   }
   to.float64(restored)
   writeIds(to, seen)
   writeTaken(to, taken)
 }
 
-const readHead = (from: RecordReader, ahead: number): Omit<SessionHead, "subscriptions"> => {
-  const { session: _, ...row } = readSession(from, 0)
+const readHead = (from: RecordReader, ahead: number, rows: RowReaders): Omit<SessionHead, "subscriptions"> => {
+  const { session: _, ...row } = rows.session(from, 0)
   const awaitingPubrel = Array.from(
     { length: bounded(from.uint32()) },
-    () => ({ packetIdentifier: from.uint16(), since: from.float64() + ahead })
+    () => ({ packetIdentifier: from.uint16(), digest: rows.awaitingPubrel(from) })
   )
   const restored = from.float64()
   const seen = readIds(from)
@@ -209,18 +206,18 @@ const bounded = (count: number): number => {
   return count
 }
 
-const writePending = (delivery: StoredDelivery): void => {
+const writePending = ({ rows, to }: FrameOutput, delivery: StoredDelivery): void => {
   to.float64(delivery.sequence)
   to.float64(exchangeOf(delivery))
   writeDelivery(to, delivery)
-  writeMessage(to, delivery.stored)
+  writeMessage(to, rows.message(delivery.stored))
 }
 
-const readPending = (from: RecordReader, ahead: number): StoredDelivery => {
+const readPending = (from: RecordReader, ahead: number, rows: RowReaders): StoredDelivery => {
   const sequence = from.float64()
   const exchange = from.float64()
   const row = readDelivery(from, 0, sequence, exchange)
-  const stored = readMessage(from)
+  const stored = rows.message(readMessage(from))
   const receivedAt = stored.receivedAt + ahead
   const expiresAt = stored.expiresAt === 0 ? 0 : Math.max(1, stored.expiresAt + ahead)
   return { ...row, stored: { message: row.message, ...stored, receivedAt, expiresAt } }

@@ -6,8 +6,10 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import { type Changes, noChanges, type RecordRow } from "../../store/Engine.ts"
 import { defaultLimits } from "../../store/log/limits.ts"
 import { packBatch } from "../../store/log/packBatch.ts"
+import { unfinishedVersion } from "../../store/migration/versions.ts"
 import { openSqliteReader } from "../../store/sqlite/openReader.ts"
 import { StoreFile } from "../../store/sqlite/StoreFile.ts"
+import { storeVersion } from "../../store/storeVersion.ts"
 import type { Redaction } from "./Redaction.ts"
 
 type Records = Changes["records"]
@@ -31,6 +33,8 @@ const replace = (file: string, records: Records): void => {
   const errors: Array<string> = []
   const store = new StoreFile(options, (level, message) => void (level === "error" && errors.push(message)))
   try {
+    // The reader has given the records today's format.
+    if (store.version !== storeVersion) store.setVersion(unfinishedVersion)
     store.commit(packBatch({ ...noChanges, records }, store.highest().committedAt))
   } finally {
     store.close()

@@ -3,7 +3,6 @@
 import type { BirthKeeper } from "../../broker/publish/MessageHooks.ts"
 import { isOfTenant, kindOf, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { messageOwner } from "../../metrics/ledger/Owner.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Connect, UserProperties } from "../../mqtt/Packet.ts"
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
@@ -87,7 +86,7 @@ export class MessageColumns implements Columns {
   }
 
   get names(): ReadonlyArray<string> {
-    const publisher = firstPublisher(this.message.publisher)
+    const publisher = this.message.publisher
     return kindOf(publisher) === "bridge" ? namesOfBridge : isOfTenant(publisher) ? namesOfTenant : names
   }
 
@@ -115,9 +114,9 @@ export class MessageColumns implements Columns {
       case "id":
         return info.id
       case "clientid":
-        return shownId(firstPublisher(message.publisher))
+        return shownId(message.publisher)
       case "tenant":
-        return shownTenant(firstPublisher(message.publisher)).tenant
+        return shownTenant(message.publisher).tenant
       case "username":
         return message.userName ?? null
       case "payload":

@@ -5,7 +5,6 @@ import { isOfClient, kindOf, sessionIdOf, shownId, shownTenant } from "../../con
 import { alarmOf } from "../../metrics/alarmOf.ts"
 import type { AlertRow } from "../../metrics/AlertRow.ts"
 import type { EventFollower, FollowedClientInfo } from "../../metrics/EventFollower.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { connectFields } from "./MessageColumns.ts"
 import type { RuleRunner } from "./RuleRunner.ts"
@@ -43,7 +42,7 @@ export class RuleEvents implements EventFollower {
   }
 
   private about(event: EventName, sessionId: string, message: Message, reason?: string): void {
-    if (!this.parts.wanted.has(event) || kindOf(firstPublisher(message.publisher)) === "rule") return
+    if (!this.parts.wanted.has(event) || kindOf(message.publisher) === "rule") return
     // A message without a receiver is about its publisher, which may be a bridge. The columns have its identity.
     const hasReceiver = event !== "message_dropped"
     if (hasReceiver && !isOfClient(sessionId)) return
@@ -51,13 +50,13 @@ export class RuleEvents implements EventFollower {
     const { columns, json } = this.parts.runner.readingOf(message)
     const [{ tenant }, { tenant: from_tenant }] = [
       shownTenant(sessionId),
-      shownTenant(firstPublisher(message.publisher))
+      shownTenant(message.publisher)
     ]
     const own: { readonly [name: string]: Value } = {
       event: event.replace("_", "."),
       clientid: shownId(sessionId),
       ...(hasReceiver ? this.parts.infoOf(sessionId) : {}),
-      from_clientid: shownId(firstPublisher(message.publisher)),
+      from_clientid: shownId(message.publisher),
       ...from_tenant && { from_tenant },
       ...tenant && { tenant },
       from_username: columns.get("username") ?? null,

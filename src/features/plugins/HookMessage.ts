@@ -2,7 +2,6 @@
 import { Buffer } from "node:buffer"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { shownId, shownTenant } from "../../config/sessionIds.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message as Published } from "../../mqtt/Message.ts"
 import type { MessageInput } from "./calls.ts"
 import type { Message, Properties } from "./PluginApi.ts"
@@ -62,8 +61,8 @@ export const inputOf = (message: Published, toSystemTime: (at: number) => number
     payload,
     qos,
     retain,
-    clientId: shownId(firstPublisher(publisher)),
-    ...shownTenant(firstPublisher(publisher)),
+    clientId: shownId(publisher),
+    ...shownTenant(publisher),
     userName,
     receivedAt: Math.round(toSystemTime(receivedAt)),
     properties

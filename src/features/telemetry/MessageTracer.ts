@@ -6,7 +6,6 @@ import { Context, Exit, Option, Tracer } from "effect"
 import { shownId, shownTenant } from "../../config/sessionIds.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { PublishTracer, TurnSource } from "../../metrics/PublishTimes.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 
@@ -64,8 +63,8 @@ export class MessageTracer implements PublishTracer {
     span.attribute("messaging.system", "mqtt")
     span.attribute("messaging.operation.name", "publish")
     span.attribute("messaging.destination.name", message.topic)
-    span.attribute("messaging.client.id", shownId(firstPublisher(message.publisher)))
-    const { tenant } = shownTenant(firstPublisher(message.publisher))
+    span.attribute("messaging.client.id", shownId(message.publisher))
+    const { tenant } = shownTenant(message.publisher)
     if (tenant !== undefined) span.attribute("emqttd.tenant", tenant)
     span.attribute("messaging.message.body.size", message.payloadLength)
     span.attribute("messaging.mqtt.qos", message.qos)

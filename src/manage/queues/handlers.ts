@@ -9,7 +9,6 @@ import type { Outgoing } from "../../broker/session/outgoing/Outgoing.ts"
 import { deleteWaiting, isDeletable, type WaitingMessage } from "../../broker/session/outgoing/waitingMessages.ts"
 import { responseTopicWithin } from "../../config/tenantNames.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
-import { firstPublisher } from "../../mqtt/firstPublisher.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, NotFound, refuse, type Refused } from "../errors.ts"
@@ -223,7 +222,7 @@ const rowOf = (
     topic: scope.shownTopic(topic),
     qos: one.qos,
     in_flight: one.isInFlight,
-    ...scope.publisher(firstPublisher(publisher)),
+    ...scope.publisher(publisher),
     received_at: toSystemTime(receivedAt),
     expires_at: expiresAt === 0 ? null : toSystemTime(expiresAt),
     payload_bytes: payloadLength,

@@ -160,12 +160,6 @@ export class LogStore<Wait> {
     while (!this.isEmpty) yield* this.checkpointStep()
   }
 
-  /** Writes a batch into the tables without the log. The caller makes one transaction of all steps. */
-  *writeDirectly(batch: Uint8Array): Step<Wait> {
-    this.apply(seal(batch), undefined)
-    yield* this.checkpointAll()
-  }
-
   /** Each write also removes the damaged rows that were found so far, and stores their losses. */
   *write(writes?: Writes): Step<Wait> {
     yield* this.reportLosses()

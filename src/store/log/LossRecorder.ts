@@ -4,9 +4,9 @@ import { noChanges } from "../Engine.ts"
 import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "../Loss.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { readRecord } from "../records/rows.ts"
-import { flipBack, intactRecords, recordsIn, withFlippedBit } from "./checksums.ts"
+import { flipBack, intactRecords, withFlippedBit } from "./checksums.ts"
 import { type LogRecord, Operation } from "./LogRecord.ts"
-import { packBatch, recordKeyOf, topicOf } from "./packBatch.ts"
+import { recordKeyOf, tableRows, topicOf } from "./packBatch.ts"
 import { type Damaged, type KeyedRow, type Lost, noWrites, type Step, type Tables, type Writes } from "./Tables.ts"
 
 /** If this many losses share the beginning of their key, further ones get only that beginning. */
@@ -33,10 +33,8 @@ export const mergeLoss = (known: Array<Loss>, lost: Lost): Loss => {
   return loss
 }
 
-export const lossRows = (losses: ReadonlyArray<Loss>): Writes["rows"] => {
-  const [, ...records] = recordsIn(packBatch({ ...noChanges, records: losses.map(writeLoss) }, 0))
-  return records.length === 0 ? [] : [[Operation.PutRecord, records]]
-}
+export const lossRows = (losses: ReadonlyArray<Loss>): Writes["rows"] =>
+  tableRows({ ...noChanges, records: losses.map(writeLoss) })
 
 export const nameOf = ({ key, table }: Lost): string => [table, ...key].join(" ")
 

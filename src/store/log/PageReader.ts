@@ -5,6 +5,7 @@ import {
   type DeliveryPage,
   pageOf,
   type PageWanted,
+  type RecordRow,
   type RetainedRow,
   type StoredDelivery,
   type StoredSession,
@@ -12,7 +13,7 @@ import {
   type StoreStats
 } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
-import { readMessage, readRecord, readSession, readSubscription } from "../records/rows.ts"
+import { readMessage, readRecord, type RowReaders } from "../records/rows.ts"
 import { smallPacket } from "../storedMessage.ts"
 import { deliveryIn, messageIn } from "./deliveryRecords.ts"
 import { nextRecord, Operation } from "./LogRecord.ts"
@@ -20,9 +21,11 @@ import type { Read } from "./LogStore.ts"
 
 export class PageReader {
   private readonly read: (request: Read) => Effect.Effect<unknown, StoreFailure>
+  private readonly readers: () => RowReaders
 
-  constructor(read: (request: Read) => Effect.Effect<unknown, StoreFailure>) {
+  constructor(read: (request: Read) => Effect.Effect<unknown, StoreFailure>, readers: () => RowReaders) {
     this.read = read
+    this.readers = readers
   }
 
   readSessions(after: number, limit: number) {
@@ -48,8 +51,15 @@ export class PageReader {
     return this.page({ _tag: "ReadRetained", after, limit }, decodeRetained)
   }
 
-  readRecords(kind: string, after: string, limit: number) {
-    return this.page({ _tag: "ReadRecords", kind, after, limit }, readRecord)
+  /** An empty page would mean the end. So it reads on if none of the records counts. */
+  readRecords(kind: string, after: string, limit: number): Effect.Effect<ReadonlyArray<RecordRow>, StoreFailure> {
+    const rows = this.readers()
+    return Effect.flatMap(this.page({ _tag: "ReadRecords", kind, after, limit }, readRecord), (page) => {
+      const [last, records] = [page.at(-1), page.flatMap((row) => rows.record(row) ?? [])]
+      return records.length > 0 || last === undefined
+        ? Effect.succeed(records)
+        : this.readRecords(kind, last.key, limit)
+    })
   }
 
   get recordKinds(): Effect.Effect<ReadonlyArray<string>, StoreFailure> {
@@ -63,12 +73,17 @@ export class PageReader {
     })
   }
 
-  private page<A>(request: Read, decode: (from: RecordReader) => A): Effect.Effect<ReadonlyArray<A>, StoreFailure> {
+  private page<A>(
+    request: Read,
+    decode: (from: RecordReader, rows: RowReaders) => A
+  ): Effect.Effect<ReadonlyArray<A>, StoreFailure> {
+    // The migration may end before the page is decoded.
+    const rows = this.readers()
     return Effect.map(this.read(request), (result) => {
       invariant(result instanceof Uint8Array, "the store responds to this request with a page")
       const from = new RecordReader(result)
       const items: Array<A> = []
-      while (!from.atEnd) items.push(decode(from))
+      while (!from.atEnd) items.push(decode(from, rows))
       return items
     })
   }
@@ -77,11 +92,15 @@ export class PageReader {
 const isStats = (result: unknown): result is StoreStats =>
   typeof result === "object" && result !== null && "deliveries" in result
 
-const decodeSession = (from: RecordReader): StoredSession => {
+const decodeSession = (from: RecordReader, rows: RowReaders): StoredSession => {
   const session = from.float64()
-  const row = readSession(from, session)
-  const subscriptions = repeat(from.uint32(), () => readSubscription(from, session))
-  const awaitingPubrel = repeat(from.uint32(), () => ({ packetIdentifier: from.uint32(), since: from.float64() }))
+  const row = rows.session(from, session)
+  const endOfRow = () => from.uint32() + from.offset
+  const subscriptions = repeat(from.uint32(), () => rows.subscription(from, session, endOfRow()))
+  const awaitingPubrel = repeat(
+    from.uint32(),
+    () => ({ packetIdentifier: from.uint32(), digest: rows.awaitingPubrel(from, endOfRow()) })
+  )
   return {
     row,
     subscriptions,
@@ -98,7 +117,7 @@ const repeat = <A>(count: number, read: () => A): ReadonlyArray<A> => {
   return all
 }
 
-const decodeDeliveries = (from: RecordReader): DeliveryPage => {
+const decodeDeliveries = (from: RecordReader, rows: RowReaders): DeliveryPage => {
   const more = from.uint8() === 1
   const deliveries: Array<StoredDelivery> = []
   for (let left = from.uint32(); left > 0; left--) {
@@ -109,10 +128,15 @@ const decodeDeliveries = (from: RecordReader): DeliveryPage => {
       from.offset = record.end
       record = nextRecord(from)
     }
-    deliveries.push(deliveryIn(record, shared, exchange, smallPacket))
+    const delivery = deliveryIn(record, shared, exchange, smallPacket)
+    const stored = rows.message(delivery.stored)
+    deliveries.push(stored === delivery.stored ? delivery : { ...delivery, stored })
     from.offset = record.end
   }
   return pageOf(deliveries, more)
 }
 
-const decodeRetained = (from: RecordReader): RetainedRow => ({ topic: from.text(), message: readMessage(from) })
+const decodeRetained = (from: RecordReader, rows: RowReaders): RetainedRow => ({
+  topic: from.text(),
+  message: rows.message(readMessage(from))
+})

@@ -62,6 +62,7 @@ export interface Writes {
   readonly rows: ReadonlyArray<readonly [operation: number, records: ReadonlyArray<LogRecord>]>
   readonly removedChunks: ReadonlyArray<ChunkHead>
   readonly addedChunks: ReadonlyArray<Chunk>
+  /** They replace messages of the same number. */
   readonly addedMessages: ReadonlyArray<MessageUsers & { readonly record: LogRecord }>
   readonly changedMessages: ReadonlyArray<MessageUsers>
   readonly removedMessages: ReadonlyArray<number>
@@ -89,7 +90,7 @@ export interface SessionRows {
   readonly awaitingPubrel: ReadonlyArray<KeyedRow<number> & { readonly session: number }>
 }
 
-/** The queues of all sessions. A store of format 2 has other tables for them, which are shown in the same way. */
+/** The queues of all sessions. The migration shows the tables of other formats in the same way. */
 export interface QueueTables<Wait> {
   /** One result for each session from `first` to `last` that has deliveries. */
   readSums(first: number, last: number): Step<Wait, ReadonlyArray<QueueSums>>
@@ -100,7 +101,7 @@ export interface QueueTables<Wait> {
   /** These two omit messages that do not exist. */
   readMessages(numbers: ReadonlyArray<number>): Step<Wait, ReadonlyMap<number, Uint8Array>>
   readUsers(numbers: ReadonlyArray<number>): Step<Wait, ReadonlyMap<number, number>>
-  /** The messages above `after`, ascending. The format 2 does not store their users. */
+  /** The messages above `after`, ascending. Missing in the tables that the migration shows. */
   listUsers?(after: number, limit: number): Step<Wait, ReadonlyArray<MessageUsers>>
   countMessages(): Step<Wait, number>
 }

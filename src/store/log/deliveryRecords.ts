@@ -1,38 +1,47 @@
 // The records of queued messages. They are short, because the store writes each of them to the log and to a chunk.
-// Every later version can read these records. A different layout needs a new store version.
+// So a flag says whether tagged fields (records/fields.ts) follow the topic filter, and one whether some follow the
+// publisher.
 import { Buffer } from "node:buffer"
 import type { DeliveryRow, MessageRow, StoredDelivery } from "../Engine.ts"
+import { skipFields } from "../records/fields.ts"
 import type { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
-import { exchangeOf, stateIn } from "../records/rows.ts"
+import { exchangeOf, hasFields, messageFields, stateIn, withFields } from "../records/rows.ts"
 import { beginRecord, checksumSize, endRecord, type LogRecord, Operation } from "./LogRecord.ts"
 
-const Flag = { QoS2: 1, Retain: 2, Identifiers: 4 } as const
+const Flag = { QoS2: 1, Retain: 2, Identifiers: 4, Fields: 8 } as const
 const noIdentifiers: ReadonlyArray<number> = []
 
 /** The most bytes that the numbers of a delivery and of a message take. */
 const numberBytes = 64
 
-const maxBytesOf = ({ packet, publisher }: MessageRow): number => numberBytes + packet.length + publisher.length * 3
+/** An id has the name of a node, and the other fields have a few numbers. */
+const maxBytesOf = ({ id, owner, packet, publisher }: MessageRow): number =>
+  2 * numberBytes + packet.length + 3 * (publisher.length + (id?.node.length ?? 0) + (owner?.length ?? 0))
 
 /** The packet is the rest of the record. */
-const writeContent = (to: RecordWriter, { expiresAt, packet, publisher, receivedAt, shape }: MessageRow): void => {
+const writeContent = (to: RecordWriter, row: MessageRow): void => {
+  const { expiresAt, packet, publisher, receivedAt, shape } = row
+  const isTagged = hasFields(row)
   to.float64(receivedAt)
-  to.varint(shape * 2 + (expiresAt === 0 ? 0 : 1))
+  to.varint((isTagged ? shape | withFields : shape) * 2 + (expiresAt === 0 ? 0 : 1))
   if (expiresAt !== 0) to.float64(expiresAt)
   to.shortText(publisher)
+  if (isTagged) messageFields.append(to, row)
   to.raw(packet)
 }
 
 /** A packet of up to `viewBytes` is a view of the record's bytes, so do not keep it. */
 const readContent = (from: RecordReader, end: number, message: number, viewBytes: number): MessageRow => {
   const receivedAt = from.float64()
-  const shape = from.varint()
-  const expiresAt = (shape & 1) === 0 ? 0 : from.float64()
+  const flags = from.varint()
+  const expiresAt = (flags & 1) === 0 ? 0 : from.float64()
   const publisher = from.shortText()
+  const fields = (flags >>> 1 & withFields) === 0 ? undefined : messageFields.readInto(from, {})
   const view = from.take(end - checksumSize - from.offset)
   const packet = view.length <= viewBytes ? view : new Uint8Array(view)
-  return { message, packet, shape: shape >>> 1, publisher, receivedAt, expiresAt }
+  const row = { message, packet, shape: flags >>> 1 & ~withFields, publisher, receivedAt, expiresAt }
+  return fields === undefined ? row : Object.assign(row, fields)
 }
 
 /** The part of `deliveryBytes` (records/rows.ts) that the message causes. */
@@ -86,13 +95,18 @@ export const pendingBytesOf = (record: LogRecord): number => {
   const from = record.read()
   from.varint()
   from.varint()
-  const identifiers = (from.uint8() & Flag.Identifiers) === 0 ? 0 : from.varint()
+  const flags = from.uint8()
+  const identifiers = (flags & Flag.Identifiers) === 0 ? 0 : from.varint()
   for (let index = 0; index < identifiers; index++) from.varint()
   const own = 4 * identifiers + from.skipShortText()
+  if ((flags & Flag.Fields) !== 0) skipFields(from)
   if (isShared(record)) return own + from.varint()
   from.offset += 8
-  if ((from.varint() & 1) !== 0) from.offset += 8
-  return own + from.skipShortText() + record.end - checksumSize - from.offset
+  const contentFlags = from.varint()
+  if ((contentFlags & 1) !== 0) from.offset += 8
+  const publisher = from.skipShortText()
+  if ((contentFlags >>> 1 & withFields) !== 0) skipFields(from)
+  return own + publisher + record.end - checksumSize - from.offset
 }
 
 /** `stored` is the message of a shared delivery. `newExchange` replaces the exchange in the record, unless it is -1. */
@@ -110,13 +124,15 @@ export const deliveryIn = (
   const subscriptionIdentifiers = (flags & Flag.Identifiers) === 0
     ? noIdentifiers
     : Array.from({ length: from.varint() }, () => from.varint())
+  const topicFilter = from.shortText()
+  if ((flags & Flag.Fields) !== 0) skipFields(from)
   return {
     session: record.a,
     sequence: record.b,
     message,
     qos: (flags & Flag.QoS2) === 0 ? 1 : 2,
     retain: (flags & Flag.Retain) !== 0,
-    topicFilter: from.shortText(),
+    topicFilter,
     subscriptionIdentifiers,
     state: stateIn(exchange),
     packetIdentifier: exchange >>> 2,

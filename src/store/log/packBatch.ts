@@ -4,9 +4,11 @@ import { increment } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import type { Changes, MessageRow } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
-import { exchangeOf, writeMessage, writeRecord, writeSession, writeSubscription } from "../records/rows.ts"
+import { exchangeOf, filterAt, type RowWriters, rowWriters, writeMessage, writeRecord } from "../records/rows.ts"
+import { recordsIn } from "./checksums.ts"
 import { messageBytes, writeDeliveryRecord, writeMessageRecord } from "./deliveryRecords.ts"
 import { beginRecord, endRecord, type LogRecord, Operation } from "./LogRecord.ts"
+import type { Writes } from "./Tables.ts"
 
 /** A larger message gets a row of its own even for one session, because chunks are rewritten when they shrink. */
 const inlineMaximum = 4096
@@ -16,16 +18,19 @@ const noBody = () => {}
 const roomFor = ({ deliveries, deliveriesDone, deliveryStates, messages, records, retained }: Changes): number => {
   let room = 256 + deliveries.length * 24 + Math.min(4096, (deliveriesDone.length + deliveryStates.length) * 20)
   for (const { topicFilter } of deliveries) room += topicFilter.length
-  for (const { packet, publisher } of messages) room += 24 + publisher.length + packet.length
+  for (const { id, packet, publisher } of messages) {
+    room += 24 + publisher.length + packet.length + (id === undefined ? 0 : 24 + id.node.length)
+  }
   for (const { message, topic } of retained) {
-    room += 48 + topic.length + (message === null ? 0 : message.publisher.length + message.packet.length)
+    room += 48 + topic.length
+    if (message !== null) room += message.publisher.length + (message.owner?.length ?? 0) + message.packet.length
   }
   for (const { key, kind, value } of records) room += 32 + 3 * (kind.length + key.length) + (value?.length ?? 0)
   return room
 }
 
 /** Returns a view of the start of its own buffer. The records have no checksums yet. */
-export const packBatch = (changes: Changes, now: number): Uint8Array<ArrayBuffer> => {
+export const packBatch = (changes: Changes, now: number, write: RowWriters = rowWriters): Uint8Array<ArrayBuffer> => {
   const to = new RecordWriter(roomFor(changes))
   const record = (operation: Operation, a: number, b: number, body: () => void): void => {
     const begun = beginRecord(to, operation, a, b)
@@ -37,28 +42,28 @@ export const packBatch = (changes: Changes, now: number): Uint8Array<ArrayBuffer
   record(Operation.Batch, highestSession, highestMessage, () => to.float64(now))
 
   for (const session of changes.sessionsEnded) record(Operation.EndSession, session, 0, noBody)
-  for (const row of changes.sessions) record(Operation.PutSession, row.session, 0, () => writeSession(to, row))
+  for (const row of changes.sessions) record(Operation.PutSession, row.session, 0, () => write.session(to, row))
   for (const { session, topicFilter } of changes.unsubscriptions) {
     record(Operation.EndSubscription, session, 0, () => to.text(topicFilter))
   }
   for (const row of changes.subscriptions) {
-    record(Operation.PutSubscription, row.session, 0, () => writeSubscription(to, row))
+    record(Operation.PutSubscription, row.session, 0, () => write.subscription(to, row))
   }
-  packDeliveries(changes, to)
+  packDeliveries(write === rowWriters ? changes : { ...changes, messages: changes.messages.map(write.message) }, to)
   packRuns(Operation.SetExchanges, changes.deliveryStates, exchangeOf, to)
   packRuns(Operation.EndDeliveries, changes.deliveriesDone, undefined, to)
-  for (const { packetIdentifier, session, since } of changes.awaitingPubrel) {
-    if (since === 0) record(Operation.EndAwaitingPubrel, session, packetIdentifier, noBody)
-    else record(Operation.PutAwaitingPubrel, session, packetIdentifier, () => to.float64(since))
+  for (const { digest, packetIdentifier, session } of changes.awaitingPubrel) {
+    if (digest === null) record(Operation.EndAwaitingPubrel, session, packetIdentifier, noBody)
+    else record(Operation.PutAwaitingPubrel, session, packetIdentifier, () => write.awaitingPubrel(to, digest))
   }
   for (const { message, topic } of changes.retained) {
     const begun = beginRecord(to, message === null ? Operation.EndRetained : Operation.PutRetained, 0, 0)
     to.text(topic)
-    if (message !== null) writeMessage(to, message)
+    if (message !== null) writeMessage(to, write.message(message))
     endRecord(to, begun)
   }
   for (const { key, kind, value } of changes.records) {
-    if (value !== null) record(Operation.PutRecord, 0, 0, () => writeRecord(to, { kind, key, value }))
+    if (value !== null) record(Operation.PutRecord, 0, 0, () => writeRecord(to, write.record({ kind, key, value })))
     else {
       record(Operation.EndRecord, 0, 0, () => {
         to.text(kind)
@@ -67,6 +72,12 @@ export const packBatch = (changes: Changes, now: number): Uint8Array<ArrayBuffer
     }
   }
   return to.written()
+}
+
+/** Packs changes of the tables other than the queue, for a write that does not go through the log. */
+export const tableRows = (changes: Changes): Writes["rows"] => {
+  const [_batch, ...records] = recordsIn(packBatch(changes, 0))
+  return [...Map.groupBy(records, ({ operation }) => operation)]
 }
 
 const packDeliveries = (changes: Changes, to: RecordWriter): void => {
@@ -129,7 +140,7 @@ const packRuns = <Row extends { readonly session: number; readonly sequence: num
 /** The topic filter in the record of a subscription, or the topic in that of a retained message. */
 export const topicOf = (record: LogRecord): string => {
   const from = record.read()
-  if (record.operation === Operation.PutSubscription) from.offset += 5
+  if (record.operation === Operation.PutSubscription) from.offset += filterAt
   return from.text()
 }
 

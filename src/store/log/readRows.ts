@@ -144,11 +144,11 @@ export const sessionPage = (sessions: ReadonlyArray<WholeSession>): Uint8Array<A
     to.float64(key)
     to.raw(body)
     to.uint32(subscriptions.length)
-    for (const row of subscriptions) to.raw(row.body)
+    for (const row of subscriptions) to.data(row.body)
     to.uint32(awaitingPubrel.length)
     for (const row of awaitingPubrel) {
       to.uint32(row.key)
-      to.raw(row.body)
+      to.data(row.body)
     }
     for (const sum of [sums?.deliveries, sums?.last, sums?.pendingBytes]) to.float64(sum ?? 0)
   }

@@ -13,11 +13,12 @@ import {
   type Tables,
   type Writes
 } from "../log/Tables.ts"
+import { oldQueueTables } from "../migration/format2/postgresQueues.ts"
+import { hasLog, hasRecords, readersFor } from "../migration/versions.ts"
 import { RecordReader } from "../records/RecordReader.ts"
-import { readMessage, readRecord, readSession, readSubscription } from "../records/rows.ts"
+import { readMessage, readRecord } from "../records/rows.ts"
 import { leaseKind } from "./Lease.ts"
-import { aroundUnreadable, oldQueueTables, type PgQueueTables, queueTables } from "./queueTables.ts"
-import { storeVersion } from "./schema.ts"
+import { aroundUnreadable, type PgQueueTables, queueTables } from "./queueTables.ts"
 import {
   bigint,
   bigints,
@@ -36,7 +37,7 @@ export interface PgStatements {
   readonly query: Query
   readonly isInTransaction: () => boolean
   readonly onDamage: OnDamage
-  /** Adds a row to the log. It is missing where the tables have no log, or are only read. */
+  /** Adds a row to the log. It is missing where the tables are only read. */
   readonly append?: (row: number, batch: Uint8Array) => PgStep
   /** Ends the transaction after each `write`. It is missing where the caller makes one transaction of many writes. */
   readonly commit?: PgStep
@@ -57,12 +58,12 @@ export class PgTables implements Tables<PgStep<unknown>> {
     this.statements = statements
     this.schema = schema
     this.version = version
-    const queues = (version < storeVersion ? oldQueueTables : queueTables)(statements.query, schema)
+    const queues = (hasLog(version) ? queueTables : oldQueueTables)(statements.query, schema)
     this.queues = aroundUnreadable(queues, statements.query, statements.isInTransaction)
   }
 
   readLog(after: number, limit: number) {
-    if (this.version < storeVersion) return Effect.succeed([])
+    if (!hasLog(this.version)) return Effect.succeed([])
     const select = `SELECT batch::float8 AS name, body FROM "${this.schema}".log WHERE batch > ${
       bigint(1)
     } ORDER BY batch`
@@ -74,7 +75,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
   }
 
   write(writes: Writes) {
-    const { queues, schema, statements: { commit = Effect.void, query }, version } = this
+    const { queues, schema, statements: { commit = Effect.void, query } } = this
     return Effect.gen(function* () {
       for (const damaged of writes.damaged ?? []) yield* removeDamaged(query, schema, damaged)
       for (const [operation, records] of writes.rows) yield* writeRows(query, schema, operation, records)
@@ -85,9 +86,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
           `UPDATE "${schema}".highest SET session = ${bigint(1)}, message = ${bigint(2)}, committed_at = ${bigint(3)}`,
           ...[session, message, committedAt].map((value) => number(value))
         )
-        if (version === storeVersion) {
-          yield* query(`DELETE FROM "${schema}".log WHERE batch <= ${bigint(1)}`, number(through))
-        }
+        yield* query(`DELETE FROM "${schema}".log WHERE batch <= ${bigint(1)}`, number(through))
       }
       yield* commit
     })
@@ -112,7 +111,8 @@ export class PgTables implements Tables<PgStep<unknown>> {
       after,
       (last) => this.statements.query(`${select} ORDER BY session LIMIT ${bigint(2)}`, number(last), number(limit)),
       Number,
-      (session, row) => this.checked("session", [session], row, (from) => readSession(from, session).session)
+      (session, row) =>
+        this.checked("session", [session], row, (from) => readersFor(this.version).session(from, session).session)
     )
   }
 
@@ -137,9 +137,15 @@ export class PgTables implements Tables<PgStep<unknown>> {
             return intact === undefined ? [] : { session, key, body: intact.body }
           })
       )
+    const readers = readersFor(this.version)
     return Effect.all({
-      subscriptions: rowsOf("subscription", `topic_filter COLLATE "C"`, String, (from) => readSubscription(from, 0)),
-      awaitingPubrel: rowsOf("awaiting_pubrel", "packet_identifier", Number, (from) => from.float64())
+      subscriptions: rowsOf(
+        "subscription",
+        `topic_filter COLLATE "C"`,
+        String,
+        (from) => readers.subscription(from, 0)
+      ),
+      awaitingPubrel: rowsOf("awaiting_pubrel", "packet_identifier", Number, (from) => readers.awaitingPubrel(from))
     })
   }
 
@@ -154,7 +160,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
   }
 
   readRecords(kind: string, after: string, limit: number) {
-    if (this.version < 2) return Effect.succeed([])
+    if (!hasRecords(this.version)) return Effect.succeed([])
     const select = `SELECT key AS name, body FROM "${this.schema}".record WHERE kind = $3 AND ${this.ascending("key")}`
     return this.readIntact(
       recordKeyText(after),
@@ -166,7 +172,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
   }
 
   readRecordKinds() {
-    if (this.version < 2) return Effect.succeed([])
+    if (!hasRecords(this.version)) return Effect.succeed([])
     const select = `SELECT DISTINCT kind FROM "${this.schema}".record WHERE kind <> '${leaseKind}'`
     return this.list(select, [], ({ kind }) => String(kind))
   }

@@ -21,14 +21,19 @@ import { packBatch } from "../log/packBatch.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { type Damaged, lastSequence } from "../log/Tables.ts"
 import { LossFeed } from "../Loss.ts"
+import { EngineMigration, KeptFormat } from "../migration/EngineMigration.ts"
+import { migrateTables } from "../migration/format2/migratePostgres.ts"
+import { RowMigration } from "../migration/RowMigration.ts"
+import { format3, hasLog, readersFor } from "../migration/versions.ts"
+import { rowReaders } from "../records/rows.ts"
+import { storeVersion } from "../storeVersion.ts"
 import { beatSeconds, Lease, type MemberLease } from "./Lease.ts"
-import { migrate } from "./migrate.ts"
 import { PgAccess, queryOn, runSteps } from "./PgAccess.ts"
 import { parseAddress, PgConnector } from "./PgConnector.ts"
 import { PgTables } from "./PgTables.ts"
 import { prepareWriter, versionOf } from "./prepareWriter.ts"
 import { Progress } from "./Progress.ts"
-import { hasTable, storeVersion } from "./schema.ts"
+import { hasTable } from "./schema.ts"
 import { defaultsWarnings } from "./serverDefaults.ts"
 import { type PgStep, type Query, recordKeyText, texts } from "./sql.ts"
 
@@ -41,10 +46,7 @@ export interface PostgresOptions {
    */
   readonly ca?: string
   readonly durability: "fsync" | "process"
-  /**
-   * True if the store belongs to a dead member of the cluster. It keeps its format then, because that member may return
-   * with an older release.
-   */
+  /** True if the store belongs to a dead member of the cluster. */
   readonly adopts?: boolean
   /** Given if the table of members decides who gets this store. */
   readonly member?: MemberLease
@@ -54,6 +56,7 @@ export interface PostgresOptions {
 
 /** A checkpoint step holds the event loop, so a large batch is followed by several short steps. */
 const maxStepWork = 2 * 1024 * 1024
+const migrationStepBytes = maxStepWork / 2
 
 interface Parts {
   readonly name: string
@@ -61,36 +64,34 @@ interface Parts {
   readonly tables: PgTables
   readonly store: LogStore<PgStep<unknown>>
   readonly feed: LossFeed
-  /** False for an adopted store of the format 2. */
-  readonly hasLog: boolean
+  readonly migration: EngineMigration | undefined
+  /** Commits and maintenance take turns. */
+  readonly turn: Semaphore.Semaphore
   /** False if the database's encoding lacks some characters. */
   readonly takesAllTexts: boolean
 }
 
 /** Reads go on if this fails. The next checkpoint stores the losses, or reports its failure. */
-const saveLosses = ({ access, hasLog, name, store }: Parts): Effect.Effect<void> => {
-  const steps = [access.requireLease, runSteps(name, () => store.write()), hasLog ? Effect.void : access.commit]
-  return Effect.ignore(access.transaction(Effect.all(steps)))
-}
+const saveLosses = ({ access, name, store }: Parts): Effect.Effect<void> =>
+  Effect.ignore(access.transaction(Effect.andThen(access.requireLease, runSteps(name, () => store.write()))))
 
 class PostgresEngine extends PageReader implements Engine {
   readonly description: string
   readonly highest: StoredHighest
   readonly whenLost: Effect.Effect<never, StoreFailure>
   readonly losses: LossFeed
+  readonly migration: EngineMigration | undefined
   private readonly parts: Parts
-  /** Commits and maintenance take turns. */
   private readonly turn: Semaphore.Semaphore
 
   constructor(parts: Parts) {
-    const { access, name, store } = parts
-    const turn = Semaphore.makeUnsafe(1)
+    const { access, migration, name, store, turn } = parts
     super((request) =>
       Effect.tap(
         access.reading(runSteps(name, () => store.read(request))),
         () => store.losses.isSaved ? Effect.void : turn.withPermits(1)(saveLosses(parts))
-      )
-    )
+      ), () => migration?.readers ?? rowReaders)
+    this.migration = migration
     this.turn = turn
     this.losses = parts.feed
     this.description = `postgres ${name}`
@@ -100,16 +101,15 @@ class PostgresEngine extends PageReader implements Engine {
   }
 
   commit(changes: Changes, now: number): Effect.Effect<void, StoreFailure> {
-    const { hasLog, name, store } = this.parts
+    const { migration, name, store } = this.parts
     return Effect.gen({ self: this }, function* () {
-      if (!hasLog) return yield* this.commitWithoutLog(packBatch(changes, now))
       yield* this.requireStorableTexts(changes)
       // The log keeps the changes if these steps fail, and `tidy` reports the failure.
       if (store.isCheckpointDue) {
         yield* Effect.catchIf(this.dueSteps(), ({ kind }) => kind !== "unreachable", () => Effect.void)
       }
       while (store.isFull) yield* this.checkpointStep
-      yield* runSteps(name, () => store.append(packBatch(changes, now)))
+      yield* runSteps(name, () => store.append(packBatch(changes, now, migration?.writers)))
       store.catchUp()
     }).pipe(this.turn.withPermits(1))
   }
@@ -131,10 +131,8 @@ class PostgresEngine extends PageReader implements Engine {
 
   /** PostgreSQL frees the space of deleted rows itself. */
   get tidy(): Effect.Effect<boolean, StoreFailure> {
-    const { hasLog, store } = this.parts
-    return Effect.suspend(() =>
-      hasLog && store.wantsCheckpoint ? Effect.as(this.checkpointStep, true) : Effect.succeed(false)
-    )
+    const { store } = this.parts
+    return Effect.suspend(() => store.wantsCheckpoint ? Effect.as(this.checkpointStep, true) : Effect.succeed(false))
       .pipe(this.turn.withPermits(1))
   }
 
@@ -155,14 +153,6 @@ class PostgresEngine extends PageReader implements Engine {
     return Effect.gen({ self: this }, function* () {
       for (let left = store.workDue; left > 0 && store.isCheckpointDue; left -= maxStepWork) yield* this.checkpointStep
     })
-  }
-
-  private commitWithoutLog(batch: Uint8Array): Effect.Effect<void, StoreFailure> {
-    const { access, name, store, tables } = this.parts
-    const write = runSteps(name, function* () {
-      yield* (yield* LogStore.open(tables, store.losses)).writeDirectly(batch)
-    })
-    return access.transaction(Effect.all([access.requireLease, write, access.commit], { discard: true }))
   }
 
   /** The log takes any bytes. A text that its table would refuse has to fail now, before it is acknowledged. */
@@ -188,7 +178,9 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
     const lease = new Lease(schema, name, options.member)
-    const writer = new PgConnector(address, prepareWriter({ schema, name, lease, adopts }, durability))
+    // Other members may have to adopt a new store too.
+    const newVersion = (yield* KeptFormat) === undefined ? storeVersion : format3
+    const writer = new PgConnector(address, prepareWriter({ schema, name, lease, adopts, newVersion }, durability))
     const reader = new PgConnector(address, () => Effect.void)
     yield* Effect.addFinalizer(() => Effect.andThen(writer.drop(), reader.drop()))
     const found = yield* writer.use((connection) => versionOf(connection, schema, name))
@@ -204,25 +196,43 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const feed = new LossFeed()
     const losses = new LossRecorder(onFound, (loss) => feed.report(loss))
     const { onDamage } = losses
-    if (found < storeVersion && !adopts) yield* migrate(access, address, log, losses)
+    if (!hasLog(found)) yield* migrateTables(access, address, log, losses)
     // From this first transaction on, the broker notices if the database goes back in time.
     yield* access.transaction(Effect.andThen(access.requireLease, access.commit))
-    const hasLog = found === storeVersion || !adopts
+    const version = hasLog(found) ? found : format3
     const { commit, isInTransaction, query } = access
     const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
     const encoding = yield* runSteps(name, () => encodingOf(query))
     const warnings = adopts ? [] : yield* runSteps(name, () => defaultsWarnings(query, durability))
     for (const warning of warnings) log("warning", `store ${name}: ${warning}`, {})
-    const tables = hasLog
-      ? new PgTables({ query, isInTransaction, onDamage, commit, append }, schema, storeVersion, encoding)
-      : new PgTables({ query, isInTransaction, onDamage }, schema, found, encoding)
+    const tables = new PgTables({ query, isInTransaction, onDamage, commit, append }, schema, version, encoding)
     const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
-    const engine = new PostgresEngine({ name, access, tables, store, feed, hasLog, takesAllTexts })
+    const parts = { name, access, tables, store, feed, takesAllTexts, turn: Semaphore.makeUnsafe(1) }
+    const engine = new PostgresEngine({ ...parts, migration: yield* openMigration(parts, { schema, version, log }) })
     // The sessions are read next, which is quicker without a tail. If a checkpoint fails, maintenance reports it.
     if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.checkpointStep, { until: (isDone) => isDone }))
     return engine
   })
+
+const openMigration = (
+  { access, name, store, tables, turn }: Omit<Parts, "migration">,
+  { log, schema, version }: { readonly log: LogSink; readonly schema: string; readonly version: number }
+) => {
+  const rows = new RowMigration(tables, store)
+  const inTransaction = <A>(work: PgStep<A>) =>
+    turn.withPermits(1)(access.transaction(Effect.andThen(access.requireLease, work)))
+  return EngineMigration.open({
+    name,
+    version,
+    isNew: store.highest.committedAt === 0,
+    log,
+    setVersion: (next) =>
+      inTransaction(Effect.andThen(access.query(`UPDATE "${schema}".highest SET version = ${next}`), access.commit)),
+    step: inTransaction(runSteps(name, () => rows.step(migrationStepBytes))),
+    size: access.reading(runSteps(name, () => tables.readSize()))
+  })
+}
 
 /** Uses the connection for reading, because a long commit must not make the broker look dead. */
 const beating = (writer: PgConnector, reader: PgConnector, lease: Lease): Effect.Effect<never> =>
@@ -273,11 +283,14 @@ export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenRea
       encoding
     )
     const store = yield* runSteps(name, () => LogStore.open(tables, losses))
-    return Object.assign(new PageReader((request) => runSteps(name, () => store.read(request))), {
-      description: `postgres ${name}`,
-      highest: store.highest,
-      damaged,
-      newLosses: losses.unsaved,
-      errors: Effect.succeed([])
-    })
+    return Object.assign(
+      new PageReader((request) => runSteps(name, () => store.read(request)), () => readersFor(version)),
+      {
+        description: `postgres ${name}`,
+        highest: store.highest,
+        damaged,
+        newLosses: losses.unsaved,
+        errors: Effect.succeed([])
+      }
+    )
   })

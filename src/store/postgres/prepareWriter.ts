@@ -1,21 +1,14 @@
 // Prepares a new writing connection before its first commit: settings, advisory lock, tables and lease. Used by
-// PostgresEngine.ts. A schema that another running broker uses is not changed. This also holds for brokers of release
-// 0.1.0, which know only the lock.
+// PostgresEngine.ts. A schema that another running broker uses is not changed.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import { storeFailure } from "../Engine.ts"
+import { prepareFormerTables } from "../migration/format2/migratePostgres.ts"
+import { hasLog, isKnownVersion } from "../migration/versions.ts"
+import { storeVersion } from "../storeVersion.ts"
 import { inUse, type Lease } from "./Lease.ts"
-import {
-  changeTables,
-  createTables,
-  hasTable,
-  queueStatements,
-  recordStatements,
-  requireRight,
-  statementsFor,
-  storeVersion
-} from "./schema.ts"
+import { createTables, hasTable, statementsFor } from "./schema.ts"
 
 export interface WriterOptions {
   readonly schema: string
@@ -24,6 +17,8 @@ export interface WriterOptions {
   readonly lease: Lease
   /** True if the store belongs to a dead member of the cluster, whose connection may still be open. */
   readonly adopts: boolean
+  /** The version of the store, if it has to be created. */
+  readonly newVersion: number
 }
 
 /** After a broker was killed, the server closes its connection within moments. The next broker waits for that. */
@@ -82,7 +77,7 @@ const requireUnlocked = Effect.fnUntraced(function* (connection: PgConnection, {
   return yield* Effect.fail(storeFailure(
     "locked",
     `store ${name}: another emqttd uses this store, through server process ${pid}; if no other emqttd runs, ` +
-      "the pooler has kept the lock of an earlier release, and this statement releases it: " +
+      "the pooler has kept the lock of a former process, and this statement releases it: " +
       `SELECT pg_terminate_backend(${pid})`
   ))
 })
@@ -90,30 +85,24 @@ const requireUnlocked = Effect.fnUntraced(function* (connection: PgConnection, {
 export const versionOf = Effect.fnUntraced(function* (connection: PgConnection, schema: string, name: string) {
   const { rows } = yield* connection.query(`SELECT version FROM "${schema}".highest`)
   const version = Number(rows[0]?.["version"] ?? 0)
-  if (version <= storeVersion) return version
+  if (isKnownVersion(version)) return version
   return yield* Effect.fail(storeFailure(
     "newer_version",
     `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion})`
   ))
 })
 
-/** Keeps tables that an administrator has created. migrate.ts does the step from version 2, when it has the lease. */
+/** Keeps tables that an administrator has created. */
 const prepareTables = Effect.fnUntraced(function* (connection: PgConnection, options: WriterOptions) {
-  const { adopts, name, schema } = options
+  const { name, newVersion, schema } = options
   const has = (table: string) => hasTable(connection, schema, table)
-  const { first, tables } = statementsFor(schema)
+  const { first, tables } = statementsFor(schema, newVersion)
   const newTables = { name, schema, purpose: `store version ${storeVersion}` }
   if (!(yield* has("highest"))) yield* createTables(connection, { ...newTables, statements: [...tables, first] })
   const version = yield* versionOf(connection, schema, name)
-  // An administrator has made the tables, perhaps with the statements of an earlier release.
+  // An administrator has made the tables, but not their first row.
   if (version === 0 && (yield* has("log"))) return yield* Effect.asVoid(connection.query(first))
-  if (version === storeVersion || (adopts && version === 2)) return
-  const records = (yield* has("record")) ? [] : recordStatements(schema)
-  const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
-  if (missing.length > 0) yield* requireRight(connection, { ...newTables, statements: missing }, true)
-  if (version < 2) {
-    yield* changeTables(connection, schema, [...records, first, `UPDATE "${schema}".highest SET version = 2`])
-  }
+  if (!hasLog(version)) yield* prepareFormerTables(connection, newTables, version)
 })
 
 export const prepareWriter = (options: WriterOptions, durability: "fsync" | "process") =>

@@ -1,8 +1,5 @@
-// Reads and writes chunks and shared messages in PostgreSQL: in the tables of today, or in those of the formats 1 and 2.
+// Reads and writes chunks and shared messages in PostgreSQL.
 import { Effect } from "effect"
-import { catching } from "../../base/std/errors.ts"
-import { recordsIn } from "../log/checksums.ts"
-import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/format2.ts"
 import {
   type ChunkHead,
   headIn,
@@ -12,7 +9,6 @@ import {
   usersIn,
   type Writes
 } from "../log/Tables.ts"
-import { fixedDeliveryBytes } from "../records/rows.ts"
 import { kindOf } from "./failures.ts"
 import { bigint, bigints, bodies, bytesIn, number, numbers, type PgStep, type Query, type Row } from "./sql.ts"
 
@@ -28,15 +24,15 @@ export const unreadable = Uint8Array.of(0)
 
 const column = <Item>(items: ReadonlyArray<Item>, valueOf: (item: Item) => number | null) => numbers(items.map(valueOf))
 
-const keysOf = (
+export const keysOf = (
   heads: ReadonlyArray<ChunkHead>
 ) => [column(heads, (one) => one.session), column(heads, (one) => one.first)]
 
 /** A table `k` with the two parameters of `keysOf`, and with the position of each. */
-const keys = `unnest(${bigints(1)}, ${bigints(2)}) WITH ORDINALITY AS k(session, first, position)`
+export const keys = `unnest(${bigints(1)}, ${bigints(2)}) WITH ORDINALITY AS k(session, first, position)`
 
 /** `columns` gives those of `headIn`, and `first` names the column with the first sequence. */
-const headsOf =
+export const headsOf =
   (run: Query, table: string, first: string, columns: string) => (ranges: ReadonlyArray<QueueRange>, limit: number) =>
     Effect.map(
       run(
@@ -57,20 +53,20 @@ const headsOf =
       }
     )
 
-const sumsOf = (run: Query, select: string) => (first: number, last: number) =>
+export const sumsOf = (run: Query, select: string) => (first: number, last: number) =>
   Effect.map(run(select, number(first), number(last)), (rows) => rows.map(sumsIn))
 
-const byMessage =
+export const byMessage =
   <A>(run: Query, select: string, valueOf: (row: Row, message: number) => A) => (messages: ReadonlyArray<number>) =>
     Effect.map(
       run(select, numbers(messages)),
       (rows) => new Map(rows.map((row) => [Number(row["message"]), valueOf(row, Number(row["message"]))]))
     )
 
-const ofMessages = `WHERE message = ANY(${bigints(1)})`
-const ofSessions = `WHERE session BETWEEN ${bigint(1)} AND ${bigint(2)} GROUP BY session`
+export const ofMessages = `WHERE message = ANY(${bigints(1)})`
+export const ofSessions = `WHERE session BETWEEN ${bigint(1)} AND ${bigint(2)} GROUP BY session`
 
-const count = (run: Query, table: string) => () =>
+export const count = (run: Query, table: string) => () =>
   Effect.map(run(`SELECT count(*)::float8 AS n FROM ${table}`), ([row]) => Number(row?.["n"]))
 
 export const queueTables = (run: Query, schema: string): PgQueueTables => {
@@ -131,7 +127,8 @@ export const queueTables = (run: Query, schema: string): PgQueueTables => {
       }
       if (addedMessages.length > 0) {
         yield* run(
-          `INSERT INTO ${messages} SELECT * FROM unnest(${bigints(1)}, ${bigints(2)}, $3::bytea[])`,
+          `INSERT INTO ${messages} SELECT * FROM unnest(${bigints(1)}, ${bigints(2)}, $3::bytea[]) ` +
+            "ON CONFLICT (message) DO UPDATE SET users = excluded.users, body = excluded.body",
           column(addedMessages, (one) => one.message),
           column(addedMessages, (one) => one.users),
           bodies(addedMessages.map(({ record }) => record.bytes))
@@ -146,83 +143,6 @@ export const queueTables = (run: Query, schema: string): PgQueueTables => {
         )
       }
       if (removedMessages.length > 0) yield* run(`DELETE FROM ${messages} ${ofMessages}`, numbers(removedMessages))
-    })
-  }
-}
-
-/** The old rows have no checksums. So damage shows only if a row is shorter than its sizes say. */
-const converted = (convert: () => Uint8Array): Uint8Array => {
-  const row = catching(RangeError, convert)
-  return row instanceof Error ? unreadable : row
-}
-
-export const oldQueueTables = (run: Query, schema: string): PgQueueTables => {
-  const [deliveries, messages] = [`"${schema}".delivery`, `"${schema}".message`]
-  return {
-    readSums: sumsOf(
-      run,
-      "SELECT session::float8, max(sequence)::float8 AS last, count(*)::float8 AS deliveries, " +
-        "(count(*) - count(message))::float8 AS inline, " +
-        `sum(length(d.body) + coalesce(length(m.body), 0) - ${fixedDeliveryBytes})::float8 AS owed_bytes ` +
-        `FROM ${deliveries} d LEFT JOIN ${messages} m USING (message) ${ofSessions}`
-    ),
-    readHeads: headsOf(
-      run,
-      deliveries,
-      "sequence",
-      "session::float8, sequence::float8 AS first, sequence::float8 AS last, 1 AS deliveries, " +
-        "(message IS NULL)::int AS inline, 0 AS owed_bytes, length(body) AS size"
-    ),
-    readChunks: (heads) =>
-      Effect.map(
-        run(
-          "SELECT d.session::float8, d.sequence::float8, d.message::float8, d.exchange, d.body, " +
-            `coalesce((SELECT length(m.body) FROM ${messages} m WHERE m.message = d.message), 0) AS size ` +
-            `FROM ${keys} JOIN ${deliveries} d ON d.session = k.session AND d.sequence = k.first ORDER BY position`,
-          ...keysOf(heads)
-        ),
-        (rows) =>
-          rows.map(({ body, exchange, message, sequence, session, size }) =>
-            converted(() =>
-              chunkOf({
-                session: Number(session),
-                sequence: Number(sequence),
-                message: message === null ? null : Number(message),
-                exchange: Number(exchange),
-                body: bytesIn(body)
-              }, Number(size))
-            )
-          )
-      ),
-    readMessages: byMessage(
-      run,
-      `SELECT message::float8, body FROM ${messages} ${ofMessages}`,
-      ({ body }, message) => converted(() => messageRecordOf(message, bytesIn(body)))
-    ),
-    readUsers: byMessage(
-      run,
-      `SELECT message::float8, count(*)::float8 AS users FROM ${deliveries} ${ofMessages} GROUP BY message`,
-      ({ users }) => Number(users)
-    ),
-    countMessages: count(run, messages),
-    write: Effect.fnUntraced(function* ({ addedChunks, addedMessages, removedChunks, removedMessages }: Writes) {
-      if (addedChunks.length + removedChunks.length === 0) return
-      const rows = addedChunks.flatMap(({ body }) => recordsIn(body).map(oldDeliveryOf))
-      yield* run(
-        `DELETE FROM ${deliveries} d USING ${keys} WHERE d.session = k.session AND d.sequence = k.first`,
-        ...keysOf(removedChunks)
-      )
-      yield* run(
-        `INSERT INTO ${deliveries} SELECT * FROM unnest(${[1, 2, 3, 4].map(bigints).join(", ")}, $5::bytea[])`,
-        ...(["session", "sequence", "message", "exchange"] as const).map((field) => column(rows, (row) => row[field])),
-        bodies(rows.map(({ body }) => body))
-      )
-      yield* run(
-        `INSERT INTO ${messages} SELECT * FROM unnest(${bigints(1)}, $2::bytea[]) ON CONFLICT DO NOTHING`,
-        column(addedMessages, (one) => one.message),
-        bodies(addedMessages.map(({ record }) => oldMessageOf(record)))
-      )
-      yield* run(`DELETE FROM ${messages} ${ofMessages}`, numbers(removedMessages))
     })
   }
 }

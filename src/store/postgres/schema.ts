@@ -5,10 +5,9 @@ import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import { storeFailure } from "../Engine.ts"
+import { storeVersion } from "../storeVersion.ts"
 import { begin } from "./serverDefaults.ts"
 import type { PgStep } from "./sql.ts"
-
-export const storeVersion = 3
 
 /** `schema` has been validated: it has only letters, digits and underscores. */
 export const recordStatements = (schema: string): ReadonlyArray<string> => [
@@ -17,7 +16,7 @@ export const recordStatements = (schema: string): ReadonlyArray<string> => [
   `CREATE INDEX IF NOT EXISTS record_key ON "${schema}".record(kind, left(key, 600))`
 ]
 
-/** The tables that version 3 has added. Compressing their bodies would cost more time than writing them. */
+/** Compressing the bodies of these tables would cost more time than writing them. */
 export const queueStatements = (schema: string): ReadonlyArray<string> => [
   `CREATE TABLE IF NOT EXISTS "${schema}".log(batch bigint PRIMARY KEY, body bytea NOT NULL)`,
   `CREATE TABLE IF NOT EXISTS "${schema}".queue(session bigint NOT NULL, first bigint NOT NULL, last bigint NOT NULL, deliveries int NOT NULL,
@@ -28,7 +27,7 @@ export const queueStatements = (schema: string): ReadonlyArray<string> => [
 ]
 
 /** docs/internals/store.md lists these statements for administrators. */
-export const statementsFor = (schema: string) => ({
+export const statementsFor = (schema: string, version = storeVersion) => ({
   /** Needs the privilege CREATE on the database. */
   schema: `CREATE SCHEMA "${schema}"`,
   /** Need the privilege CREATE on the schema. */
@@ -46,10 +45,10 @@ export const statementsFor = (schema: string) => ({
     ...queueStatements(schema)
   ],
   /** Inserts the only row of `highest`. */
-  first: `INSERT INTO "${schema}".highest VALUES (1, ${storeVersion}, 0, 0, 0) ON CONFLICT DO NOTHING`
+  first: `INSERT INTO "${schema}".highest VALUES (1, ${version}, 0, 0, 0) ON CONFLICT DO NOTHING`
 })
 
-interface NewTables {
+export interface NewTables {
   readonly schema: string
   /** The name of the store, for messages. */
   readonly name: string

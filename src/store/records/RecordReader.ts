@@ -74,7 +74,7 @@ export class RecordReader {
     return size
   }
 
-  private textOf(size: number): string {
+  textOf(size: number): string {
     const start = this.offset
     this.offset = start + size
     if (size > 64) return decoder.decode(this.bytes.subarray(start, start + size))

@@ -98,6 +98,21 @@ export class RecordWriter {
     this.length += source.copy(this.bytes, this.length, start, end)
   }
 
+  /** Leaves room for the varint that `endSized` writes: the size of all that is written in between. */
+  beginSized(): number {
+    this.uint8(0)
+    return this.length
+  }
+
+  endSized(start: number): void {
+    const size = this.length - start
+    if (size < 128) return void (this.bytes[start - 1] = size)
+    const content = this.bytes.slice(start, this.length)
+    this.length = start - 1
+    this.varint(size)
+    this.raw(content)
+  }
+
   overwriteUint16(offset: number, value: number): void {
     this.view.setUint16(offset, value, true)
   }

@@ -1,135 +1,86 @@
 // Encodes each row of the store as bytes, in the same way for all engines. The key of a row is stored beside these
-// bytes. Every later version can read these rows. A different layout needs a new store version.
+// bytes. A row has a fixed part, which never changes, and then tagged fields (fields.ts). A new fact is a new field.
 import { Buffer } from "node:buffer"
+import { attemptReason, type Attempts } from "../../mqtt/Attempts.ts"
 import type {
   DeliveryRow,
   DeliveryState,
+  MessageFields,
   RecordRow,
   SessionRow,
   StoredContent,
   StoredDelivery,
-  SubscriptionRow
+  SubscriptionRow,
+  WillRow
 } from "../Engine.ts"
+import type { MessageId } from "../messageId.ts"
+import { boolean, bytes, Fields, number, orNull, text } from "./fields.ts"
 import type { RecordReader } from "./RecordReader.ts"
 import type { RecordWriter } from "./RecordWriter.ts"
 
-/** Fields of later versions are at the end, each with its own flag. A row without them has the original layout. */
-export const writeSession = (to: RecordWriter, row: SessionRow) => {
-  const { clientId, connected, expiresAt, expiryMillis, token = 0, userName, will, zone = "" } = row
-  const by = joinOwner(joinTerms(will?.by ?? "", row), row.owner ?? "")
-  to.uint8(
-    (connected ? 1 : 0) | (will === null ? 0 : 2) | (zone === "" ? 0 : 4) | (by === "" ? 0 : 8) |
-      userNameFlag(userName) |
-      (token === 0 ? 0 : 64) | (row.outdated === true ? 128 : 0)
-  )
-  to.float64(expiryMillis)
-  to.float64(expiresAt)
-  to.text(clientId)
-  if (will !== null) {
-    to.float64(will.delaySeconds)
-    to.float64(will.dueAt)
-    to.data(will.packet)
+/** The first byte of a session's row: the digit of the format that has introduced this layout. */
+export const sessionMark = 0x34
+
+const willFields = new Fields<WillRow>({
+  packet: [1, bytes],
+  delaySeconds: [2, number],
+  dueAt: [3, number],
+  by: [4, text]
+})
+
+const sessionFields = new Fields<Omit<SessionRow, "clientId" | "connected" | "expiresAt" | "expiryMillis" | "session">>(
+  {
+    will: [1, orNull(willFields)],
+    zone: [2, text],
+    userName: [3, orNull(text)],
+    token: [4, number],
+    outdated: [5, boolean],
+    owner: [6, text],
+    reachesTenants: [7, boolean],
+    userEpoch: [8, number],
+    expirySetting: [9, orNull(number)],
+    leftAt: [10, number]
   }
-  if (zone !== "") to.text(zone)
-  if (by !== "") to.text(by)
-  if (typeof userName === "string") to.text(userName)
-  if (token !== 0) to.float64(token)
+)
+
+const writeSession = (to: RecordWriter, row: SessionRow): void => {
+  to.uint8(sessionMark)
+  to.uint8(row.connected ? 1 : 0)
+  to.float64(row.expiryMillis)
+  to.float64(row.expiresAt)
+  to.shortText(row.clientId)
+  sessionFields.append(to, row)
 }
 
-const userNameFlag = (userName: SessionRow["userName"]): number =>
-  userName === undefined ? 0 : userName === null ? 32 : 16
-
-export const readSession = (from: RecordReader, session: number): SessionRow => {
-  const flags = from.uint8()
-  const expiryMillis = from.float64()
-  const expiresAt = from.float64()
-  const clientId = from.text()
-  const will = (flags & 2) === 0 ? null : { delaySeconds: from.float64(), dueAt: from.float64(), packet: from.data() }
-  const zone = (flags & 4) === 0 ? undefined : from.text()
-  const [withTerms, owner] = splitOwner((flags & 8) === 0 ? "" : from.text())
-  const [by, terms] = splitTerms(withTerms)
-  const userName = (flags & 16) !== 0 ? from.text() : (flags & 32) !== 0 ? null : undefined
-  const token = (flags & 64) === 0 ? 0 : from.float64()
-  return {
+const readSession = (from: RecordReader, session: number): SessionRow => {
+  if (from.uint8() !== sessionMark) throw new RangeError("not the row of a session")
+  return sessionFields.readInto(from, {
     session,
-    clientId,
-    expiryMillis,
-    expiresAt,
-    connected: (flags & 1) !== 0,
-    will: will === null || by === "" ? will : { ...will, by },
-    ...(zone === undefined ? {} : { zone }),
-    ...(userName === undefined ? {} : { userName }),
-    ...(token === 0 ? {} : { token }),
-    ...((flags & 128) === 0 ? {} : { outdated: true }),
-    ...(owner === "" ? {} : { owner }),
-    ...terms
-  }
+    connected: from.uint8() === 1,
+    expiryMillis: from.float64(),
+    expiresAt: from.float64(),
+    clientId: from.shortText(),
+    will: null
+  })
 }
 
-/** The zeros stand for the items that an array may lack. A JSON string cannot contain this text. */
-const afterItems = `,0,0,0,0,0,0,0,0,0,0,"owner",`
+/** Where the topic filter stands in the row of a subscription. */
+export const filterAt = 5
 
-/**
- * Puts the owner of a session into the `by` text of its row. A row has no free flag and no length, so an earlier
- * release could not skip a new field. Earlier releases read the same will. They ignore a `by` that is no
- * JSON array, and further items of one.
- */
-const joinOwner = (by: string, owner: string): string => {
-  if (owner === "") return by
-  return by === "" ? `\0${owner}` : by.slice(0, -1) + afterItems + JSON.stringify(owner) + by.slice(-1)
-}
+const subscriptionFields = new Fields<Pick<SubscriptionRow, "bookmark">>({ bookmark: [1, text] })
 
-const splitOwner = (text: string): readonly [by: string, owner: string] => {
-  if (text.startsWith("\0")) return ["", text.slice(1)]
-  const at = text.lastIndexOf(afterItems)
-  if (at < 0) return [text, ""]
-  return [text.slice(0, at) + text.slice(-1), String(JSON.parse(text.slice(at + afterItems.length, -1)))]
-}
-
-type Terms = Pick<SessionRow, "expirySetting" | "leftAt" | "reachesTenants" | "userEpoch">
-
-const beforeTerms = `,0,0,0,0,0,0,0,0,0,0,"terms","`
-
-/** Puts the terms into the `by` text in the same way, as in "Infinity 1700000000000 1" or "null ". */
-const joinTerms = (by: string, { expirySetting, leftAt, reachesTenants, userEpoch }: Terms): string => {
-  if (expirySetting === undefined && (leftAt ?? reachesTenants ?? userEpoch) === undefined) return by
-  const reach = reachesTenants === undefined ? "" : Number(reachesTenants)
-  const rest = ` ${reach} ${userEpoch ?? ""}`.trimEnd()
-  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}${rest}`
-  return by === "" ? `\x01${text}` : `${by.slice(0, -1)}${beforeTerms}${text}"]`
-}
-
-const splitTerms = (text: string): readonly [by: string, terms: Terms] => {
-  if (text.startsWith("\x01")) return ["", readTerms(text.slice(1))]
-  const at = text.lastIndexOf(beforeTerms)
-  return at < 0 ? [text, {}] : [`${text.slice(0, at)}]`, readTerms(text.slice(at + beforeTerms.length, -2))]
-}
-
-const readTerms = (text: string): Terms => {
-  const [setting = "", leftAt = "", reach = "", epoch = ""] = text.split(" ")
-  return {
-    ...(setting === "" ? {} : { expirySetting: setting === "null" ? null : Number(setting) }),
-    ...(leftAt === "" ? {} : { leftAt: Number(leftAt) }),
-    ...(reach === "" ? {} : { reachesTenants: reach === "1" }),
-    ...(epoch === "" ? {} : { userEpoch: Number(epoch) })
-  }
-}
-
-export const writeSubscription = (to: RecordWriter, row: SubscriptionRow): void => {
-  const { noLocal, qos, retainAsPublished, retainHandling, bookmark } = row
+export const writeSubscriptionHead = (to: RecordWriter, row: SubscriptionRow, moreFlags = 0): void => {
+  const { isAutomatic, noLocal, qos, retainAsPublished, retainHandling } = row
   to.uint8(
-    qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4) |
-      (bookmark === undefined ? 0 : 64) |
-      (row.isAutomatic ? 128 : 0)
+    qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4) | (isAutomatic ? 128 : 0) | moreFlags
   )
   to.uint32(row.subscriptionIdentifier)
   to.text(row.topicFilter)
-  if (bookmark !== undefined) to.text(bookmark)
 }
 
 const qualities = [0, 1, 2, 0] as const
 
-export const readSubscription = (from: RecordReader, session: number): SubscriptionRow => {
+export const readSubscriptionHead = (from: RecordReader, session: number): SubscriptionRow => {
   const flags = from.uint8()
   const subscriptionIdentifier = from.uint32()
   return {
@@ -140,16 +91,37 @@ export const readSubscription = (from: RecordReader, session: number): Subscript
     retainAsPublished: (flags & 8) !== 0,
     retainHandling: qualities[(flags >> 4) & 3] ?? 0,
     subscriptionIdentifier,
-    ...((flags & 64) === 0 ? {} : { bookmark: from.text() }),
     ...((flags & 128) === 0 ? {} : { isAutomatic: true })
   }
 }
 
+const pubrelFields = new Fields<{ readonly digest: number }>({ digest: [1, number] })
+
+export const messageFields = new Fields<MessageFields>({
+  id: [1, new Fields<MessageId>({ node: [1, text], epoch: [2, number], sequence: [3, number] })],
+  owner: [2, text],
+  attempts: [
+    3,
+    new Fields<Attempts>({
+      count: [1, number],
+      reason: [2, { write: text.write, read: (from, size) => attemptReason(text.read(from, size)) }],
+      mountLength: [3, number]
+    })
+  ]
+})
+
+/** Most messages have no fields. So this bit beside `shape` says whether some follow the publisher. */
+export const withFields = 1 << 12
+
+export const hasFields = ({ attempts, id, owner }: MessageFields): boolean =>
+  id !== undefined || owner !== undefined || attempts !== undefined
+
 export const writeMessage = (to: RecordWriter, row: StoredContent): void => {
   to.float64(row.receivedAt)
   to.float64(row.expiresAt)
-  to.uint32(row.shape)
+  to.uint32(hasFields(row) ? row.shape | withFields : row.shape)
   to.text(row.publisher)
+  if (hasFields(row)) messageFields.append(to, row)
   to.data(row.packet)
 }
 
@@ -159,11 +131,53 @@ export const readMessage = (from: RecordReader, viewBytes = 0): StoredContent =>
   const expiresAt = from.float64()
   const shape = from.uint32()
   const publisher = from.text()
+  const fields = (shape & withFields) === 0 ? undefined : messageFields.readInto(from, {})
   const view = from.take(from.uint32())
-  return { packet: view.length <= viewBytes ? view : new Uint8Array(view), shape, publisher, receivedAt, expiresAt }
+  const packet = view.length <= viewBytes ? view : new Uint8Array(view)
+  return { packet, shape: shape & ~withFields, publisher, receivedAt, expiresAt, ...fields }
 }
 
-/** The row without its exchange, as in the format 2. */
+/** Writes the rows of a store. The folder of the upgrade has another one, for a cluster that is not upgraded yet. */
+export interface RowWriters {
+  session(to: RecordWriter, row: SessionRow): void
+  subscription(to: RecordWriter, row: SubscriptionRow): void
+  awaitingPubrel(to: RecordWriter, digest: number): void
+  /** These two return the row that is to be written. */
+  message<Row extends StoredContent>(row: Row): Row
+  record(row: RecordRow): RecordRow
+}
+
+export const rowWriters: RowWriters = {
+  session: writeSession,
+  subscription: (to, row) => {
+    writeSubscriptionHead(to, row)
+    subscriptionFields.append(to, row)
+  },
+  awaitingPubrel: (to, digest) => pubrelFields.append(to, { digest: digest >>> 0 }),
+  message: (row) => row,
+  record: (row) => row
+}
+
+/** Reads the rows of a store. The migration has another one, for a store that it has not finished. */
+export interface RowReaders {
+  session(from: RecordReader, session: number): SessionRow
+  /** `end` is the offset at which the row ends, if its format is not known. */
+  subscription(from: RecordReader, session: number, end?: number): SubscriptionRow
+  awaitingPubrel(from: RecordReader, end?: number): number
+  /** These two get the row as it was read. Null: the record does not count. */
+  message<Row extends StoredContent>(row: Row): Row
+  record(row: RecordRow): RecordRow | null
+}
+
+export const rowReaders: RowReaders = {
+  session: readSession,
+  subscription: (from, session) => subscriptionFields.readInto(from, readSubscriptionHead(from, session)),
+  awaitingPubrel: (from) => pubrelFields.readInto(from, { digest: 0 }).digest | 0,
+  message: (row) => row,
+  record: (row) => row
+}
+
+/** A delivery without its exchange, as it moves to another node. The store has deliveryRecords.ts. */
 export const writeDelivery = (to: RecordWriter, row: DeliveryRow): void => {
   to.uint8((row.qos === 2 ? 1 : 0) | (row.retain ? 2 : 0))
   to.float64(row.message)
@@ -172,11 +186,7 @@ export const writeDelivery = (to: RecordWriter, row: DeliveryRow): void => {
   for (const identifier of row.subscriptionIdentifiers) to.uint32(identifier)
 }
 
-/** Size in bytes of the fields of fixed length that `writeMessage` writes, and with those of `writeDelivery`. */
-export const fixedMessageBytes = 28
-export const fixedDeliveryBytes = 15 + fixedMessageBytes
-
-/** Size of the fields whose length varies. The limits of a queue count with it. */
+/** Size of the parts whose length varies, without tagged fields. The limits of a queue count with it. */
 export const deliveryBytes = ({ stored, subscriptionIdentifiers, topicFilter }: StoredDelivery): number =>
   stored.packet.length + Buffer.byteLength(stored.publisher) + Buffer.byteLength(topicFilter) +
   4 * subscriptionIdentifiers.length

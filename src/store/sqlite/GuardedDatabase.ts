@@ -8,10 +8,14 @@ import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder } from "../log/LossRecorder.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
+import { migrateTables } from "../migration/format2/migrateSqlite.ts"
+import { layoutsOf, versionOfTables } from "../migration/format2/sqliteSchema.ts"
+import { RowMigration } from "../migration/RowMigration.ts"
+import { hasLog, isKnownVersion } from "../migration/versions.ts"
+import { storeVersion } from "../storeVersion.ts"
 import { BrokenStructure, StoreError, storeError } from "./failures.ts"
 import { checkChunkHeads } from "./indexEntries.ts"
-import { entryOf, formatOf, layouts, type TableLayout } from "./layout.ts"
-import { migrate } from "./migrate.ts"
+import { entryOf, type TableLayout } from "./layout.ts"
 import { OpenFiles } from "./OpenFiles.ts"
 import { OverwriteWatch } from "./OverwriteWatch.ts"
 import { Header, type Pages, Use, withPages } from "./pages/Pages.ts"
@@ -19,7 +23,7 @@ import { pageBytes } from "./pages/scanWal.ts"
 import { isTreeSound, readSchema, type SchemaEntry } from "./pages/trees.ts"
 import type { OpenOptions } from "./protocol.ts"
 import { finishSalvage, salvage } from "./salvage.ts"
-import { applicationId, isOwnStatement, limitCache, prepareSchema, storeVersion } from "./schema.ts"
+import { applicationId, isOwnStatement, limitCache, prepareSchema } from "./schema.ts"
 import { addTimeChecksum, logDamage, SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 import { WalSync } from "./WalSync.ts"
@@ -28,6 +32,8 @@ export interface Opened {
   readonly statements: Statements
   readonly tables: SqliteTables
   readonly store: LogStore<never>
+  /** A salvage makes a new one, which begins anew. */
+  readonly migration: RowMigration<never>
 }
 
 export class GuardedDatabase {
@@ -91,7 +97,7 @@ export class GuardedDatabase {
     limitCache(this.database, options.cacheBytes)
     const statements = new Statements(this.database)
     const losses = new LossRecorder(logDamage(options.name, notice), this.onLoss)
-    if (version < storeVersion) migrate(statements, version, options, { notice, losses })
+    if (!hasLog(version)) migrateTables(statements, version, options, { notice, losses })
     checkChunkHeads(statements)
     addTimeChecksum(statements)
     if (options.sync) this.walSync ??= WalSync.open(statements, target)
@@ -100,7 +106,7 @@ export class GuardedDatabase {
     tables.pagesWritten = 1
     const store = runNow(LogStore.open(tables, losses, options.limits))
     this.overwrites = new OverwriteWatch(target, tables)
-    return { statements, tables, store }
+    return { statements, tables, store, migration: new RowMigration(tables, store) }
   }
 
   /** Runs `work`, which may write. */
@@ -163,17 +169,17 @@ const findDamage = (pages: Pages): string | undefined => {
   const { count, header } = pages
   if (count > 0 && count * pageBytes < Header.end) return "header"
   const version = header.readUInt32BE(Header.userVersion)
-  const isOurs = header.readUInt32BE(Header.applicationId) === applicationId && version <= storeVersion
+  const isOurs = header.readUInt32BE(Header.applicationId) === applicationId && isKnownVersion(version)
   if (!isOurs || header.readUInt16BE(Header.pageSize) !== pageBytes) return undefined
   if (pages.walDamage !== undefined) return "write-ahead log"
   if (header.readUInt32BE(Header.pageCount) !== count) return "length of the file"
   if (headerLimits.some(([at, most]) => header.readUInt8(at) > most)) return "header"
   const schema = readSchema(pages)
-  const format = formatOf(schema, version)
+  const format = versionOfTables(schema, version)
   if (format !== version || !isTreeSound(pages, 1)) return "schema"
   if (!["damaged", "time_checksum"].every((name) => isOwnStatement(entryOf(schema, name)?.sql ?? ""))) return "schema"
   if (!isFreeListSound(pages)) return "list of free pages"
-  return layouts[format].find((table) => !isTableSound(pages, schema, table))?.name
+  return layoutsOf(format).find((table) => !isTableSound(pages, schema, table))?.name
 }
 
 const isTableSound = (pages: Pages, schema: ReadonlyArray<SchemaEntry>, layout: TableLayout): boolean => {

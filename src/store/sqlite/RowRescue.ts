@@ -7,13 +7,14 @@ import { anything, lossRows, mergeLoss } from "../log/LossRecorder.ts"
 import { addTo, countUser } from "../log/Queues.ts"
 import { type Chunk, keyColumns, type Lost, noWrites, type OnDamage } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
-import { contentOf, keyInBody, numbersIn, openExchange, provenKey } from "./checksum.ts"
+import { layoutsOf, openExchange } from "../migration/format2/sqliteSchema.ts"
+import { hasLog } from "../migration/versions.ts"
+import { contentOf, keyInBody, numbersIn, provenKey } from "./checksum.ts"
 import { insertChunks } from "./indexEntries.ts"
-import { entryOf, layouts, type TableLayout } from "./layout.ts"
+import { entryOf, type TableLayout } from "./layout.ts"
 import type { Value } from "./pages/cells.ts"
 import type { Pages } from "./pages/Pages.ts"
 import { readTree, type SchemaEntry } from "./pages/trees.ts"
-import { storeVersion } from "./schema.ts"
 import { keepCopy, SqliteTables } from "./SqliteTables.ts"
 import { bytesIn, type Statements, wholeText } from "./Statements.ts"
 
@@ -44,17 +45,17 @@ export class RowRescue {
     this.onDamage = onDamage
   }
 
-  copyAll(format: keyof typeof layouts): void {
+  copyAll(format: number): void {
     if (this.pages.walDamage === "frames") this.lose(anything)
-    for (const table of layouts[format]) this.copyTable(table)
-    const [queue, messages] = format < storeVersion ? ["delivery", "message"] : ["queue", "shared_message"]
+    for (const table of layoutsOf(format)) this.copyTable(table)
+    const [queue, messages] = hasLog(format) ? ["queue", "shared_message"] : ["delivery", "message"]
     this.to.run(`UPDATE highest SET message = max(message, (SELECT ifnull(max(message), 0) FROM ${messages}))`)
     const hasLostSessions = this.losses.some(({ table }) => table === "session")
     for (const table of ["session", "subscription", "awaiting_pubrel", queue]) {
       this.to.run(`UPDATE highest SET session = max(session, (SELECT ifnull(max(session), 0) FROM ${table}))`)
       if (hasLostSessions) this.to.run(`DELETE FROM ${table} WHERE session NOT IN (SELECT session FROM session)`)
     }
-    if (format === storeVersion) this.countUsers()
+    if (hasLog(format)) this.countUsers()
     new SqliteTables(this.to, format, this.onDamage).write({ ...noWrites, rows: lossRows(this.losses) })
   }
 

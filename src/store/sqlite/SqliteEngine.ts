@@ -1,7 +1,7 @@
 // The engine that stores everything in one SQLite database. A separate thread (writer.ts) uses the database; the event
 // loop only encodes batches and decodes responses. If the thread dies, its open requests fail, and the next request
 // starts a new thread.
-import { Effect, Latch } from "effect"
+import { Effect, Latch, Predicate } from "effect"
 import { statfsSync } from "node:fs"
 import * as path from "node:path"
 import { missingSqlite } from "../../base/platform/sqlite.ts"
@@ -21,8 +21,11 @@ import { defaultLimits, type LogLimits } from "../log/limits.ts"
 import { packBatch } from "../log/packBatch.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { LossFeed } from "../Loss.ts"
+import { EngineMigration } from "../migration/EngineMigration.ts"
+import type { MigrationProgress } from "../migration/RowMigration.ts"
+import { rowReaders } from "../records/rows.ts"
 import type { Space } from "../Space.ts"
-import type { Ask, FromWriter, OpenOptions, StoreResult } from "./protocol.ts"
+import type { Ask, FromWriter, OpenedStore, OpenOptions, StoreResult } from "./protocol.ts"
 import { startWriter } from "./startWriter.ts"
 
 export interface SqliteOptions {
@@ -36,6 +39,7 @@ export interface SqliteOptions {
   readonly watchMillis?: OpenOptions["watchMillis"]
   readonly cacheBytes?: OpenOptions["cacheBytes"]
   readonly savesMemory?: OpenOptions["savesMemory"]
+  readonly copyMillis?: OpenOptions["copyMillis"]
   readonly limits?: LogLimits
 }
 
@@ -143,17 +147,32 @@ class Writer {
   }
 }
 
-const isHighest = (result: StoreResult): result is StoredHighest =>
-  typeof result === "object" && result !== null && "committedAt" in result
+const isOpened = (result: StoreResult): result is OpenedStore => Predicate.hasProperty(result, "highest")
+
+const openMigration = (writer: Writer, { highest, version }: OpenedStore, { file, log }: SqliteOptions) =>
+  EngineMigration.open({
+    name: file,
+    version,
+    isNew: highest.committedAt === 0,
+    log,
+    setVersion: (next) => Effect.asVoid(writer.ask({ _tag: "SetVersion", version: next })),
+    step: Effect.map(writer.ask({ _tag: "MigrationStep" }), (result) => {
+      invariant(Predicate.hasProperty(result, "isDone"), "the store responds to a step with its progress")
+      return result as MigrationProgress
+    }),
+    size: Effect.sync(() => writer.usedBytes ?? 0)
+  })
 
 class SqliteEngine extends PageReader implements Engine {
   readonly description: string
   readonly highest: StoredHighest
   readonly losses: LossFeed
+  readonly migration: EngineMigration | undefined
   private readonly writer: Writer
 
-  constructor(description: string, highest: StoredHighest, writer: Writer) {
-    super((request) => writer.ask(request))
+  constructor(description: string, highest: StoredHighest, writer: Writer, migration: EngineMigration | undefined) {
+    super((request) => writer.ask(request), () => migration?.readers ?? rowReaders)
+    this.migration = migration
     this.description = description
     this.highest = highest
     this.writer = writer
@@ -175,7 +194,7 @@ class SqliteEngine extends PageReader implements Engine {
 
   commit(changes: Changes, now: number) {
     return Effect.suspend(() => {
-      const { buffer, length } = packBatch(changes, now)
+      const { buffer, length } = packBatch(changes, now, this.migration?.writers)
       return Effect.map(this.writer.ask({ _tag: "Commit", batch: buffer, length }, [buffer]), (used) => {
         this.writer.usedBytes = Number(used)
       })
@@ -221,6 +240,7 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       watchMillis: options.watchMillis,
       cacheBytes,
       savesMemory: options.savesMemory,
+      copyMillis: options.copyMillis,
       // The log counts towards the limit, so it gets only a small part of it.
       limits: { ...limits, tailBytes: Math.min(limits.tailBytes, maxBytes / 16, cacheBytes) }
     }
@@ -228,7 +248,7 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       Effect.sync(() => new Writer(open, options.log)),
       (writer) => Effect.promise(() => writer.end())
     )
-    const highest = yield* writer.ask({ _tag: "Open", options: open })
+    const opened = yield* writer.ask({ _tag: "Open", options: open })
     const network = networkFileSystem(path.dirname(open.file))
     if (network !== undefined) {
       options.log(
@@ -241,8 +261,13 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       )
     }
     yield* Effect.addFinalizer(() => Effect.ignore(writer.ask({ _tag: "Close" })))
-    invariant(isHighest(highest), "an open store knows its highest numbers")
-    return new SqliteEngine(`sqlite ${options.file}`, highest, writer)
+    invariant(isOpened(opened), "an open store knows its highest numbers")
+    return new SqliteEngine(
+      `sqlite ${options.file}`,
+      opened.highest,
+      writer,
+      yield* openMigration(writer, opened, options)
+    )
   })
 
 /** From <linux/magic.h>. */

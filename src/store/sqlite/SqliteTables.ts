@@ -17,18 +17,19 @@ import {
   type Tables,
   type Writes
 } from "../log/Tables.ts"
+import { oldQueueTables } from "../migration/format2/sqliteQueues.ts"
+import { hasLog, hasRecords } from "../migration/versions.ts"
 import { RecordReader } from "../records/RecordReader.ts"
+import { filterAt } from "../records/rows.ts"
 import { checksumOf, contentOf, provenKey } from "./checksum.ts"
 import { BrokenStructure, storeError } from "./failures.ts"
 import { checkEntry, deleteNamed, insertChunks } from "./indexEntries.ts"
 import { pageBytes } from "./pages/scanWal.ts"
-import { oldQueueTables, queueTables } from "./queueTables.ts"
-import { storeVersion, timeChecksumTable } from "./schema.ts"
+import { queueTables } from "./queueTables.ts"
+import { timeChecksumTable } from "./schema.ts"
 import { asBytes, bytesIn, type Row, type Statements, wholeText } from "./Statements.ts"
 import type { WalSync } from "./WalSync.ts"
 
-/** Where the topic filter stands in the body of a subscription. */
-const filterAt = 5
 /** A commit also changes the pages that point to its data. */
 const pagesOfACommit = 4
 
@@ -43,18 +44,18 @@ export class SqliteTables implements Tables<never> {
   private readonly onDamage: OnDamage
   private readonly walSync: WalSync | undefined
 
-  /** A store of an earlier `version` can only be read. */
+  /** A store without a log can only be read. */
   constructor(statements: Statements, version: number, onDamage: OnDamage, walSync?: WalSync) {
     this.walSync = walSync
     this.statements = statements
     this.version = version
     this.onDamage = onDamage
-    this.queues = version < storeVersion ? oldQueueTables(statements, onDamage) : queueTables(statements)
+    this.queues = hasLog(version) ? queueTables(statements) : oldQueueTables(statements, onDamage)
   }
 
   readLog(after: number, limit: number) {
     const select = `SELECT batch, ${asBytes("body")} AS body FROM log WHERE batch > ? ORDER BY batch LIMIT ?`
-    const rows = this.version < storeVersion ? [] : this.statements.all(select, after, limit)
+    const rows = hasLog(this.version) ? this.statements.all(select, after, limit) : []
     return ready(rows.map((row) => ({ key: Number(row["batch"]), body: bytesIn(row["body"]) })))
   }
 
@@ -89,7 +90,7 @@ export class SqliteTables implements Tables<never> {
       for (const { size } of addedChunks) this.pagesWritten += 0.5 + size / pageBytes
       for (const { record } of addedMessages) this.pagesWritten += record.size / pageBytes
       statements.insert(
-        "INSERT INTO shared_message VALUES",
+        "INSERT OR REPLACE INTO shared_message VALUES",
         3,
         addedMessages.flatMap(({ message, record, users }) => [message, users, record.bytes])
       )
@@ -152,7 +153,7 @@ export class SqliteTables implements Tables<never> {
   }
 
   readRecords(kind: string, after: string, limit: number) {
-    if (this.version < 2) return ready([])
+    if (!hasRecords(this.version)) return ready([])
     const select = `SELECT ${asBytes("key")} AS name, body FROM record WHERE kind = ? AND key > ? ORDER BY key LIMIT ?`
     const keyAt = 4 + Buffer.byteLength(kind)
     this.checkRecordEntry("<=", [kind, after])
@@ -172,7 +173,7 @@ export class SqliteTables implements Tables<never> {
   readRecordKinds() {
     const kinds: Array<string> = []
     // Jumps from one kind to the next by key, without reading the records between them.
-    while (this.version >= 2) {
+    while (hasRecords(this.version)) {
       this.checkRecordEntry(">", [kinds.at(-1) ?? ""])
       const [row] = this.statements.all(
         "SELECT kind FROM record WHERE kind > ? ORDER BY kind LIMIT 1",
@@ -227,9 +228,9 @@ export class SqliteTables implements Tables<never> {
     }
   }
 
-  /** The earlier formats have no indexes. */
+  /** A store without a log has no indexes either. */
   private checkRecordEntry(side: "<=" | ">", key: ReadonlyArray<string>): void {
-    if (this.version === storeVersion) checkEntry(this.statements, "record", side, key)
+    if (hasLog(this.version)) checkEntry(this.statements, "record", side, key)
   }
 
   /** Returns the body without its checksum. `a` and `b` are part of the checksum; `isOfKey` checks other keys. */
@@ -244,7 +245,7 @@ export class SqliteTables implements Tables<never> {
     const content = contentOf(a, b, row["body"])
     if (content !== undefined && isOfKey(content)) return content
     const bytes = bytesIn(row["body"])
-    const isIndexed = this.version === storeVersion && (table === "record" || table === "retained")
+    const isIndexed = hasLog(this.version) && (table === "record" || table === "retained")
     // The key is certain if the index and the row agree on it.
     if (isIndexed && checkEntry(this.statements, table, "<=", key.map(String))?.join() !== key.join()) {
       throw new BrokenStructure(table)
@@ -296,7 +297,7 @@ const checksumOfTime = (time: number): number => checksumOf(time, 0, Uint8Array.
 const hasChecksum = (statements: Statements): boolean =>
   statements.all("SELECT 1 FROM sqlite_master WHERE name = 'time_checksum'").length > 0
 
-/** The store of an earlier release lacks this table. On a full disk, a later start adds it. */
+/** A migrated store may lack this table. On a full disk, a later start adds it. */
 export const addTimeChecksum = (statements: Statements): void => {
   try {
     if (!hasChecksum(statements)) statements.exec(timeChecksumTable)
@@ -315,7 +316,7 @@ const writeHighest = (statements: Statements, { committedAt, message, session }:
  * from which expiry continues.
  */
 const readHighest = (statements: Statements, version: number): StoredHighest => {
-  const messages = version < storeVersion ? "message" : "shared_message"
+  const messages = hasLog(version) ? "shared_message" : "message"
   const [{ committed_at, message, session } = {}] = statements.all(
     "SELECT max(session, (SELECT ifnull(max(session), 0) FROM session)) AS session, " +
       `max(message, (SELECT ifnull(max(message), 0) FROM ${messages})) AS message, committed_at FROM highest`
@@ -326,7 +327,7 @@ const readHighest = (statements: Statements, version: number): StoredHighest => 
   return { session, message, committedAt: correctedTime(statements, committed_at) }
 }
 
-/** An earlier release changes the time without its checksum. So any difference of more than one bit is no damage. */
+/** A migrated store may have an outdated checksum. So any difference of more than one bit is no damage. */
 const correctedTime = (statements: Statements, time: number): number => {
   if (!Number.isInteger(time) || !hasChecksum(statements)) return time
   const checksum = statements.all("SELECT checksum FROM time_checksum")[0]?.["checksum"]

@@ -10,6 +10,8 @@ import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadResult } from "../log/LogStore.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
+import { keepCopy } from "../migration/keepCopy.ts"
+import type { MigrationProgress } from "../migration/RowMigration.ts"
 import { highWatermarkOf, type Space } from "../Space.ts"
 import { StoreError, storeError } from "./failures.ts"
 import { GuardedDatabase, type Opened } from "./GuardedDatabase.ts"
@@ -81,6 +83,7 @@ export class StoreFile {
       // empty file for a new database. Its write-ahead log gets the owner and permissions of that file.
       checkDataFile(options.file)
       createDataFile(options.file)
+      keepCopy(options, notice)
       this.reserve = new Reserve(options.file, options.storesOnDisk)
       this.guard = this.connect()
       this.open()
@@ -104,6 +107,36 @@ export class StoreFile {
 
   highest(): StoredHighest {
     return this.guard.read(({ store }) => store.highest)
+  }
+
+  get version(): number {
+    return this.guard.read(({ statements }) => statements.pragma("user_version"))
+  }
+
+  /** Returns when the version is on disk. */
+  setVersion(version: number): void {
+    if (!this.isInPlace) throw this.displacement
+    this.guard.use((opened) => {
+      this.withRoom(opened, () => opened.statements.exec(`PRAGMA user_version = ${version}`))
+      opened.tables.pagesWritten++
+    })
+    this.checkpointWal()
+  }
+
+  migrationStep(): MigrationProgress {
+    if (!this.isInPlace) throw this.displacement
+    return this.guard.use((opened) => {
+      const step = (bytes: number) => runNow(opened.migration.step(bytes))
+      if (this.isWalCheckpointDue(opened)) {
+        this.checkpointWalNow(opened)
+        this.measure(opened)
+      }
+      return this.withRoom(
+        opened,
+        () => step(Math.min(this.limits.stepBytes, this.reserve.stepBytes)),
+        () => step(smallStepBytes)
+      )
+    })
   }
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the response has been sent. */
@@ -422,19 +455,19 @@ export class StoreFile {
   }
 
   /** On a full disk no file can grow. After a WAL checkpoint, SQLite overwrites the write-ahead log from its start. */
-  private withRoom(opened: Opened, work: () => void, smallerWork = work): void {
+  private withRoom<A>(opened: Opened, work: () => A, smallerWork = work): A {
     const attempt = () => {
       this.reserve.limitGrowth(opened.statements)
-      work()
+      return work()
     }
     const fromReserve = () => {
       this.reserve.release(opened)
-      this.ifDiskIsFull(attempt, smallerWork)
+      return this.ifDiskIsFull(attempt, smallerWork)
     }
-    this.ifDiskIsFull(attempt, () => {
+    return this.ifDiskIsFull(attempt, () => {
       this.measure(opened)
       this.checkpointWalNow(opened)
-      this.ifDiskIsFull(attempt, fromReserve)
+      return this.ifDiskIsFull(attempt, fromReserve)
     })
   }
 

@@ -5,12 +5,10 @@ import { flipBack, intactChecksum } from "../log/checksums.ts"
 import { checksumSize } from "../log/LogRecord.ts"
 import type { Lost } from "../log/Tables.ts"
 import { RecordReader } from "../records/RecordReader.ts"
-import { readSubscription } from "../records/rows.ts"
+import { readSubscriptionHead } from "../records/rows.ts"
 
-/** Two keys, and room for the three bytes of an exchange. */
-const keys = new DataView(new ArrayBuffer(20))
-const keyBytes = new Uint8Array(keys.buffer, 0, 16)
-const keyAndExchangeBytes = new Uint8Array(keys.buffer, 0, 19)
+const keys = new DataView(new ArrayBuffer(16))
+const keyBytes = new Uint8Array(keys.buffer)
 
 /** Retained messages and records have no numbers in their keys. */
 const ofZeroKeys = crc32(keyBytes)
@@ -34,22 +32,6 @@ export const contentOf = (a: number, b: number, body: unknown): Uint8Array | und
   return body.length <= copiedBytes ? body.slice(0, -checksumSize) : body.subarray(0, -checksumSize)
 }
 
-/** The exchange of a delivery in the format 2, with 16 bits of a checksum above it. 0 (queued) has no checksum. */
-const sealExchange = (session: number, sequence: number, exchange: number): number => {
-  if (exchange === 0) return 0
-  keys.setFloat64(0, session, true)
-  keys.setFloat64(8, sequence, true)
-  keys.setUint32(16, exchange, true)
-  return (crc32(keyAndExchangeBytes) & 0xffff) * 2 ** 18 + exchange
-}
-
-/** Returns undefined if the value is damaged. */
-export const openExchange = (session: number, sequence: number, sealed: unknown): number | undefined => {
-  if (typeof sealed !== "number") return undefined
-  const exchange = sealed % 2 ** 18
-  return sealExchange(session, sequence, exchange) === sealed ? exchange : undefined
-}
-
 type Key = Lost["key"]
 
 /** The two numbers that the checksum of a row includes. */
@@ -61,7 +43,7 @@ export const numbersIn = ([a, b]: Key): readonly [number, number] => [
 /** The texts of a key stand in the body too. The body must be intact. */
 export const keyInBody = (table: string, key: Key, body: Uint8Array): Key => {
   const from = new RecordReader(body)
-  if (table === "subscription") return key.with(1, readSubscription(from, 0).topicFilter)
+  if (table === "subscription") return key.with(1, readSubscriptionHead(from, 0).topicFilter)
   return key.map((part) => typeof part === "number" ? part : from.text())
 }
 

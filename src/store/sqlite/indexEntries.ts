@@ -63,7 +63,7 @@ export const insertChunks = (statements: Statements, chunks: ReadonlyArray<Chunk
   }
 }
 
-/** A start trusts the heads in the index. Those of earlier releases have no check digit, and are compared with their rows. */
+/** A start trusts the heads in the index. A head whose check digit does not fit is compared with its row. */
 export const checkChunkHeads = (statements: Statements): void => {
   const wrong = statements.all(
     `SELECT 1 FROM queue i INDEXED BY queue_head WHERE (id + ${headColumns.join(" + ")}) % ${modulus} IS NOT 0 ` +

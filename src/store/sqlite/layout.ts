@@ -12,39 +12,22 @@ export interface TableLayout {
   readonly index?: string
 }
 
-const common: ReadonlyArray<TableLayout> = [
+export const sessionLayouts: ReadonlyArray<TableLayout> = [
   { name: "highest", key: ["number"], columns: 4, hasRowids: true },
   { name: "session", key: ["number"], columns: 2, hasRowids: true },
   { name: "subscription", key: ["number", "text"], columns: 3, hasRowids: false },
   { name: "awaiting_pubrel", key: ["number", "number"], columns: 3, hasRowids: false }
 ]
 
-const format1: ReadonlyArray<TableLayout> = [
-  ...common,
-  { name: "message", key: ["number"], columns: 2, hasRowids: true },
-  { name: "delivery", key: ["number", "number"], columns: 5, hasRowids: false },
-  { name: "retained", key: ["text"], columns: 2, hasRowids: false }
+export const layouts: ReadonlyArray<TableLayout> = [
+  ...sessionLayouts,
+  { name: "log", key: ["number"], columns: 2, hasRowids: true },
+  { name: "queue", key: ["number", "number"], columns: 9, hasRowids: true, index: "queue_head" },
+  { name: "shared_message", key: ["number"], columns: 3, hasRowids: true },
+  { name: "retained", key: ["text"], columns: 3, hasRowids: true, index: "sqlite_autoindex_retained_1" },
+  { name: "record", key: ["text", "text"], columns: 4, hasRowids: true, index: "sqlite_autoindex_record_1" }
 ]
-
-export const layouts: Readonly<Record<1 | 2 | 3, ReadonlyArray<TableLayout>>> = {
-  1: format1,
-  2: [...format1, { name: "record", key: ["text", "text"], columns: 3, hasRowids: false }],
-  3: [
-    ...common,
-    { name: "log", key: ["number"], columns: 2, hasRowids: true },
-    { name: "queue", key: ["number", "number"], columns: 9, hasRowids: true, index: "queue_head" },
-    { name: "shared_message", key: ["number"], columns: 3, hasRowids: true },
-    { name: "retained", key: ["text"], columns: 3, hasRowids: true, index: "sqlite_autoindex_retained_1" },
-    { name: "record", key: ["text", "text"], columns: 4, hasRowids: true, index: "sqlite_autoindex_record_1" }
-  ]
-}
 
 /** Either the name or the statement may be damaged. */
 export const entryOf = (schema: ReadonlyArray<SchemaEntry>, name: string): SchemaEntry | undefined =>
   schema.find((entry) => entry.name === name || entry.sql.startsWith(`CREATE TABLE ${name}(`))
-
-/** The version in the header may be damaged, so the tables decide. */
-export const formatOf = (schema: ReadonlyArray<SchemaEntry>, version: number): keyof typeof layouts => {
-  if (entryOf(schema, "delivery") === undefined) return 3
-  return version === 1 && entryOf(schema, "record") === undefined ? 1 : 2
-}

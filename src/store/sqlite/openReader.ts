@@ -9,6 +9,7 @@ import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder, nameOf } from "../log/LossRecorder.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { runNow } from "../log/Tables.ts"
+import { readersFor } from "../migration/versions.ts"
 import type { WorkerStore } from "../workers/WorkerStore.ts"
 import { connectReader } from "./connectReader.ts"
 import { storeError } from "./failures.ts"
@@ -80,17 +81,21 @@ const readSnapshot = (database: DatabaseSync, file: string, isSynced: boolean): 
   Effect.gen(function* () {
     const damaged = new Set<string>()
     const losses = new LossRecorder((row) => damaged.add(nameOf(row)))
+    const version = yield* attempt(file, () => requireStore(database, file))
     const store = yield* attempt(file, () => {
-      const tables = new SqliteTables(new Statements(database), requireStore(database, file), losses.onDamage)
+      const tables = new SqliteTables(new Statements(database), version, losses.onDamage)
       return runNow(LogStore.open(tables, losses))
     })
-    return Object.assign(new PageReader((request) => attempt(file, () => runNow(store.read(request)))), {
-      description: `sqlite ${file}`,
-      highest: store.highest,
-      damaged,
-      newLosses: losses.unsaved,
-      errors: attempt(file, () => structureErrors(database, file, isSynced))
-    })
+    return Object.assign(
+      new PageReader((request) => attempt(file, () => runNow(store.read(request))), () => readersFor(version)),
+      {
+        description: `sqlite ${file}`,
+        highest: store.highest,
+        damaged,
+        newLosses: losses.unsaved,
+        errors: attempt(file, () => structureErrors(database, file, isSynced))
+      }
+    )
   })
 
 export const openReadersTogether = (stores: ReadonlyArray<WorkerStore>) =>

@@ -5,6 +5,7 @@ import type { StoredHighest, StoreFailureKind } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadResult } from "../log/LogStore.ts"
 import type { Loss } from "../Loss.ts"
+import type { MigrationProgress } from "../migration/RowMigration.ts"
 import type { Space } from "../Space.ts"
 
 export interface OpenOptions {
@@ -24,6 +25,8 @@ export interface OpenOptions {
   readonly savesMemory?: boolean | undefined
   /** Lowers the size of the page cache and of the tail of the log. */
   readonly cacheBytes?: number | undefined
+  /** The time that the copy of a store with another format may take. Undefined: no copy is kept. */
+  readonly copyMillis?: number | undefined
   readonly limits: LogLimits
 }
 
@@ -34,10 +37,17 @@ export type Ask =
   | { readonly _tag: "Commit"; readonly batch: ArrayBuffer; readonly length: number }
   | Read
   | { readonly _tag: "Tidy" }
+  | { readonly _tag: "SetVersion"; readonly version: number }
+  | { readonly _tag: "MigrationStep" }
   | { readonly _tag: "CheckFiles" }
   | { readonly _tag: "Close" }
 
-export type StoreResult = StoredHighest | ReadResult | boolean | null
+export interface OpenedStore {
+  readonly highest: StoredHighest
+  readonly version: number
+}
+
+export type StoreResult = OpenedStore | MigrationProgress | ReadResult | boolean | null
 
 export type ToWriter = { readonly id: number; readonly ask: Ask }
 

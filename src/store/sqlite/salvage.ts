@@ -8,15 +8,15 @@ import { newDatabase } from "../../base/platform/sqlite.ts"
 import { errorCode, errorMessage } from "../../base/std/errors.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import type { Loss } from "../Loss.ts"
+import { versionOfTables } from "../migration/format2/sqliteSchema.ts"
 import { StoreError, storeError } from "./failures.ts"
-import { formatOf } from "./layout.ts"
 import { decodePage } from "./pages/cells.ts"
 import { Header, type Pages, withPages } from "./pages/Pages.ts"
 import { pageBytes } from "./pages/scanWal.ts"
 import { readSchema } from "./pages/trees.ts"
 import type { OpenOptions } from "./protocol.ts"
 import { RowRescue } from "./RowRescue.ts"
-import { prepareSchema, storeVersion } from "./schema.ts"
+import { prepareSchema } from "./schema.ts"
 import { logDamage } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 
@@ -102,10 +102,10 @@ const copy = (
   // The header may be wrong about the reserved bytes.
   if (decodePage(pages.header, Header.end, true, pageBytes).isSound) pages.usableBytes = pageBytes
   const schema = readSchema(pages)
-  const format = formatOf(schema, pages.header.readUInt32BE(Header.userVersion))
+  const format = versionOfTables(schema, pages.header.readUInt32BE(Header.userVersion))
   const database = newDatabase(file)
   try {
-    prepareSchema(database, name, true, format === storeVersion ? format : 2)
+    prepareSchema(database, name, true, Math.max(format, 2))
     // A write-ahead log would need the same space again.
     database.exec("PRAGMA journal_mode = MEMORY")
     const statements = new Statements(database)

@@ -1,9 +1,11 @@
 // The tables of the database, which docs/internals/store.md describes, and the settings of a connection. The broker
 // never writes to a database of a newer version.
 import type { DatabaseSync } from "node:sqlite"
+import { tablesOfFormat2 } from "../migration/format2/sqliteSchema.ts"
+import { hasLog, isKnownVersion } from "../migration/versions.ts"
+import { storeVersion } from "../storeVersion.ts"
 import { StoreError } from "./failures.ts"
 
-export const storeVersion = 3
 const journalBytes = 32 * 1024 * 1024
 /** The bytes "emqt", which mark the database as a store of emqttd. */
 export const applicationId = 0x656d_7174
@@ -34,14 +36,6 @@ CREATE TABLE retained(id INTEGER PRIMARY KEY, topic TEXT NOT NULL UNIQUE, body B
 CREATE TABLE record(id INTEGER PRIMARY KEY, kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL,
   UNIQUE(kind, key));`
 
-/** A damaged store of an earlier format is saved into these tables, and migrated afterwards. */
-const tablesOfFormat2 = `
-CREATE TABLE message(message INTEGER PRIMARY KEY, body BLOB NOT NULL);
-CREATE TABLE delivery(session INTEGER NOT NULL, sequence INTEGER NOT NULL, message INTEGER,
-  exchange INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY(session, sequence)) WITHOUT ROWID;
-CREATE TABLE retained(topic TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
-CREATE TABLE record(kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL, PRIMARY KEY(kind, key)) WITHOUT ROWID;`
-
 export const timeChecksumTable = "CREATE TABLE time_checksum(id INTEGER PRIMARY KEY, checksum INTEGER NOT NULL);"
 
 /** SQLite keeps the text of each statement, and all releases have used the same texts. */
@@ -57,7 +51,7 @@ export const requireStore = (database: DatabaseSync, name: string): number => {
     throw new StoreError("other", `store ${name}: not a store of emqttd`)
   }
   const version = numberOf(database, "user_version")
-  if (version <= storeVersion) return version
+  if (isKnownVersion(version)) return version
   throw new StoreError(
     "newer_version",
     `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion}); ` +
@@ -76,7 +70,7 @@ export const prepareSchema = (
   database: DatabaseSync,
   name: string,
   sync: boolean,
-  newVersion: 2 | typeof storeVersion = storeVersion
+  newVersion: number = storeVersion
 ): number => {
   const version = numberOf(database, "user_version")
   const found = numberOf(database, "application_id")
@@ -102,7 +96,7 @@ export const prepareSchema = (
     return version
   }
   database.exec(
-    `BEGIN; ${sessionTables} ${newVersion === 2 ? tablesOfFormat2 : queueTables + namedTables + timeChecksumTable}
+    `BEGIN; ${sessionTables} ${hasLog(newVersion) ? queueTables + namedTables + timeChecksumTable : tablesOfFormat2}
     PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${newVersion}; COMMIT`
   )
   return newVersion

@@ -80,7 +80,7 @@ const resultOf = (ask: Ask): StoreResult => {
     isDisplaced = false
     watchLater()
     store = open(opened)
-    return store.highest()
+    return { highest: store.highest(), version: store.version }
   }
   // If a new thread could not open the store after a crash, this tries again.
   if (store === undefined && opened !== undefined && ask._tag !== "Close") store = open(opened)
@@ -92,6 +92,11 @@ const resultOf = (ask: Ask): StoreResult => {
       return store.commit(new Uint8Array(ask.batch, 0, ask.length))
     case "Tidy":
       return store.tidy()
+    case "SetVersion":
+      store.setVersion(ask.version)
+      return null
+    case "MigrationStep":
+      return store.migrationStep()
     case "CheckFiles":
       store.checkFiles()
       reportDisplacement()
@@ -129,7 +134,7 @@ const claimSpaceWhenQuiet = (millis = 100): void => {
 
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
   compiler?.look()
-  let bytes = ask._tag === "Commit" ? ask.length : 0
+  let bytes = ask._tag === "Commit" ? ask.length : ask._tag === "MigrationStep" ? bulkBytes : 0
   try {
     const result = resultOf(ask)
     if (result instanceof Uint8Array) bytes = result.length

@@ -9,8 +9,7 @@ import {
   recordLine,
   retainedLine,
   sessionLine,
-  subscriptionLine,
-  versionWithWorkers
+  subscriptionLine
 } from "./lines.ts"
 
 const pageSize = 500
@@ -18,7 +17,7 @@ const pageSize = 500
 /** The first line of each store in an export. */
 export const headerLine = ({ highest }: Pick<ReadableStore, "highest">, workers: ReadonlyArray<number>): Line => {
   const { committedAt, message, session } = highest
-  const format = workers.length > 1 ? { version: versionWithWorkers, workers } : { version: exportVersion }
+  const format = { version: exportVersion, ...workers.length > 1 && { workers } }
   return { emqttd_store: { ...format, session, message, committed_at: committedAt } }
 }
 
@@ -32,8 +31,8 @@ export const exportStore = Effect.fnUntraced(function* <E>(
     yield* write([
       sessionLine(row),
       ...subscriptions.map(subscriptionLine),
-      ...awaitingPubrel.map(({ packetIdentifier, since }): Line => ({
-        awaiting_pubrel: { session: row.session, packet_identifier: packetIdentifier, since }
+      ...awaitingPubrel.map(({ digest, packetIdentifier }): Line => ({
+        awaiting_pubrel: { session: row.session, packet_identifier: packetIdentifier, digest }
       }))
     ])
     if (pending <= 0) return

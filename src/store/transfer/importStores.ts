@@ -13,18 +13,19 @@ import {
   type StoreFailure,
   type StoreReader
 } from "../Engine.ts"
+import { currentChanges } from "../migration/exports.ts"
 import { leaseOf } from "../shared/HeldLease.ts"
 import type { OwnerChange } from "../shared/OwnerTable.ts"
 import { isEmpty } from "./emptyStore.ts"
 import {
   deliveryOf,
+  exportVersion,
   type Line,
   parseLine,
   recordOf,
   retainedOf,
   sessionOf,
-  subscriptionOf,
-  versionWithWorkers
+  subscriptionOf
 } from "./lines.ts"
 
 /** The message is one clear line, with the line number in the export. */
@@ -48,7 +49,7 @@ export const importStores = Effect.fnUntraced(function* <R>(
   const lines = new NumberedLines(texts)
   const first = yield* lines.next
   if (first === undefined) return yield* refused("the export is empty")
-  if (!("emqttd_store" in first) || first.emqttd_store.version > versionWithWorkers) {
+  if (!("emqttd_store" in first) || first.emqttd_store.version > exportVersion) {
     return yield* refused(`line ${lines.number}: not an export, or one of a newer version`)
   }
   const { workers = [1] } = first.emqttd_store
@@ -103,7 +104,7 @@ const fill = Effect.fnUntraced(function* (
     const full = { ...batch, messages: [...messages.values()] }
     batch = growingChanges()
     messages = new Map()
-    return engine.commit(full, now)
+    return engine.commit(header.version < exportVersion ? currentChanges(full) : full, now)
   })
   let line = yield* lines.next
   for (; line !== undefined && !("emqttd_store" in line); line = yield* lines.next) {
@@ -122,8 +123,8 @@ const put = (batch: GrowingChanges, messages: Map<number, MessageRow>, line: Lin
   else if ("retained" in line) batch.retained.push(retainedOf(line))
   else if ("record" in line) batch.records.push(recordOf(line))
   else if ("awaiting_pubrel" in line) {
-    const { packet_identifier, session, since } = line.awaiting_pubrel
-    batch.awaitingPubrel.push({ session, packetIdentifier: packet_identifier, since })
+    const { digest, packet_identifier, session } = line.awaiting_pubrel
+    batch.awaitingPubrel.push({ session, packetIdentifier: packet_identifier, digest })
   } else if ("delivery" in line) {
     const { row, stored } = deliveryOf(line)
     batch.deliveries.push(row)

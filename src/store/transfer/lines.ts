@@ -4,6 +4,7 @@
 import { Option, Schema } from "effect"
 import { clientKeyOf } from "../../config/sessionIds.ts"
 import { maxWorkers } from "../../config/workerSettings.ts"
+import { attemptReason } from "../../mqtt/Attempts.ts"
 import type {
   DeliveryRow,
   MessageRow,
@@ -14,11 +15,9 @@ import type {
   StoredDelivery,
   SubscriptionRow
 } from "../Engine.ts"
+import { currentLine } from "../migration/exports.ts"
 
-/** Version 2 added records. */
-export const exportVersion = 2
-/** An export of several stores has this version, so that a release that knows only one store refuses it. */
-export const versionWithWorkers = 3
+export const exportVersion = 4
 
 const Number0 = Schema.Number
 const EndlessNumber = Schema.NullOr(Schema.Number)
@@ -30,7 +29,10 @@ const message = {
   shape: Number0,
   publisher: Schema.String,
   received_at: Number0,
-  expires_at: Number0
+  expires_at: Number0,
+  id: Schema.optionalKey(Schema.Struct({ node: Schema.String, epoch: Number0, sequence: Number0 })),
+  owner: Schema.optionalKey(Schema.String),
+  attempts: Schema.optionalKey(Schema.Struct({ count: Number0, reason: Schema.String, mount_length: Number0 }))
 }
 
 const Line = Schema.Union([
@@ -83,7 +85,7 @@ const Line = Schema.Union([
     })
   }),
   Schema.Struct({
-    awaiting_pubrel: Schema.Struct({ session: Number0, packet_identifier: Number0, since: Number0 })
+    awaiting_pubrel: Schema.Struct({ session: Number0, packet_identifier: Number0, digest: Schema.Int })
   }),
   Schema.Struct({
     delivery: Schema.Struct({
@@ -104,9 +106,11 @@ const Line = Schema.Union([
 
 export type Line = typeof Line.Type
 
-const decode = Schema.decodeUnknownOption(Schema.fromJsonString(Line))
+const parseJson = Schema.decodeUnknownOption(Schema.fromJsonString(Schema.Unknown))
+const decode = Schema.decodeUnknownOption(Line)
 
-export const parseLine = (text: string): Line | undefined => Option.getOrUndefined(decode(text))
+export const parseLine = (text: string): Line | undefined =>
+  Option.getOrUndefined(Option.flatMap(parseJson(text), (json) => decode(currentLine(json))))
 
 const endless = (value: number): number | null => value === Infinity ? null : value
 const finite = (value: number | null): number => value ?? Infinity
@@ -209,20 +213,27 @@ export const subscriptionOf = ({ subscription: row }: Extract<Line, { subscripti
   ...(row.automatic && { isAutomatic: true })
 })
 
-const messageFields = (row: StoredContent) => ({
+const messageFields = ({ attempts, id, owner, ...row }: StoredContent): Schema.Struct.Type<typeof message> => ({
   packet: base64(row.packet),
   shape: row.shape,
   publisher: row.publisher,
   received_at: row.receivedAt,
-  expires_at: row.expiresAt
+  expires_at: row.expiresAt,
+  ...id && { id },
+  ...owner !== undefined && { owner },
+  ...attempts && { attempts: { count: attempts.count, reason: attempts.reason, mount_length: attempts.mountLength } }
 })
 
-const messageOf = (row: ReturnType<typeof messageFields>): StoredContent => ({
+const messageOf = ({ attempts, id, owner, ...row }: ReturnType<typeof messageFields>): StoredContent => ({
   packet: bytesOf(row.packet),
   shape: row.shape,
   publisher: row.publisher,
   receivedAt: row.received_at,
-  expiresAt: row.expires_at
+  expiresAt: row.expires_at,
+  id,
+  owner,
+  attempts: attempts &&
+    { count: attempts.count, reason: attemptReason(attempts.reason), mountLength: attempts.mount_length }
 })
 
 export const deliveryLine = (row: StoredDelivery): Line => ({

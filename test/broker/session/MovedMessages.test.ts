@@ -9,7 +9,6 @@ import { Inbox } from "../../../src/broker/session/Inbox.ts"
 import { DedupWindows } from "../../../src/broker/session/move/DedupWindow.ts"
 import { MovedMessages } from "../../../src/broker/session/move/MovedMessages.ts"
 import { DeliveryState } from "../../../src/store/Engine.ts"
-import { withId } from "../../../src/store/messageId.ts"
 import { contentOf } from "../../../src/store/storedMessage.ts"
 import { Random } from "../../mqtt/generators.ts"
 import { subscription } from "../router/recorder.ts"
@@ -140,7 +139,7 @@ describe("MovedMessages", () => {
     }
     const row = (sequence: number) => {
       const message = messageOf(String(sequence))
-      const stored = { ...contentOf(message), publisher: withId("p", idOf(message)) }
+      const stored = { ...contentOf(message), publisher: "p", id: idOf(message) }
       return { ...delivery(1, sequence, sequence), state: DeliveryState.Queued, stored }
     }
     const copy = { from: { node: "other", session: 1 }, subscriptions: [], taken: [], deliveries: [] }

@@ -10,6 +10,7 @@ import { goodNews } from "../../../metrics/generalAlerts.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { readOtherMembers } from "../../../store/workers/storedMember.ts"
 import type { Broker } from "../../Broker.ts"
+import { keepingFormat } from "../../upgrade/formerRows.ts"
 import { type AdoptedStore, checkMillis, runRecoveryBroker } from "./runRecoveryBroker.ts"
 
 export interface DeadStores {
@@ -64,7 +65,10 @@ export const adoptMembers = Effect.fnUntraced(function* (
     for (const { name, open } of due) {
       if (!isMember() || attempts.has(name)) continue
       attempts.add(name)
-      yield* Effect.flatMap(open, (store) => store === undefined ? Effect.void : adopt(name, store)).pipe(
+      yield* Effect.flatMap(
+        keepingFormat(settings, open),
+        (store) => store === undefined ? Effect.void : adopt(name, store)
+      ).pipe(
         Effect.scoped,
         Effect.catch(({ message }) => failed(name, message)),
         Effect.catchDefect((defect) => failed(name, `defect: ${String(defect)}`)),

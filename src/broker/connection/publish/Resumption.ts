@@ -5,7 +5,7 @@
 // Another digest means a new message, and the same digest with DUP means a repeat. The same digest without DUP can be
 // both: some libraries never set DUP, and a sensor may send the same payload twice. It counts as a repeat only while
 // nothing speaks against that. In doubt a message is delivered twice, and not lost.
-import { type AwaitingPubrel, legacyDigest, unknownDigest } from "../../session/AwaitingPubrel.ts"
+import { type AwaitingPubrel, unknownDigest, unrecordedDigest } from "../../session/AwaitingPubrel.ts"
 
 /** A client repeats its messages right after CONNACK, and before new ones [MQTT-4.6.0-1]. Some mix them a little. */
 const repeatsWithinMillis = 10_000
@@ -29,7 +29,7 @@ export class Resumption {
     const { awaiting } = this
     const known = awaiting.digestOf(packetIdentifier)
     if (known === unknownDigest) return dup
-    if (known === legacyDigest) return dup || this.goesOnCounting(packetIdentifier, now)
+    if (known === unrecordedDigest) return dup || this.goesOnCounting(packetIdentifier, now)
     if (known === digest && dup) return true
     this.needsDup ||= known !== digest || now > this.endsAt || this.newMessages > repeatsWithinMessages ||
       digest === this.lastDigest ||

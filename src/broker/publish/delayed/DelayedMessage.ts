@@ -4,15 +4,24 @@ import { messageOwner, type Owner } from "../../../metrics/ledger/Owner.ts"
 import type { Crossed } from "../../../mqtt/kafkaPath.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { TopicTable } from "../../../mqtt/TopicTable.ts"
+import { Fields, text } from "../../../store/records/fields.ts"
 import { RecordReader } from "../../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../../store/records/RecordWriter.ts"
-import { contentOf, messageOf, publisherWithOwner, smallPacket, storedSize } from "../../../store/storedMessage.ts"
+import { readMessage, writeMessage } from "../../../store/records/rows.ts"
+import { contentWithOwner, messageOf, smallPacket, storedSize } from "../../../store/storedMessage.ts"
 import { storedSubject } from "../storedSubject.ts"
 
 /** The key of a record is the id of its message. */
 export const delayedKind = "delayed"
 
-const format = 1
+const format = 2
+
+interface DelayedFields {
+  readonly by?: string | undefined
+  readonly crossed?: string | undefined
+}
+
+const fields = new Fields<DelayedFields>({ by: [1, text], crossed: [2, text] })
 
 export interface DelayedContent {
   /** On the broker's clock, in ms. */
@@ -21,7 +30,7 @@ export interface DelayedContent {
   readonly message: Message
   /** The publisher for the access rules (storedSubject.ts). Undefined for a message rule or a plugin. */
   readonly by: string | undefined
-  /** The Kafka topics that it has crossed. They end the record, where earlier releases ignore them. */
+  /** The Kafka topics that it has crossed. */
   readonly crossed?: Crossed | undefined
 }
 
@@ -86,36 +95,25 @@ export const decodeDelayed = (record: Uint8Array, topics: TopicTable, shift = 0)
   const reader = new RecordReader(record)
   if (reader.uint8() !== format) throw new RangeError("the record has an unknown format")
   const dueAt = reader.float64() + shift
-  const by = reader.uint8() === 0 ? undefined : reader.text()
-  const receivedAt = reader.float64() + shift
-  const lifetime = reader.float64()
-  const expiresAt = lifetime === Infinity ? 0 : receivedAt + lifetime
-  const content = { receivedAt, expiresAt, publisher: reader.text(), shape: reader.uint32(), packet: reader.data() }
-  return {
-    dueAt,
-    message: messageOf(content, topics),
-    by,
-    crossed: reader.atEnd ? undefined : reader.text().split(",")
-  }
+  const stored = readMessage(reader)
+  const { by, crossed } = fields.readInto<DelayedFields>(reader, {})
+  const expiresAt = stored.expiresAt === 0 ? 0 : stored.expiresAt + shift
+  const message = messageOf({ ...stored, receivedAt: stored.receivedAt + shift, expiresAt }, topics)
+  return { dueAt, message, by, crossed: crossed?.split(",") }
 }
 
 /** A buffer for each small record would take more memory than the record. */
 const smallRecords = new RecordWriter()
 
 export const encodeDelayed = ({ by, crossed, dueAt, message }: DelayedContent): Uint8Array => {
-  const { expiresAt, packet, publisher, receivedAt, shape } = contentOf(message, publisherWithOwner(message))
+  const content = contentWithOwner(message)
+  const { packet } = content
   const writer = packet.length <= smallPacket ? smallRecords : new RecordWriter(packet.length + 512)
   writer.length = 0
   writer.uint8(format)
   writer.float64(dueAt)
-  writer.uint8(by === undefined ? 0 : 1)
-  if (by !== undefined) writer.text(by)
-  writer.float64(receivedAt)
-  writer.float64(expiresAt === 0 ? Infinity : expiresAt - receivedAt)
-  writer.text(publisher)
-  writer.uint32(shape)
-  writer.data(packet)
-  if (crossed !== undefined) writer.text(crossed.join())
+  writeMessage(writer, content)
+  fields.append(writer, { by, crossed: crossed?.join() })
   return writer.finish()
 }
 

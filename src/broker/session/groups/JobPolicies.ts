@@ -20,7 +20,7 @@ import type { Route, Subscriber } from "../../router/Route.ts"
 import { deadLetterKept, jobStuck, jobTimedOut, sessionLost } from "../alerts.ts"
 import { ExchangeState, type InflightEntry } from "../outgoing/InflightWindow.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { attemptsOf, failedOnce, hasFailed } from "./attempts.ts"
+import { failedOnce, hasFailed } from "./attempts.ts"
 import type { Jobs, MemberConnection } from "./Jobs.ts"
 import { hasRoom, isSession, type MemberSession, qosFor } from "./Members.ts"
 import { publishDeadLetter } from "./publishDeadLetter.ts"
@@ -74,7 +74,7 @@ const isFor = ({ name }: GroupPolicy, group: string): boolean =>
 const isSent = ({ entry }: Exchange): boolean => entry.sent && entry.written
 
 const isGivenUp = (message: Message, { maxDeliveries }: GroupPolicy): boolean => {
-  const { count = 0, reason = "suspect" } = attemptsOf(message) ?? {}
+  const { count = 0, reason = "suspect" } = message.attempts ?? {}
   return reason === "rejected" || (reason !== "suspect" && maxDeliveries > 0 && count >= maxDeliveries)
 }
 

@@ -4,14 +4,12 @@ import { counted } from "../../../base/std/text.ts"
 import type { GroupPolicy } from "../../../config/sections/router.ts"
 import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
-import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import { ProtocolError } from "../../../mqtt/ProtocolError.ts"
 import { matches, parseSharedFilter } from "../../../mqtt/Topic.ts"
 import { brokerSource, type Source } from "../../publish/Source.ts"
 import { jobsDeadLettered } from "../alerts.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { attemptsOf } from "./attempts.ts"
 
 /** It has the form of a message rule, so no client can have it. */
 const publisher = "rule:$dead_letter"
@@ -23,10 +21,10 @@ export const publishDeadLetter = (
   { deadLetterTopic }: GroupPolicy,
   job: Message
 ): string | undefined => {
-  const [attempts, shared] = [attemptsOf(job), parseSharedFilter(key)]
+  const [attempts, shared] = [job.attempts, parseSharedFilter(key)]
   if (deadLetterTopic === "") return "the group has no dead_letter_topic"
   // Two groups could pass it back and forth.
-  if (firstPublisher(job.publisher) === publisher) return "it is a dead letter already"
+  if (job.publisher === publisher) return "it is a dead letter already"
   if (attempts === undefined || shared === undefined || attempts.mountLength < 0) {
     return "its topic is outside of the member's mount point"
   }

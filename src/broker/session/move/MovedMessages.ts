@@ -9,7 +9,7 @@ import { sumOf } from "../../../base/std/collections.ts"
 import { type LossReason, trackRefusal } from "../../../metrics/DeliveryTracker.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { deliveryPageBytes, DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
-import { messageIdIn, recordedId, setMessageId } from "../../../store/messageId.ts"
+import { recordedId, setMessageId } from "../../../store/messageId.ts"
 import { messageOf } from "../../../store/storedMessage.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
@@ -605,7 +605,7 @@ export class MovedMessages {
     const message = messageOf(row.stored, topics)
     const route = Route.stored(this.session, row)
     const record = durable?.deliver(message, route, row.retain) ?? null
-    setMessageId(message, messageIdIn(row.stored.publisher))
+    setMessageId(message, row.stored.id)
     if (row.state !== DeliveryState.AwaitingPubcomp) {
       counters.tracker?.queued(this.session, message, row, record !== null)
     }

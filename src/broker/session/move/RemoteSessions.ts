@@ -3,7 +3,7 @@
 // interfaces. A node without a cluster has `null` instead and asks nobody.
 import type { Signal } from "../../../base/std/hooks.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../../store/Engine.ts"
+import type { AwaitedPubrel, SessionRow, StoredDelivery, SubscriptionRow } from "../../../store/Engine.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { DedupState, DedupWindows } from "./DedupWindow.ts"
 import type { QueueRemainder, TakenFrom, TakenRange } from "./TakenDeliveries.ts"
@@ -15,7 +15,7 @@ export const takenOverElsewhere = "taken over by a new connection on another nod
 export interface SessionHead {
   readonly row: Omit<SessionRow, "session">
   readonly subscriptions: ReadonlyArray<Omit<SubscriptionRow, "session">>
-  readonly awaitingPubrel: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>
+  readonly awaitingPubrel: ReadonlyArray<AwaitedPubrel>
   /**
    * The sequence of the last delivery that the store had when its node started. 0: the session is younger than that
    * start.

@@ -8,7 +8,6 @@ import { dropReasons } from "../../../metrics/dropReasons.ts"
 import { nothingIsLost, raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { reportTenantQuota } from "../../../metrics/ledger/limitAlertOf.ts"
 import { noOwner, type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
-import { firstPublisher } from "../../../mqtt/firstPublisher.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { maxCopies } from "../../router/Route.ts"
@@ -67,7 +66,7 @@ export class DropLog {
   }
 
   private raise({ publisher, topicName }: Message, drops: Drops): void {
-    if (topicName.isSystem || firstPublisher(publisher) === notificationPublisher) return
+    if (topicName.isSystem || publisher === notificationPublisher) return
     reportDrops(this.services, this.receiver, drops)
   }
 

@@ -198,7 +198,7 @@ const forgetOutdated = Effect.fnUntraced(function* (file: string, log: LogSink) 
   // acknowledge such a new message and drop it as a repetition.
   yield* eachSession(engine, ({ awaitingPubrel, row: { session } }) => {
     for (const { packetIdentifier } of awaitingPubrel) {
-      changes.awaitingPubrel.push({ session, packetIdentifier, since: 0 })
+      changes.awaitingPubrel.push({ session, packetIdentifier, digest: null })
     }
   })
   yield* engine.commit(changes, engine.highest.committedAt)

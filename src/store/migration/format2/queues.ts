@@ -1,28 +1,25 @@
 // Stores of the formats 1 and 2 have a row for each delivery and no log. Each engine shows such a row as a chunk with
-// one delivery. So the LogStore can read these stores, migrate them, and adopt them without changing their format.
-import { sumOf } from "../../base/std/collections.ts"
-import type { StoredHighest } from "../Engine.ts"
-import { RecordReader } from "../records/RecordReader.ts"
-import { RecordWriter } from "../records/RecordWriter.ts"
-import {
-  exchangeOf,
-  fixedMessageBytes,
-  readDelivery,
-  readMessage,
-  writeDelivery,
-  writeMessage
-} from "../records/rows.ts"
-import { Checkpoint } from "./Checkpoint.ts"
-import { seal } from "./checksums.ts"
-import { deliveryIn, isShared, messageIn, writeDeliveryRecord, writeMessageRecord } from "./deliveryRecords.ts"
-import { defaultLimits } from "./limits.ts"
-import type { LogRecord } from "./LogRecord.ts"
-import { Queues } from "./Queues.ts"
-import { lastSequence, type OnDamage, type QueueTables, type Step, type Tables } from "./Tables.ts"
-import { Tail } from "./Tail.ts"
+// one delivery. So the LogStore can read these stores, and migrate them.
+import { sumOf } from "../../../base/std/collections.ts"
+import type { StoredHighest } from "../../Engine.ts"
+import { RecordReader } from "../../records/RecordReader.ts"
+import { RecordWriter } from "../../records/RecordWriter.ts"
+import { readDelivery, readMessage } from "../../records/rows.ts"
+import { Checkpoint } from "../../log/Checkpoint.ts"
+import { seal } from "../../log/checksums.ts"
+import { writeDeliveryRecord, writeMessageRecord } from "../../log/deliveryRecords.ts"
+import { defaultLimits } from "../../log/limits.ts"
+import { Queues } from "../../log/Queues.ts"
+import { lastSequence, type OnDamage, type QueueTables, type Step, type Tables } from "../../log/Tables.ts"
+import { Tail } from "../../log/Tail.ts"
+import { progressMillis } from "../progress.ts"
+
+/** The size in bytes of the fixed parts of a row of `message`, and with those of a row of `delivery`. */
+const fixedMessageBytes = 28
+export const fixedDeliveryBytes = 15 + fixedMessageBytes
 
 /** A row of the table `delivery`. `message` is null if the body contains the message. */
-export interface OldDelivery {
+interface OldDelivery {
   readonly session: number
   readonly sequence: number
   readonly message: number | null
@@ -55,56 +52,32 @@ export const messageRecordOf = (message: number, body: Uint8Array): Uint8Array =
   return seal(to.written())
 }
 
-const noMessage = { message: 0, packet: new Uint8Array(0), shape: 0, publisher: "", receivedAt: 0, expiresAt: 0 }
-
-export const oldDeliveryOf = (record: LogRecord): OldDelivery => {
-  const row = deliveryIn(record, isShared(record) ? noMessage : undefined)
-  const to = new RecordWriter()
-  writeDelivery(to, row)
-  if (!isShared(record)) writeMessage(to, row.stored)
-  const { message, sequence, session } = row
-  return {
-    session,
-    sequence,
-    message: isShared(record) ? message : null,
-    exchange: exchangeOf(row),
-    body: to.written()
-  }
-}
-
-export const oldMessageOf = (record: LogRecord): Uint8Array => {
-  const to = new RecordWriter(record.size + 32)
-  writeMessage(to, messageIn(record, Infinity))
-  return to.written()
-}
-
 const migratedAtOnce = 20_000
-const progressMillis = 2_000
 
 export interface Migration<Wait> {
   readonly from: QueueTables<Wait>
   readonly to: Tables<Wait>
   readonly onDamage: OnDamage
   /** Called at the start, and then every two seconds. */
-  readonly onProgress: (progress: { readonly done: number; readonly total: number }) => void
+  readonly onProgress: (part: number) => void
 }
 
-/** Copies all deliveries into chunks. The caller makes one transaction of this. Returns their number. */
-export function* migrateQueues<Wait>({ from, onDamage, onProgress, to }: Migration<Wait>): Step<Wait, number> {
+/** Copies all deliveries into chunks. The caller makes one transaction of this. */
+export function* migrateQueues<Wait>({ from, onDamage, onProgress, to }: Migration<Wait>): Step<Wait> {
   const highest: StoredHighest = yield* to.readHighest()
   const old = new Queues(from, new Tail(highest), onDamage)
   const sessions = yield* from.readSums(0, lastSequence)
   const total = sumOf(sessions, ({ deliveries }) => deliveries)
   const tail = new Tail(highest)
   let [done, written, reportedAt] = [0, 0, performance.now()]
-  onProgress({ done, total })
+  onProgress(done / total)
   function* write(): Step<Wait> {
     const checkpoint = new Checkpoint(to, old, tail, defaultLimits, 0)
     while (!(yield* checkpoint.step(defaultLimits.stepBytes)));
     written = done
     if (performance.now() - reportedAt < progressMillis) return
     reportedAt = performance.now()
-    onProgress({ done, total })
+    onProgress(done / total)
   }
   for (const { session } of sessions) {
     yield* old.walk(session, (deliveries) => {
@@ -114,5 +87,4 @@ export function* migrateQueues<Wait>({ from, onDamage, onProgress, to }: Migrati
     })
   }
   yield* write()
-  return done
 }

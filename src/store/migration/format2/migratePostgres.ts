@@ -1,20 +1,52 @@
-// Turns a schema of the format 2 into one of today, when its own broker opens it. An adoption leaves the format alone.
+// Turns a schema of the format 2 into one of format 3, when a broker opens it.
 // The migration is one transaction. If it is interrupted, the schema is as before, and the former release still opens
 // it.
+import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
-import type { LogSink } from "../../metrics/EventLog.ts"
-import { type StoreFailure, storeFailure } from "../Engine.ts"
-import { migrateQueues } from "../log/format2.ts"
-import type { LossRecorder } from "../log/LossRecorder.ts"
-import type { Damaged } from "../log/Tables.ts"
-import { type PgAccess, runSteps } from "./PgAccess.ts"
-import type { PgAddress } from "./PgConnector.ts"
-import { PgTables } from "./PgTables.ts"
-import { queueStatements, storeVersion } from "./schema.ts"
-import { bigints, numbers } from "./sql.ts"
+import type { LogSink } from "../../../metrics/EventLog.ts"
+import { type StoreFailure, storeFailure } from "../../Engine.ts"
+import { migrateQueues } from "./queues.ts"
+import type { LossRecorder } from "../../log/LossRecorder.ts"
+import type { Damaged } from "../../log/Tables.ts"
+import { type PgAccess, runSteps } from "../../postgres/PgAccess.ts"
+import type { PgAddress } from "../../postgres/PgConnector.ts"
+import { PgTables } from "../../postgres/PgTables.ts"
+import {
+  changeTables,
+  hasTable,
+  type NewTables,
+  queueStatements,
+  recordStatements,
+  requireRight,
+  statementsFor
+} from "../../postgres/schema.ts"
+import { bigints, numbers } from "../../postgres/sql.ts"
+import { storeVersion } from "../../storeVersion.ts"
+import { reportProgress } from "../progress.ts"
+import { format3 } from "../versions.ts"
 
-export const migrate = (
+/** Checks the rights before anything changes, and gives format 1 the table of format 2 that the lease needs. */
+export const prepareFormerTables = Effect.fnUntraced(function* (
+  connection: PgConnection,
+  newTables: Omit<NewTables, "statements">,
+  version: number
+) {
+  const { schema } = newTables
+  const has = (table: string) => hasTable(connection, schema, table)
+  const records = (yield* has("record")) ? [] : recordStatements(schema)
+  const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
+  if (missing.length > 0) yield* requireRight(connection, { ...newTables, statements: missing }, true)
+  if (version < 2) {
+    yield* changeTables(connection, schema, [
+      ...records,
+      statementsFor(schema).first,
+      `UPDATE "${schema}".highest SET version = 2`
+    ])
+  }
+})
+
+export const migrateTables = (
   access: PgAccess,
   { name, schema }: PgAddress,
   log: LogSink,
@@ -27,7 +59,6 @@ export const migrate = (
     losses.onDamage(one)
   }
   const tablesOf = (version: number) => new PgTables({ query, isInTransaction, onDamage }, schema, version)
-  const fields = { store: name, from_version: 2, to_version: storeVersion }
   const ask = (question: string, table: string) =>
     Effect.map(
       query(`SELECT 1 FROM pg_class WHERE oid = to_regclass($1) AND ${question}`, PgTypes.text(`"${schema}".${table}`)),
@@ -46,25 +77,23 @@ export const migrate = (
     )
   })
   const work = Effect.gen(function* () {
-    const began = performance.now()
     // An administrator may have made the tables. They may also be left over, with rows, beside a restored backup.
     if (!(yield* ask("true", "log"))) yield* Effect.forEach(queueStatements(schema), (sql) => query(sql))
     for (const table of ["log", "queue", "shared_message"]) yield* query(`DELETE FROM "${schema}".${table}`)
-    const messages = yield* runSteps(name, () =>
+    yield* runSteps(name, () =>
       migrateQueues({
         from: tablesOf(2).queues,
-        to: tablesOf(storeVersion),
+        to: tablesOf(format3),
         onDamage,
-        onProgress: ({ done, total }) => log("info", "store: migrating", { ...fields, messages: done, of: total })
+        onProgress: (part) => reportProgress(log, "store: migrating the tables", name, part)
       }))
-    yield* runSteps(name, () => losses.write(tablesOf(storeVersion)))
+    yield* runSteps(name, () => losses.write(tablesOf(format3)))
     yield* removeOld("delivery", ["session", "sequence"])
     yield* removeOld("message", ["message"])
-    yield* query(`UPDATE "${schema}".highest SET version = ${storeVersion}`)
+    yield* query(`UPDATE "${schema}".highest SET version = ${format3}`)
     // The lease is locked only now, because its heartbeat must go on during a long migration.
     yield* access.requireLease
     yield* access.commit
-    log("info", "store: migrated", { ...fields, messages, milliseconds: Math.round(performance.now() - began) })
   })
   return Effect.mapError(
     access.transaction(work, Infinity),

@@ -1,18 +1,21 @@
-// Turns a store of the formats 1 and 2 into one of today, when the broker opens it. The migration is one transaction.
+// Turns a store of the formats 1 and 2 into one of format 3, when the broker opens it. The migration is one transaction.
 // If it is interrupted, the store is as before, and the former release still opens it.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import type { LogSink } from "../../metrics/EventLog.ts"
-import { migrateQueues } from "../log/format2.ts"
-import type { LossRecorder } from "../log/LossRecorder.ts"
-import { type OnDamage, runNow } from "../log/Tables.ts"
-import { provenKey } from "./checksum.ts"
-import { StoreError } from "./failures.ts"
-import type { OpenOptions } from "./protocol.ts"
-import { oldQueueTables } from "./queueTables.ts"
-import { namedTables, queueTables, storeVersion } from "./schema.ts"
-import { SqliteTables } from "./SqliteTables.ts"
-import { bytesIn, type Statements } from "./Statements.ts"
+import type { LogSink } from "../../../metrics/EventLog.ts"
+import { migrateQueues } from "./queues.ts"
+import type { LossRecorder } from "../../log/LossRecorder.ts"
+import { type OnDamage, runNow } from "../../log/Tables.ts"
+import { provenKey } from "../../sqlite/checksum.ts"
+import { StoreError } from "../../sqlite/failures.ts"
+import type { OpenOptions } from "../../sqlite/protocol.ts"
+import { oldQueueTables } from "./sqliteQueues.ts"
+import { namedTables, queueTables } from "../../sqlite/schema.ts"
+import { SqliteTables } from "../../sqlite/SqliteTables.ts"
+import { bytesIn, type Statements } from "../../sqlite/Statements.ts"
+import { storeVersion } from "../../storeVersion.ts"
+import { reportProgress } from "../progress.ts"
+import { format3 } from "../versions.ts"
 
 const megabytes = (bytes: number): string => `${Math.ceil(bytes / 1e6)} MB`
 
@@ -55,24 +58,22 @@ const reportWrongKeys = (
   }
 }
 
-export const migrate = (
+export const migrateTables = (
   statements: Statements,
   from: number,
   options: OpenOptions,
   { losses, notice }: { readonly notice: LogSink; readonly losses: LossRecorder }
 ): void => {
   const { onDamage } = losses
-  const to = new SqliteTables(statements, storeVersion, onDamage)
+  const to = new SqliteTables(statements, format3, onDamage)
   requireRoom(statements, options)
-  const began = performance.now()
-  const fields = { store: options.name, from_version: from, to_version: storeVersion }
-  const messages = statements.transaction(() => {
+  statements.transaction(() => {
     statements.exec(queueTables)
-    const count = runNow(migrateQueues({
+    runNow(migrateQueues({
       from: oldQueueTables(statements, onDamage),
       to,
       onDamage,
-      onProgress: ({ done, total }) => notice("info", "store: migrating", { ...fields, messages: done, of: total })
+      onProgress: (part) => reportProgress(notice, "store: migrating the tables", options.name, part)
     }))
     statements.exec("DROP TABLE delivery; DROP TABLE message")
     if (from < 2) statements.exec("CREATE TABLE record(kind, key, body)")
@@ -84,8 +85,6 @@ export const migrate = (
       statements.exec(`INSERT INTO ${table}(${key}, body) SELECT ${key}, body FROM old_${table} WHERE ${hasItsKey}`)
       statements.exec(`DROP TABLE old_${table}`)
     }
-    statements.exec(`PRAGMA user_version = ${storeVersion}`)
-    return count
+    statements.exec(`PRAGMA user_version = ${format3}`)
   })
-  notice("info", "store: migrated", { ...fields, messages, milliseconds: Math.round(performance.now() - began) })
 }
