@@ -1,4 +1,4 @@
-// The content of a backup beside its stores. Backups of release 0.4.0 have no manifest.
+// The content of a backup beside its stores.
 import { Schema, Struct } from "effect"
 import * as path from "node:path"
 import { readDataFile } from "../../base/platform/dataFiles.ts"

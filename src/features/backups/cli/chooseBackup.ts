@@ -6,6 +6,7 @@ import { plain } from "../../../base/terminal/render.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { onFile } from "../../../manage/store/storeJob.ts"
 import { type StoreFailure, storeFailure } from "../../../store/Engine.ts"
+import { nodeOfClusterBackup } from "../../../store/migration/backupNames.ts"
 import { attempt, openSqliteReader } from "../../../store/sqlite/openReader.ts"
 import { checkStore } from "../../../store/transfer/exportStore.ts"
 import { openBackup, readManifest, temporaryFile } from "../copy/backupFile.ts"
@@ -29,8 +30,7 @@ const describe = Effect.fnUntraced(function* (file: string) {
   yield* attempt(file, () => fs.closeSync(fs.openSync(file, "r")))
   const manifest = yield* readManifest(file)
   const at = manifest?.made_at ?? (yield* onFile("read", file, () => fs.statSync(file).mtimeMs))
-  // A cluster backup of release 0.4.0 has the node only in the name of its file.
-  const node = manifest?.node ?? /^(.+@.+)\.sqlite$/.exec(path.basename(file))?.[1]
+  const node = manifest?.node ?? nodeOfClusterBackup(path.basename(file))
   return { file, at, manifest, node: node && nodeInName(node) }
 })
 

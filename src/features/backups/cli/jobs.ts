@@ -91,7 +91,7 @@ const restoreManifest = Effect.fnUntraced(function* (loaded: LoadedSettings, wan
   if (had_schedule && !isDryRun && !isOnlyConfig) yield* onFile("write", dataDir, () => continueSeries(dataDir, series))
   if (!isDryRun && !isOnlyConfig) yield* restoreMembership(loaded, membership)
   if (configTo !== undefined && files.length === 0) {
-    const message = "The backup has no config files. Remote backups and those of release 0.4.0 omit them."
+    const message = "The backup has no config files. Remote backups omit them, and so do those without a manifest."
     yield* isOnlyConfig ? Effect.fail(storeFailure("other", message)) : Console.log(message)
   }
   const writes = configTo !== undefined && !isDryRun

@@ -3,9 +3,8 @@
 //   copy     a copy of the only store of a node
 //   bundle   the files of several stores, cut into the rows of the table `piece`
 //
-// Both have the table `backup`, which says that the file has all stores of its node. Earlier releases wrote a copy
-// without that table, and they refuse a bundle. The manifest is a column of that table, because release 0.4.0 drops
-// only this table at a restore, and no config file may stay in a store.
+// Both have the table `backup`, which says that the file has all stores of its node. The manifest is a column of
+// that table. A restore drops the table, because no config file may stay in a store.
 // The file appears only when it is complete, and only its owner can read it.
 import { Effect, Schema } from "effect"
 import { createHash } from "node:crypto"
@@ -17,13 +16,13 @@ import { readJson } from "../../../base/platform/json/readJson.ts"
 import { newDatabase } from "../../../base/platform/sqlite.ts"
 import { maxWorkers } from "../../../config/workerSettings.ts"
 import { storeFailure } from "../../../store/Engine.ts"
+import { manifestInName } from "../../../store/migration/backupNames.ts"
 import { StoreError } from "../../../store/sqlite/failures.ts"
 import { requireSoundPages, requireSoundWal } from "../../../store/sqlite/integrity.ts"
 import { attempt } from "../../../store/sqlite/openReader.ts"
 import { numberOf, requireStore } from "../../../store/sqlite/schema.ts"
 import { bytesIn } from "../../../store/sqlite/Statements.ts"
 import { Manifest } from "../Manifest.ts"
-import { manifestInName } from "../schedule/scheduledName.ts"
 
 /** The bytes "emqb". */
 const bundleId = 0x656d_7162
@@ -122,7 +121,7 @@ export type Bundle = Effect.Success<ReturnType<typeof beginBundle>>
 export interface Backup {
   /** The workers whose stores it has. */
   readonly workers: ReadonlyArray<number>
-  /** False for the backup of an earlier release, which may be one of several for the same node. */
+  /** False for a plain store without the table `backup`. It may be one of several for the same node. */
   readonly isWholeNode: boolean
   readonly wasInUse: boolean
   /** Writes the database of a worker into an empty file. */

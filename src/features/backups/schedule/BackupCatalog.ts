@@ -9,7 +9,7 @@ import { tryOr } from "../../../base/std/errors.ts"
 import { catalogFile } from "../settings.ts"
 
 const Stored = Schema.Struct({
-  /** A random ID that tells this broker from a new one with its name. A series begun by release 0.4.0 has none. */
+  /** A random ID that tells this broker from a new one with its name. A series may have none. */
   series: Schema.optional(Schema.String),
   /** The oldest comes first. `at` is a time of the broker's clock. */
   backups: Schema.Array(Schema.Struct({ file: Schema.String, at: Schema.Finite })),
