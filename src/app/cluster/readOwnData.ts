@@ -1,5 +1,5 @@
 // Finds out at a start where the replicated records of this node come from. A node without a cluster records nothing.
-// So data without a provenance is from before the cluster, or from an earlier release.
+// So data without a provenance is from before the cluster, unless the store names other members.
 import { Effect } from "effect"
 import { createHash } from "node:crypto"
 import { join } from "node:path"
@@ -14,14 +14,14 @@ import {
 import { capabilitiesCodec, capabilitiesKind } from "../../cluster/membership/Restrictions.ts"
 import { recordTimeKind, splitKey } from "../../cluster/replicas/RecordReplica.ts"
 import { timestampOf, type Timestamps } from "../../cluster/replicas/Timestamps.ts"
-import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { readRevisions } from "../../manage/config/stored/Revisions.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
+import { wasInCluster } from "../../store/migration/wasInCluster.ts"
 import { loader, recordState } from "../../store/StoredState.ts"
-import { memberKind, provenanceKind, readStoredMember } from "../../store/workers/storedMember.ts"
+import { provenanceKind } from "../../store/workers/storedMember.ts"
 import { recordKinds } from "../recordKinds.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { DeclaredRestrictions } from "./declaredRestrictions.ts"
@@ -31,7 +31,7 @@ type Reader = Pick<Engine, "readRecords">
 
 const emptyStore: Reader = { readRecords: () => Effect.succeed([]) }
 const kindNames = recordKinds.map(({ name }) => name)
-/** Release 0.3.0 makes the origin from these kinds, in this order. Other kinds count only in a store without these. */
+/** An origin is made from these kinds, so their order never changes. Other kinds count only in a store without these. */
 const originKinds = ["user", "rule", "api_key", "account"]
 
 const needsConsent = (kind: string, key: string): boolean =>
@@ -52,7 +52,7 @@ export const readOwnData = Effect.fnUntraced(function* (
 ): Effect.fn.Return<OwnData | undefined, StoreFailure> {
   const { engine = emptyStore, journal } = store
   const { name, worker } = settings.node
-  // This reports a damaged record. The store then counts as one of an earlier release.
+  // This reports a damaged record. The store then counts as one without a provenance.
   yield* recordState(store, { [provenanceKind]: ({ value }) => provenanceOf(value) !== undefined }).restore
   if (hasOnlyWorkers(settings)) {
     const { key, kind, value } = provenanceRecord(yield* readProvenance(engine, settings))
@@ -112,19 +112,6 @@ const nodeOf = (name: string): string => nodeOfWorker(name) ?? name
 const hasOnlyWorkers = ({ cluster, listeners, node }: Settings): boolean =>
   cluster.listen === `unix:${join(node.dataDir, "cluster.sock")}` &&
   (node.worker > 0 || listeners.every(({ enabled }) => !enabled))
-
-/** The store of an earlier release was in a cluster if it names a member that cannot be a worker of a single node. */
-const wasInCluster = Effect.fnUntraced(function* (reader: Reader, { node }: Settings) {
-  const names = new Set([(yield* readStoredMember(reader))?.name])
-  yield* eachRecord(reader, memberKind, ({ key }) => names.add(key))
-  yield* eachRecord(reader, recordTimeKind, ({ value }) => names.add(timestampOf(value)?.node))
-  const self = node.worker > 0 ? nodeOf(node.name) : node.name
-  // Without a cluster, a node has its configured name or the default one.
-  const own = nodeOfWorker(self) === undefined ? [self, nodeDefaults.name] : [self]
-  const members = [...names].filter((name) => name !== undefined)
-  const hadWorkers = members.some((name) => own.includes(nodeOfWorker(name) ?? ""))
-  return members.some((name) => !hadWorkers || !(own.includes(name) || own.includes(nodeOf(name))))
-})
 
 /** The origin follows from the data. So it is the same after a crash, and in a backup from before the first link. */
 const originOf = Effect.fnUntraced(function* (reader: Reader) {

@@ -12,7 +12,7 @@ const fields = {
   /** The clusters that the data belongs to (`markOf`), the latest last. None if the node was never a member. */
   marks: Schema.Array(Schema.String),
   /**
-   * Holds until the next link to another node. "members": an earlier release was in some cluster with this store.
+   * Holds until the next link to another node. "members": the store was in a cluster, but does not say in which.
    * "all": the operator has asked for a merge.
    */
   accepts: Schema.optionalKey(Schema.Literals(["members", "all"])),
