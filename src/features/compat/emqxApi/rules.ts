@@ -94,13 +94,12 @@ export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | InputErro
   if (/%[uc]/.test(rule.topic)) {
     return new InputError(`The topic ${rule.topic} contains %u or %c. Write \${username} or \${clientid}.`)
   }
-  // Stored in the short form, which nodes of 0.3.0 know too.
-  const template = new TopicTemplate(rule.topic, "levels")
-  const topic = template.short
+  const { topic } = rule
+  const template = new TopicTemplate(topic, "levels")
   const isExact = topic.startsWith("eq ")
   const unknown = template.error()
   if (unknown !== undefined) return new InputError(`The topic ${rule.topic} is not valid: ${unknown}.`)
-  if (isExact && topic !== rule.topic) {
+  if (isExact && template.parts.length > 1) {
     return new InputError(`The topic ${rule.topic} cannot have both eq and a placeholder.`)
   }
   if (retain !== "all" && action !== "publish") {

@@ -101,6 +101,7 @@ describe("EMQX's calls for users and access rules", needs("curl"), () => {
       username: "ann",
       rules: [
         { topic: "r/${username}/+", permission: "allow", action: "publish" },
+        { topic: "r/of-${username}", permission: "allow", action: "publish" },
         { topic: "eq r/#", permission: "allow", action: "subscribe" }
       ]
     }]
@@ -113,6 +114,7 @@ describe("EMQX's calls for users and access rules", needs("curl"), () => {
       return (await client.receive("puback")).reasonCode === 0x87 ? "denied" : "allowed"
     }
     assert.deepStrictEqual([await allowed("r/ann/1"), await allowed("r/bob/1")], ["allowed", "denied"])
+    assert.deepStrictEqual([await allowed("r/of-ann"), await allowed("r/of-bob")], ["allowed", "denied"])
     // Rules for the client id come first.
     const one = [{ clientid: "c/1", rules: [{ topic: "r/ann/1", permission: "deny", action: "all" }] }]
     assert.strictEqual((await send("POST", `${rules}/clients`, one)).status, 204)
@@ -145,7 +147,7 @@ describe("EMQX's calls for users and access rules", needs("curl"), () => {
       assert.include(json.message, word)
     }
     await refused({ topic: "a/${client_attrs.site}" }, "${client_attrs.site}")
-    await refused({ topic: "a/x-${username}" }, "whole level")
+    await refused({ topic: "eq a/${username}" }, "both eq and a placeholder")
     await refused({ retain: true }, "retain")
     await refused({ topic: "a/#/b" }, "a/#/b")
     await refused({ permission: "maybe" }, "permission")
