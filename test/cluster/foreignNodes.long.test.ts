@@ -68,7 +68,7 @@ describe("the store of an earlier release was in a cluster", () => {
       const rows = [
         { kind: "user", key: "ann", value },
         ...stored.map((key, at) =>
-          at === 0 ? storedMemberRecord({ name: key, epoch: 1 }) : { kind: "cluster_member", key, value }
+          at === 0 ? storedMemberRecord({ name: key, epoch: 1, since: 0 }) : { kind: "cluster_member", key, value }
         )
       ]
       const readRecords = (kind: string, after: string) =>

@@ -14,6 +14,7 @@ import { Scheduler } from "../../src/base/otp/Scheduler.ts"
 import { noQueues } from "../../src/broker/router/Queues.ts"
 import { type Forward, RouteLevel } from "../../src/broker/router/RemoteRoutes.ts"
 import { Journal } from "../../src/store/Journal.ts"
+import { currentRecord } from "../../src/store/migration/records/currentRecord.ts"
 import { forwarderStubs } from "./forwarderStubs.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
@@ -402,7 +403,8 @@ describe("a session that moves out of a node's sight", () => {
       // Version 1 has no stamp, and no nodes before the packets: one node's name and their number.
       const value = stamped.subarray(0, -8)
       const at = value.length - packetSize("1") - 4
-      rows.set(key, Buffer.concat([Buffer.from([1]), value.subarray(1, at - 2 - 4 - 1), value.subarray(at)]))
+      const old = Buffer.concat([Buffer.from([1]), value.subarray(1, at - 2 - 4 - 1), value.subarray(at)])
+      rows.set(key, currentRecord({ kind: outboxKind, key, value: old })!.value)
     }
     three.restartP()
     network.connect("p", "a")

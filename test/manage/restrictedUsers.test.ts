@@ -3,7 +3,6 @@ import { afterEach, assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { makeUser } from "../../src/access/users/makeUser.ts"
 import { storedUser, userOf } from "../../src/access/users/User.ts"
-import { verifyAtOnce } from "../../src/access/authentication/passwords/verifyPassword.ts"
 import { run } from "../cli/EmqttdProcess.ts"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { startHttpBroker } from "../broker/http/httpBroker.ts"
@@ -91,15 +90,10 @@ it("a disabled user cannot publish over HTTP, and a change by the API of EMQX le
   assert.include((await publish()).text, "the user is disabled")
 })
 
-it("the record keeps the flags, and a release that ignores them finds no credentials in it", async () => {
+it("the record keeps the flags", async () => {
   const user = await Effect.runPromise(makeUser("bob", "pencil", true, { mechanisms: [method], iterations: 4_096 }))
   const stored = storedUser({ ...user, isDisabled: true, clientId: "a" })
   assert.include(userOf("bob", stored), { isDisabled: true, clientId: "a", superuser: true })
-  const known = { ...JSON.parse(Buffer.from(stored).toString()), restricted: undefined }
-  const former = userOf("bob", Buffer.from(JSON.stringify(known)))
-  assert.isDefined(former)
-  assert.deepStrictEqual([former.superuser, former.scram.size], [false, 0])
-  assert.isFalse(verifyAtOnce(former.passwordHash, Buffer.from("pencil")))
 })
 
 it("no user can be disabled while a member would ignore that", async () => {

@@ -14,7 +14,7 @@ import {
 } from "../authentication/passwords/PasswordHash.ts"
 import { hashPassword } from "../authentication/passwords/verifyPassword.ts"
 import { isKeyName } from "../keys/ApiKey.ts"
-import { readRole, roleFields, storedRole } from "../keys/storedRole.ts"
+import { StoredTenantKey } from "../tenants/Tenant.ts"
 import { type AccountRole, accountRoles } from "./accountRoles.ts"
 
 export interface Account {
@@ -29,24 +29,24 @@ export interface Account {
 
 const Stored = Schema.fromJsonString(Schema.Struct({
   password: Schema.String,
-  ...roleFields(accountRoles),
+  role: Schema.Literals(accountRoles),
+  tenant: Schema.optional(StoredTenantKey),
   since: Schema.Finite
 }))
 const decode = Schema.decodeUnknownResult(Stored)
 
 export const storedAccount = ({ passwordHash, role, since, tenant }: Account): Uint8Array =>
   new TextEncoder().encode(
-    JSON.stringify({ password: formatPasswordHash(passwordHash), ...storedRole(role, tenant), since })
+    JSON.stringify({ password: formatPasswordHash(passwordHash), role, tenant, since })
   )
 
 /** Returns undefined if the value does not have the format of `storedAccount`. */
 export const accountOf = (name: string, value: Uint8Array): Account | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found)) return undefined
-  const { password, since } = found.success
+  const { password, role, since, tenant } = found.success
   const passwordHash = parsePasswordHash(password)
-  const holder = readRole(found.success)
-  return passwordHash && holder && { name, passwordHash, ...holder, since }
+  return passwordHash && { name, passwordHash, role, ...tenant && { tenant }, since }
 }
 
 const accountLimits = { operator: 1_000, tenant: 20, tenants: 200_000 }

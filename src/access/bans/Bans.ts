@@ -42,12 +42,6 @@ export interface BansParts {
 /** The time between two removals of ended bans, in ms. A ban ends on time even if it is removed later. */
 const sweepMillis = 10_000
 
-/**
- * The key of a record that exists while there are tenants, and bans nobody. 0.3.0 ignores the records of tenants, and
- * would open their topics to everybody. But it cannot read this ban, so it locks itself after a downgrade.
- */
-const tenantsGuard = "tenants"
-
 export const refusalFor = (ban: Ban): { readonly reasonCode: number; readonly reason: string } => ({
   reasonCode: ReasonCode.Banned,
   reason: `banned: ${ban.kind} ${shownBan(ban).value}`
@@ -62,7 +56,6 @@ export class Bans extends ReplicatedRecords<Ban> {
   private readonly flapping: Flapping
   private readonly parts: BansParts
   private sweptAt = 0
-  private guardsTenants = false
 
   constructor(settings: BansSettings, parts: BansParts) {
     super(parts.journal, banKind, () => banKind.limit({ bans: this.settings }))
@@ -152,25 +145,6 @@ export class Bans extends ReplicatedRecords<Ban> {
     if (now - this.sweptAt < sweepMillis && now >= this.sweptAt) return
     this.sweptAt = now
     if (this.list.size > 0) this.sweep()
-  }
-
-  /** Writes or deletes the record `tenantsGuard`. */
-  guardTenants(hasTenants: boolean): void {
-    if (this.guardsTenants === hasTenants) return
-    this.guardsTenants = hasTenants
-    const { journal } = this.parts
-    if (hasTenants) journal.putRecord(banKind.name, tenantsGuard, Buffer.from(`{"needs":"0.4.0"}`))
-    else journal.deleteRecord(banKind.name, tenantsGuard)
-  }
-
-  override load(key: string, value: Uint8Array): boolean {
-    return key === tenantsGuard ? this.guardsTenants = true : super.load(key, value)
-  }
-
-  override take(key: string, value: Uint8Array | null): boolean {
-    if (key !== tenantsGuard) return super.take(key, value)
-    this.guardTenants(value !== null)
-    return true
   }
 
   protected override restore(_key: string, ban: Ban): void {

@@ -3,9 +3,8 @@
 // it.
 import { Result, Schema } from "effect"
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto"
-import type { TenantKey } from "../../config/tenantNames.ts"
+import { isTenantKey, type TenantKey } from "../../config/tenantNames.ts"
 import { latestTime } from "../latestTime.ts"
-import { readRole, roleFields, storedRole } from "./storedRole.ts"
 
 export const keyRoles = ["administrator", "viewer", "publisher"] as const
 export type KeyRole = (typeof keyRoles)[number]
@@ -28,13 +27,14 @@ export interface ApiKey {
   readonly since: number
   /** In ms since 1970. Null means never. */
   readonly expiresAt: number | null
-  /** Its creator and, if that is a key, the creators of that key. Missing for keys of a file or from before 0.5.0. */
+  /** Its creator and, if that is a key, the creators of that key. Missing if they are not known, as for the keys of a file. */
   readonly creators?: ReadonlyArray<Creator>
 }
 
 const Stored = Schema.fromJsonString(Schema.Struct({
   secret_sha256: Schema.String,
-  ...roleFields(keyRoles),
+  role: Schema.Literals(keyRoles),
+  tenant: Schema.optional(Schema.String.pipe(Schema.refine(isTenantKey))),
   topics: Schema.Array(Schema.String),
   since: Schema.Finite,
   expires_at: Schema.NullOr(Schema.Finite),
@@ -45,7 +45,8 @@ const decode = Schema.decodeUnknownResult(Stored)
 export const storedKey = ({ creators, expiresAt, role, secretHash, since, tenant, topics }: ApiKey): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({
     secret_sha256: Buffer.from(secretHash).toString("hex"),
-    ...storedRole(role, tenant),
+    role,
+    tenant,
     topics,
     since,
     expires_at: expiresAt,
@@ -56,19 +57,18 @@ export const storedKey = ({ creators, expiresAt, role, secretHash, since, tenant
 export const keyOf = (name: string, value: Uint8Array): ApiKey | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^[\da-f]{64}$/.test(found.success.secret_sha256)) return undefined
-  const { creators, expires_at, secret_sha256, since, topics } = found.success
+  const { creators, expires_at, role, secret_sha256, since, tenant, topics } = found.success
   const expiresAt = expires_at !== null && expires_at > latestTime ? null : expires_at
-  const holder = readRole(found.success)
-  return holder &&
-    {
-      name,
-      secretHash: Buffer.from(secret_sha256, "hex"),
-      ...holder,
-      topics,
-      since,
-      expiresAt,
-      ...creators && { creators }
-    }
+  return {
+    name,
+    secretHash: Buffer.from(secret_sha256, "hex"),
+    role,
+    ...tenant && { tenant },
+    topics,
+    since,
+    expiresAt,
+    ...creators && { creators }
+  }
 }
 
 export const hashSecret = (secret: string): Uint8Array => createHash("sha256").update(secret).digest()

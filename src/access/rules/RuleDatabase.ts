@@ -30,11 +30,7 @@ export interface KeptRule {
 export const builtIn = "built_in"
 
 const Table = Schema.Record(Schema.String, Schema.Json)
-/** 0.3.0 would read `${claim:NAME}` as text. It cannot read a `claim_rule`, so it locks itself after a downgrade. */
-const Stored = Schema.fromJsonString(Schema.Union([
-  Schema.Struct({ number: Schema.Int, rule: Table }),
-  Schema.Struct({ number: Schema.Int, claim_rule: Table })
-]))
+const Stored = Schema.fromJsonString(Schema.Struct({ number: Schema.Int, rule: Table }))
 const decode = Schema.decodeUnknownResult(Stored)
 
 const maxKeys = 100
@@ -60,8 +56,7 @@ export interface Ranked extends KeptRule {
 export const keptRuleOf = (key: string, value: Uint8Array): Ranked | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^\d{16}$/.test(key)) return undefined
-  const { number } = found.success
-  const table = "rule" in found.success ? found.success.rule : found.success.claim_rule
+  const { number, rule: table } = found.success
   const { errors, rule } = readRuleTable(table, number, true)
   return errors.length > 0 ? undefined : { number, table, rule, rank: Number(key) }
 }
@@ -181,11 +176,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     if (Object.keys(table).length > maxKeys) return new InputError(`a rule has at most ${maxKeys} keys`)
     const number = this.lastNumber + 1
     const { errors, rule } = readRuleTable(table, number)
-    // 0.4.0 cannot read a rule with this key, so only a binding rule keeps it.
-    const { binding: _, ...ordinary } = table
-    return errors.length > 0
-      ? new InputError(errors.map(({ message }) => message).join("; "))
-      : { number, table: rule.isBinding ? table : ordinary, rule }
+    return errors.length > 0 ? new InputError(errors.map(({ message }) => message).join("; ")) : { number, table, rule }
   }
 
   private indexBefore(before: number | undefined): number | InputError {
@@ -263,8 +254,8 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   }
 }
 
-const stored = ({ number, rule, table }: KeptRule): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify({ number, [usesClaims(rule) ? "claim_rule" : "rule"]: table }))
+const stored = ({ number, table }: KeptRule): Uint8Array =>
+  new TextEncoder().encode(JSON.stringify({ number, rule: table }))
 
 export const ruleKind = {
   name: "rule",

@@ -155,7 +155,7 @@ class TableReader {
   private readonly table: Table
   private readonly line: number
   private readonly lineOf: (key: string) => number | undefined
-  /** 0.3.0 stored unknown placeholders as text. Such a rule must not disappear, because its other topics count. */
+  /** In a stored rule, an unknown placeholder is plain text. The rule stays in force, because its other topics count. */
   private readonly isStored: boolean
 
   constructor(table: Table, line: number, lineOf: (key: string) => number | undefined, isStored = false) {

@@ -17,7 +17,7 @@ export interface Upload {
   readonly text: string
 }
 
-/** Only an upload of CRLs may be larger. This size fits into the smallest frame that a node of 0.3.0 accepts. */
+/** Only an upload of CRLs may be larger. */
 export const largestUploadBytes = 128 * 1024
 
 export const hasOnlyLists = (text: string): boolean => !/-----BEGIN (?!X509 CRL-)/.test(text)

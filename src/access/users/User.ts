@@ -29,29 +29,14 @@ const Keys = Schema.Struct({
   server_key: Schema.String
 })
 
-const Login = Schema.Struct({
+const Stored = Schema.fromJsonString(Schema.Struct({
   password: Schema.String,
   superuser: Schema.Boolean,
-  scram: Schema.Record(Schema.String, Keys)
-})
-
-const Stored = Schema.fromJsonString(Schema.Struct({
-  ...Login.fields,
-  restricted: Schema.optional(
-    Schema.Struct({
-      ...Login.fields,
-      disabled: Schema.Boolean,
-      client_id: Schema.optional(Schema.String),
-      tenant: Schema.optional(StoredTenantKey)
-    })
-  )
+  scram: Schema.Record(Schema.String, Keys),
+  disabled: Schema.optional(Schema.Boolean),
+  client_id: Schema.optional(Schema.String),
+  tenant: Schema.optional(StoredTenantKey)
 }))
-
-/**
- * Releases before 0.4.0 ignore `restricted`, and read this in its place. No password has this hash, so they refuse a
- * disabled or bound user, and the user of a tenant.
- */
-const noLogin = { password: `$pbkdf2-sha256$i=1$${"A".repeat(22)}$${"A".repeat(43)}`, superuser: false, scram: {} }
 
 const decode = Schema.decodeUnknownResult(Stored)
 
@@ -62,8 +47,8 @@ export const isRestricted = (user: User | undefined): boolean =>
   user?.isDisabled === true || user?.clientId !== undefined
 
 export const storedUser = (user: User): Uint8Array => {
-  const { clientId, isDisabled = false, passwordHash, scram, superuser, tenant } = user
-  const login = {
+  const { clientId, isDisabled, passwordHash, scram, superuser, tenant } = user
+  return new TextEncoder().encode(JSON.stringify({
     password: formatPasswordHash(passwordHash),
     superuser,
     scram: Object.fromEntries(
@@ -73,11 +58,11 @@ export const storedUser = (user: User): Uint8Array => {
         stored_key: base64(storedKey),
         server_key: base64(serverKey)
       }])
-    )
-  }
-  const restricted = { ...login, disabled: isDisabled, client_id: clientId, tenant }
-  const isPlain = !isRestricted(user) && tenant === undefined
-  return new TextEncoder().encode(JSON.stringify(isPlain ? login : { ...noLogin, restricted }))
+    ),
+    disabled: isDisabled || undefined,
+    client_id: clientId,
+    tenant
+  }))
 }
 
 /** The name of the authenticator that checks the passwords of stored users. */
@@ -97,8 +82,7 @@ export const loginOf = ({ name, tenant }: User, key: string): Pick<Allow, "tenan
 export const userOf = (name: string, value: Uint8Array): User | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found)) return undefined
-  const { restricted } = found.success
-  const { password, scram, superuser } = restricted ?? found.success
+  const { client_id: clientId, disabled: isDisabled, password, scram, superuser, tenant } = found.success
   const passwordHash = parsePasswordHash(password)
   if (passwordHash === undefined) return undefined
   const keys = new Map<ScramMechanism, ScramKeys>()
@@ -112,10 +96,15 @@ export const userOf = (name: string, value: Uint8Array): User | undefined => {
       serverKey: bytesOf(one.server_key)
     })
   }
-  const user = { name, passwordHash, superuser, scram: keys }
-  if (restricted === undefined) return user
-  const { client_id: clientId, disabled: isDisabled, tenant } = restricted
-  return { ...user, isDisabled, clientId, ...tenant && { tenant } }
+  return {
+    name,
+    passwordHash,
+    superuser,
+    scram: keys,
+    ...isDisabled && { isDisabled },
+    ...clientId !== undefined && { clientId },
+    ...tenant && { tenant }
+  }
 }
 
 export const userKind = {

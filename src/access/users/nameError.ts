@@ -12,6 +12,6 @@ export const nameError = (name: string): string | undefined => {
   return name.includes("\0") || !name.isWellFormed() ? "a name is text without U+0000" : undefined
 }
 
-/** Earlier releases have stored longer names, and those users keep working. The limit excludes the tenant. */
+/** A stored user with a longer name keeps working. The limit excludes the tenant. */
 export const newNameError = (name: string): string | undefined =>
   Buffer.byteLength(name) > 1_024 ? "a name has at most 1,024 bytes" : nameError(name)

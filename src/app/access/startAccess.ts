@@ -84,15 +84,13 @@ export const startAccess = Effect.fn("startAccess")(function* (
     log,
     systemTime
   })
-  if (tenants.size > 0) bans.guardTenants(true)
   const renewFence = () => {
     rules.inForce.fence = fenceOf(builtIn.settings())
     rules.inForce.authorization = rules.inForce.authorization.replacing(builtIn.rules.set)
   }
   // A first login may publish at once, so its fence has to stand before it.
   if (tenants.wereUsed || settings.tenants.createsAtLogin) renewFence()
-  tenants.changed.listen(({ after, before }) => {
-    if (tenants.size === 0 || (before === undefined && after !== undefined)) bans.guardTenants(tenants.size > 0)
+  tenants.changed.listen(() => {
     if (rules.inForce.fence === undefined) renewFence()
   })
   builtIn.users.onChange.listen(authentication.forget)

@@ -64,7 +64,7 @@ export const prepareNode = Effect.fnUntraced(function* (
   const epoch = yield* nextEpoch(settings.node.dataDir, Math.max(lease?.epoch ?? Date.now(), replaced + 1))
   const node = yield* makeParts({ ...foundation, journal, core, epoch }, lease, data)
   yield* restoreClusterTime(node.time, store)
-  const since = former === undefined || former.since === "restored" ? epoch : former.since ?? 0
+  const since = former === undefined || former.since === "restored" ? epoch : former.since
   const { key, kind, value } = storedMemberRecord({ ...node.links.self, since })
   const batch = journal.putRecord(kind, key, value)
   if (lease === undefined) node.routes.parts.replaced.start({ since, start: epoch, former: former?.epoch ?? 0 }, batch)
@@ -284,8 +284,6 @@ const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>
   one.certificate === other?.certificate && one.key === other.key && one.ca === other.ca
 
 const offsetKey = "cluster"
-/** Earlier releases would take a plain number for the offset of their own clock. */
-const offsetUnit = " ms"
 
 const makeClusterTime = (
   { journal, scheduler, settings }: NodeNeeds,
@@ -303,7 +301,7 @@ const makeClusterTime = (
     onJump: () => links.peers.size > 0 && cluster.post(() => time.tick()),
     onRejected,
     onOffset: (millis) =>
-      journal.enabled && journal.putRecord(clockKind, offsetKey, Buffer.from(`${Math.floor(millis)}${offsetUnit}`))
+      journal.enabled && journal.putRecord(clockKind, offsetKey, Buffer.from(String(Math.floor(millis))))
   })
   return time
 }
@@ -316,7 +314,7 @@ const makeClusterTime = (
 const restoreClusterTime = Effect.fnUntraced(function* (time: ClusterTime, { engine }: DurableStore) {
   if (engine === undefined) return
   yield* eachRecord(engine, clockKind, (row) => {
-    if (row.key === offsetKey) time.restore(Number.parseInt(Buffer.from(row.value).toString()))
+    if (row.key === offsetKey) time.restore(Number(Buffer.from(row.value).toString()))
   })
 })
 

@@ -145,7 +145,6 @@ export class StoredClock {
   }
 }
 
-/** Earlier releases read and write only "behind". They skip a value that is not one number. */
 const recordsOf = ({ behind, isAdopted, isAnchored, mostBehind }: Offsets): ReadonlyArray<RecordRow> => [
   { kind: clockKind, key: "behind", value: Buffer.from(String(behind)) },
   {

@@ -368,7 +368,7 @@ export const freeOrphans = Effect.fnUntraced(function* (streams: Streams, engine
     journal.deleteRecordLazily(blockKind, row.key)
     if (isExpired) continue
     bytes += row.value.length
-    // An earlier release has lost the segment, and has left no gap.
+    // The segment of this block is lost. Readers have to learn that, also if the log itself shows no gap.
     const stream = owner && streams.find(owner.row.stream)
     const hasGap = [...stream?.logs.values() ?? []].some(({ segments }) =>
       segments.some(({ gap }) => gap === "damaged")
@@ -398,7 +398,7 @@ const readNewLosses = Effect.fnUntraced(
 
 /**
  * Handles the losses of the store that the records of the logs cannot show: the last commits, a whole log, or a record
- * of an earlier release. Each stream that such a loss may concern gets a gap. A loss makes its gaps once, although its
+ * of an unchecked log. Each stream that such a loss may concern gets a gap. A loss makes its gaps once, although its
  * record stays until the operator accepts it.
  */
 const markLosses = (

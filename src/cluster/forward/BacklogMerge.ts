@@ -1,7 +1,6 @@
 // Keeps the order of a publisher that has changed nodes while this node was down (a k-way merge). Its messages wait in
 // several outboxes, each with a stamp of the hybrid clock. So after its start, this node pulls the outboxes page by page
 // and delivers the runs by their stamps. Meanwhile its own clients' messages wait. A part of the cluster.
-// Messages that release 0.3.0 has stored have no stamp, so they are not merged.
 // Invariant: a run is delivered only if each other peer has a later run here, or has had nothing left after this run had
 // arrived. A peer that fails leaves the merge, and sends as usual from the last position that was delivered.
 import type { Hooks, PublishGate } from "../../broker/publish/MessageHooks.ts"

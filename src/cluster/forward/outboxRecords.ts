@@ -35,7 +35,6 @@ export interface NodeNames {
   numberOf(name: string): number
 }
 
-/** Version 1 did not have the nodes. */
 const layout = 2
 const notKnown = 0xffff
 
@@ -77,8 +76,7 @@ const readEntry = (
   now: number,
   names: NodeNames
 ): Entry | undefined => {
-  const version = reader.uint8()
-  if (version !== 1 && version !== layout) return undefined
+  if (reader.uint8() !== layout) return undefined
   const level = reader.uint8() as RouteLevel
   const routes = reader.uint8() === 1
   const hops = reader.uint8()
@@ -89,11 +87,11 @@ const readEntry = (
   const publisher = reader.text()
   let groups = noGroupKeys
   for (let left = reader.uint16(); left > 0; left--) groups = [...groups, reader.text()]
-  const count = version === 1 ? notKnown : reader.uint16()
+  const count = reader.uint16()
   const recipients = count === notKnown ? undefined : Array.from({ length: count }, () => names.numberOf(reader.text()))
   const packets = reader.data()
   const buffer = Buffer.from(packets.buffer, packets.byteOffset, packets.byteLength)
-  const stamp = reader.atEnd ? 1 : reader.float64()
+  const stamp = reader.float64()
   const fields = reader.atEnd ? undefined : messageFields.readInto<MessageFields>(reader, {})
   const origin = originWithAttempts(publisher, fields?.attempts)
   const message = packetAt(buffer, 0, buffer.length, shape, origin, receivedAt, expiresAt, topics)

@@ -1,5 +1,5 @@
 // Finds all database URLs of the settings, with their errors and warnings.
-// An error stops a start or a change. But a URL that an earlier release has stored stays in the settings, and each of its
+// An error stops a start or a change. But a URL that is stored already stays in the settings, and each of its
 // connections fails. So the other stored settings stay in force, and a message rule keeps its queue until the repair.
 import { Record, Result } from "effect"
 import type { Database } from "../../base/platform/outbound/Database.ts"

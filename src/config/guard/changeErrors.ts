@@ -44,7 +44,7 @@ export const changeErrors = (before: Settings, after: Settings, setKeys: Iterabl
       key,
       message: `${cause.key} ${reason}, which does not get the old secret. Set it again, or remove it`
     }))
-  // A URL that an earlier release has stored does not stand in the way of other changes.
+  // An invalid URL that is stored already does not stand in the way of other changes.
   const invalidBefore = new Set(databaseErrors(before).map(({ key }) => key))
   const invalid = databaseErrors(after).filter(({ key }) => given.has(key) || !invalidBefore.has(key))
   const unsafe = tablesOf(after).flatMap((table) => {

@@ -23,8 +23,7 @@ export interface Revision {
   /** The ids of lost revisions that the author could see. They need no attention any more. */
   readonly settles: ReadonlyArray<string>
   readonly values: StoredValues
-  /** Missing in the records of releases that do not merge. */
-  readonly lineage?: Lineage | undefined
+  readonly lineage: Lineage
 }
 
 /** Names the revision that has set or removed a key. */
@@ -40,7 +39,7 @@ export interface Lineage {
   readonly edits: ReadonlyMap<string, Edit>
   /** A key without an edit has not changed after this revision. */
   readonly horizon: Edit
-  /** The ids of the revision and its ancestors, the latest first. */
+  /** The ids of the revision and its ancestors, the latest first. Empty if its past is unknown: it is never merged. */
   readonly includes: ReadonlyArray<string>
   /** The losers of all merges since an author's last change. */
   readonly lost: ReadonlyArray<LostChange>
@@ -55,7 +54,8 @@ export const noRevision: Revision = {
   node: "",
   time: 0,
   settles: [],
-  values: new Map()
+  values: new Map(),
+  lineage: { edits: new Map(), horizon: { id: "0", number: 0, time: 0 }, includes: ["0"], lost: [] }
 }
 
 /** The limit for the tombstones, the ancestors and the losers of a lineage. The oldest ones go first. */
@@ -77,18 +77,18 @@ export const changedKeys = (before: StoredValues, after: StoredValues): Readonly
     .filter((key) => before.get(key) !== after.get(key) && !isDeepStrictEqual(before.get(key), after.get(key)))
     .sort()
 
-export const lineageOf = ({ id, lineage, number, time }: Revision): Lineage =>
-  lineage ?? { edits: new Map(), horizon: { id, number, time }, includes: [id], lost: [] }
-
-export const withLineage = (revision: Revision, parent: Revision): Revision => {
+export const withLineage = (revision: Omit<Revision, "lineage">, parent: Revision): Revision => {
   const { id, number, time, values } = revision
-  const { edits: former, horizon, includes } = lineageOf(parent)
+  const { edits: former, horizon, includes } = parent.lineage
   const edits = new Map(former)
   for (const key of changedKeys(parent.values, values)) edits.set(key, { id, number, time })
   return { ...revision, lineage: bounded(values, { edits, horizon, includes: [id, ...includes], lost: [] }) }
 }
 
-export const revisionAfter = (parent: Revision, made: Omit<Revision, "id" | "number" | "parent">): Revision => {
+export const revisionAfter = (
+  parent: Revision,
+  made: Omit<Revision, "id" | "lineage" | "number" | "parent">
+): Revision => {
   const number = parent.number + 1
   return withLineage({ ...made, id: `${number}-${randomBytes(4).toString("hex")}`, number, parent: parent.id }, parent)
 }
@@ -110,21 +110,21 @@ const decodeRecord = Schema.decodeUnknownOption(Schema.Struct({
   time: Schema.Finite,
   settles: Schema.Array(Schema.String),
   values: ValuePairs,
-  lineage: Schema.optional(Schema.Struct({
+  lineage: Schema.Struct({
     /** Each edit with its keys. A number is an index into `values`, so that the record fits into a small frame. */
     edits: Schema.Array(Schema.Tuple([StoredEdit, Schema.Array(Schema.Union([Schema.String, Schema.Int]))])),
     horizon: StoredEdit,
     includes: Schema.Array(Schema.String),
     lost: Schema.Array(LostChange)
-  }))
+  })
 }))
 
 export const recordOf = ({ author, lineage, node, number, parent, settles, time, values }: Revision): Uint8Array => {
   const indexes = new Map([...values.keys()].map((key, index) => [key, index]))
-  const edits = [...Map.groupBy(lineage?.edits ?? [], ([, { id }]) => id).values()]
+  const edits = [...Map.groupBy(lineage.edits, ([, { id }]) => id).values()]
     .map((same) => [same[0]?.[1], same.map(([key]) => indexes.get(key) ?? key)])
   const fields = { number, parent, author, node, time, settles, values: [...values] }
-  return new TextEncoder().encode(JSON.stringify({ ...fields, lineage: lineage && { ...lineage, edits } }))
+  return new TextEncoder().encode(JSON.stringify({ ...fields, lineage: { ...lineage, edits } }))
 }
 
 /** Returns undefined if the record is damaged. */
@@ -133,6 +133,6 @@ export const revisionOf = (id: string, record: Uint8Array): Revision | undefined
   if (read === undefined) return undefined
   const { lineage, values } = read
   const keyOf = (key: number | string) => typeof key === "string" ? key : values[key]?.[0] ?? ""
-  const edits = new Map(lineage?.edits.flatMap(([edit, keys]) => keys.map((key) => [keyOf(key), edit] as const)))
-  return { ...read, id, values: new Map(values), lineage: lineage && { ...lineage, edits } }
+  const edits = new Map(lineage.edits.flatMap(([edit, keys]) => keys.map((key) => [keyOf(key), edit] as const)))
+  return { ...read, id, values: new Map(values), lineage: { ...lineage, edits } }
 }

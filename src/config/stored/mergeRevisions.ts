@@ -9,7 +9,6 @@ import {
   bounded,
   changedKeys,
   type Edit,
-  lineageOf,
   type LostChange,
   type Revision,
   type StoredValues,
@@ -27,7 +26,7 @@ export const mergeRevisions = Effect.fnUntraced(function* (
   isValid: IsValid
 ): Effect.fn.Return<Revision> {
   const sides = [latest, other]
-  const lineages = sides.map(lineageOf)
+  const lineages = sides.map(({ lineage }) => lineage)
   const winnerOf = (key: string) => winsKey(other, latest, key) ? other : latest
   const differing = changedKeys(latest.values, other.values)
   const byKey = withKeys(latest.values, other.values, differing.filter((key) => winnerOf(key) === other))
@@ -39,7 +38,7 @@ export const mergeRevisions = Effect.fnUntraced(function* (
   const lost = [...lostChanges(latest, other, values, overruled), ...lostChanges(other, latest, values, overruled)]
   const edits = new Map<string, Edit>()
   for (const key of lineages.flatMap((one) => [...one.edits.keys()]).sort()) {
-    const edit = lineageOf(winnerOf(key)).edits.get(key)
+    const edit = winnerOf(key).lineage.edits.get(key)
     if (edit !== undefined) edits.set(key, edit)
   }
   // The latest ids of both sides come first, because the list is cut at its end.
@@ -67,10 +66,10 @@ export const mergeRevisions = Effect.fnUntraced(function* (
 
 const later = (one: Edit, other: Edit): Edit => winnerFirst(other, one) < 0 ? other : one
 
-const lastEdit = (side: Revision): Edit => [...lineageOf(side).edits.values()].reduce(later, lineageOf(side).horizon)
+const lastEdit = (side: Revision): Edit => [...side.lineage.edits.values()].reduce(later, side.lineage.horizon)
 
 const winsKey = (side: Revision, rival: Revision, key: string): boolean => {
-  const [own, theirs] = [lineageOf(side), lineageOf(rival)]
+  const [own, theirs] = [side.lineage, rival.lineage]
   const [edit, rivalEdit] = [own.edits.get(key), theirs.edits.get(key)]
   if (edit === undefined) {
     return rivalEdit === undefined ? winnerFirst(own.horizon, theirs.horizon) < 0 : !winsKey(rival, side, key)
@@ -132,8 +131,8 @@ const lostChanges = (
   overruled: ReadonlyArray<string>
 ): ReadonlyArray<LostChange> =>
   changedKeys(side.values, merged).flatMap((key) => {
-    const { edits, includes } = lineageOf(side)
+    const { edits, includes } = side.lineage
     const id = edits.get(key)?.id
-    const isUnseen = id !== undefined && includes.includes(id) && !lineageOf(rival).includes.includes(id)
+    const isUnseen = id !== undefined && includes.includes(id) && !rival.lineage.includes.includes(id)
     return isUnseen || overruled.includes(key) ? [{ key, id: id ?? side.id, side: side.id }] : []
   })

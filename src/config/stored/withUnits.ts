@@ -1,5 +1,5 @@
-// A stored duration without a unit means milliseconds. A change cannot set one, but old revisions, backups and nodes of
-// earlier releases have them. They get their unit where they are read, because a revision never changes. Pure.
+// A stored duration without a unit means milliseconds. A change cannot set one, but each revision inherits those of its
+// parent. They get their unit where they are read, because only the catalog of settings knows the durations. Pure.
 import type { Schema } from "effect"
 import { isDuration } from "../settingCodecs.ts"
 import { isTree } from "../SettingsSource.ts"

@@ -32,7 +32,7 @@ export interface DeviceRecord {
   readonly owner_slot: number
   /** The id has returned, or has stayed for ten minutes. Otherwise it may be random. */
   readonly is_established: boolean
-  /** The `Cause` of `reason`. Records of 0.4.0 lack this field and the following ones. */
+  /** The `Cause` of `reason`. It is "" if only the reason is known. */
   readonly cause: string
   readonly refusal_cause: string
   /** The first refusal since the last connection. */

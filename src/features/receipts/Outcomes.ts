@@ -116,7 +116,7 @@ export class Outcomes implements Task {
       this.recordTold(receipt, digest)
       return true
     }
-    const key = JSON.stringify([sessionId, request.owner, request.by ?? request.author])
+    const key = JSON.stringify([sessionId, request.owner, request.by])
     const line = this.lines.get(key) ?? this.lineOf(requester)
     const correlationData = request.correlationData === undefined
       ? undefined

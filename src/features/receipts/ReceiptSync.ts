@@ -6,6 +6,7 @@ import { getOrInsert } from "../../base/std/collections.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
+import { withRequester } from "../../store/migration/records/receipts.ts"
 import { awaitBatch, whenCommittedPaced } from "../../store/whenCommitted.ts"
 import type { ReceiptView } from "./api.ts"
 import { absentAmong, type AskHolders, type Question, readReceipt } from "./readReceipt.ts"
@@ -332,6 +333,7 @@ export class ReceiptSync implements OtherNodes {
     for (const [id, row] of rows) {
       const theirs = readRow(new Receipt(id, undefined, 0), row)
       const own = receipts.all.get(id) ?? receipts.begin(id)
+      theirs.request &&= withRequester(theirs.request)
       if (theirs.request !== undefined) receipts.becomeHome(own, theirs, offset)
       for (const receiver of theirs.receivers) this.merge(own, receiver, offset, peer)
       own.folded ??= theirs.folded

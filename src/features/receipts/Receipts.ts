@@ -298,7 +298,7 @@ export class Receipts implements Task, Timed {
     this.evict()
   }
 
-  /** A crash before the publisher's acknowledgement, a lost store and a node of 0.4.0 leave a receiver under way. */
+  /** A crash before the publisher's acknowledgement and a lost store leave a receiver under way. */
   private giveUpUnreported(receipt: Receipt): void {
     const { now, others } = this
     if (now < receipt.publishedAt + doubtMillis || this.completeMillis < doubtMillis) return

@@ -1,8 +1,7 @@
 // The client that has asked for a receipt, as the request in the store describes it. Pure.
 import type { Subject } from "../../access/rules/Rule.ts"
-import { storedSubject, subjectOfSession } from "../../broker/publish/storedSubject.ts"
+import { storedSubject } from "../../broker/publish/storedSubject.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
-import { tenantMountpoint, tenantNameOf } from "../../config/tenantNames.ts"
 import { tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import type { ReceiptRequest } from "./Receipt.ts"
 
@@ -22,13 +21,8 @@ export const sessionIdOfRequest = ({ owner, publisher }: ReceiptRequest): string
 }
 
 export const requesterOf = (request: ReceiptRequest): Requester => {
-  const { by, owner, signer } = request
+  const { by = "", owner, signer } = request
   const sessionId = sessionIdOfRequest(request)
-  if (by !== undefined) {
-    const { mountpoint, subject } = storedSubject(by, sessionId)
-    return { sessionId, mountpoint, subject: { ...subject, owner, signer } }
-  }
-  // A request of 0.5.0 has only the user and the tenant.
-  const subject = { ...subjectOfSession(sessionId), userName: userNameOf(request), address: "", listener: "", owner }
-  return { sessionId, subject, mountpoint: subject.tenant ? tenantMountpoint(tenantNameOf(subject.tenant)) : "" }
+  const { mountpoint, subject } = storedSubject(by, sessionId)
+  return { sessionId, mountpoint, subject: { ...subject, owner, signer } }
 }

@@ -128,7 +128,7 @@ const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, 
   }
 
   const time = yield* Clock.currentTimeMillis
-  const revision = revisionAfter(revisions.traced(parent), {
+  const revision = revisionAfter(parent, {
     author: principal.name,
     node: nodeName(node),
     time,

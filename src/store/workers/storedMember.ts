@@ -19,8 +19,8 @@ export const memberKind = "cluster_member"
 const StoredMember = Schema.Struct({
   name: Schema.String,
   epoch: Schema.Finite,
-  /** Identifies the store: the epoch of its first start, or of the first one after a restore. Release 0.3.0 has none. */
-  since: Schema.optionalKey(Schema.Union([Schema.Finite, Schema.Literal("restored")]))
+  /** Identifies the store: the epoch of its first start, or of the first one after a restore. 0 if unknown. */
+  since: Schema.Union([Schema.Finite, Schema.Literal("restored")])
 })
 export type StoredMember = typeof StoredMember.Type
 
@@ -32,7 +32,7 @@ export const storedMemberRecord = ({ epoch, name, since }: StoredMember): Record
   value: Buffer.from(JSON.stringify({ name, epoch, since }))
 })
 
-/** Undefined if the store was in no cluster, or only with an earlier release. */
+/** Undefined if the store has no such record. It may have been in a cluster all the same. */
 export const readStoredMember = (
   store: Pick<Engine, "readRecords">
 ): Effect.Effect<StoredMember | undefined, StoreFailure> =>

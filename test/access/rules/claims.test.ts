@@ -131,11 +131,9 @@ it("other formats refuse the placeholder", () =>
 
 const kept = (table, number = 1) => ({ number, table, rule: readRuleTable(table, number).rule, rank: number })
 
-it.each([{ claims: { a: "b" } }, { topics: "${claim:a}" }])("0.3.0 cannot read the record of %j", (keys) => {
+it.each([{ claims: { a: "b" } }, { topics: "${claim:a}" }])("the record of an access rule keeps %j", (keys) => {
   const rule = kept({ effect: "deny", ...keys })
-  const record = ruleKind.codec.encode(rule)
-  assert.notProperty(JSON.parse(Buffer.from(record).toString()), "rule")
-  assert.deepStrictEqual(keptRuleOf("0000000000000001", record), rule)
+  assert.deepStrictEqual(keptRuleOf("0000000000000001", ruleKind.codec.encode(rule)), rule)
 })
 
 it("an access rule with claims shadows no other", () => {

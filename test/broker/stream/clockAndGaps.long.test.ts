@@ -3,6 +3,7 @@ import { afterEach, assert, describe, it, vi } from "@effect/vitest"
 import { Effect } from "effect"
 import { lossKind, newLoss, writeLoss } from "../../../src/store/Loss.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
+import { currentRecord } from "../../../src/store/migration/records/currentRecord.ts"
 import { RecordWriter } from "../../../src/store/records/RecordWriter.ts"
 import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import {
@@ -50,17 +51,20 @@ const letTimePass = (millis: number) => {
   streams().onSecond()
 }
 
-/** Cuts off the fields that earlier releases do not write. */
+const putMigrated = (kind: string, key: string, value: Uint8Array) =>
+  journal().putRecord(kind, key, currentRecord({ kind, key, value })!.value)
+
+/** Cuts off the fields that earlier releases did not write, and migrates the records. */
 const toEarlierFormat = async () => {
   await committed()
   for (const { key, value } of await records(logKind)) {
-    journal().putRecord(logKind, key, value.slice(0, -33))
+    putMigrated(logKind, key, value.slice(0, -33))
     journal().deleteRecord(nameKind, key)
   }
   for (const { key, value } of await records(segmentKind)) {
     const [{ blocks, bytes, end, firstTime, lastTime }, to] = [readSegment(0, value), new RecordWriter()]
     for (const field of [end, blocks, bytes, firstTime, lastTime]) to.varint(field)
-    journal().putRecord(segmentKind, key, to.written())
+    putMigrated(segmentKind, key, to.written())
   }
 }
 

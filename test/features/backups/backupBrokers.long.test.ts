@@ -51,7 +51,7 @@ describe("a backup of a cluster", () => {
   it("gives a restored node a later epoch than it had, whatever the clock says", () =>
     withTwo(async (a, _, cluster) => {
       const epoch = Date.now() + 3_600_000
-      const { key, kind, value } = storedMemberRecord({ name: "a", epoch })
+      const { key, kind, value } = storedMemberRecord({ name: "a", epoch, since: 0 })
       const { journal } = a.broker.services
       const batch = journal.putRecord(kind, key, value)
       await until("the record is stored", () => journal.committed >= batch)

@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { ReceiptsService } from "../../../src/features/receipts/ReceiptsService.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
+import { withRequester } from "../../../src/store/migration/records/receipts.ts"
 import { usingBroker } from "../../broker/publish/rewriteBroker.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
@@ -124,11 +125,11 @@ describe("an outcome message", () => {
     expect(node.broker.services.log.alerts.active.map(({ kind }) => kind.name)).toContain("receipts_refused")
   })
 
-  it("of a request that has only a user name has the rights of that user", async () => {
+  it("of a migrated request, which has only a user name, has the rights of that user", async () => {
     const node = await start(settings)
     const { id, watcher } = await waitingReceipt(node)
     const receipt = receiptsOf(node).all.get(id)
-    receipt.request = { ...receipt.request, by: undefined, publisher: undefined }
+    receipt.request = withRequester({ ...receipt.request, by: undefined, publisher: undefined })
     const valve = await node.connect(5, durable("valve"))
     await valve.receive("publish")
     expect(JSON.parse((await watcher.receive("publish")).payload).counts.in_flight).toBe(1)

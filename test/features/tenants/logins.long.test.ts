@@ -1,11 +1,8 @@
 // Tenants as a resource, their stored users, suspension, bans, access rules, and the clients that have no tenant.
 import { assert, describe, it, onTestFinished } from "@effect/vitest"
-import { Effect } from "effect"
-import { decodeBan } from "../../../src/access/bans/Ban.ts"
 import { tenantKind } from "../../../src/access/tenants/Tenant.ts"
 import { loginOf } from "../../../src/access/users/User.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
-import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { mayPublish } from "../../broker/connection/tokenClients.ts"
 import { adminCall } from "../../support/adminCall.ts"
@@ -43,17 +40,6 @@ describe("a tenant", () => {
     }
     const { tenants } = await done(node, "GET", "/tenants/")
     assert.deepStrictEqual(tenants.map(({ name, quotas }) => [name, quotas]), [["acme", { sessions: 0 }], ["beta", {}]])
-  })
-
-  it("makes the store unreadable for 0.3.0, which would ignore it", async () => {
-    const { broker: { builtIn, engine, services: { journal } } } = await startWith("", ["acme"])
-    const bans = async () => {
-      await Effect.runPromise(awaitBatch(journal, journal.barrier()))
-      return (await Effect.runPromise(engine.readRecords("ban", "", 10))).map(({ value }) => decodeBan(value))
-    }
-    assert.deepStrictEqual(await bans(), [undefined])
-    builtIn.tenants.remove("acme", 1)
-    assert.deepStrictEqual(await bans(), [])
   })
 })
 

@@ -161,7 +161,7 @@ describe("a binding access rule", () => {
     await ok(node, "POST /rules", { rule: { effect: "allow", binding: false } })
     await reserve(node, "publish", "fw/#")
     const [ordinary, reserved] = await ok(node, "GET /rules")
-    expect([ordinary.rule, reserved.covered_by]).toEqual([{ effect: "allow" }, undefined])
+    expect([ordinary.rule, reserved.covered_by]).toEqual([{ effect: "allow", binding: false }, undefined])
     for (const path of ["retained/fw", "streams/history/messages"]) {
       expect((await asTenant(node, `DELETE /${path}`)).body.message).toContain("the operator has reserved")
     }

@@ -1,6 +1,6 @@
 // The keys, accounts and people of a tenant: their names, limits and ends. walk.long.deno-release.test.ts shows the isolation.
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Result, Schema } from "effect"
+import { Effect } from "effect"
 import { SignJWT } from "jose"
 import { generate, parser } from "mqtt-packet"
 import { once } from "node:events"
@@ -306,7 +306,7 @@ describe("the principal of a tenant", () => {
     expect(rightsOf({ ...mapping, allowedTenants: ["(operator)=all"] }, ["all", "a=b"])).toEqual({ role: "viewer" })
   })
 
-  it("has a record that a release without tenants cannot read", () => {
+  it("has a record with its tenant", () => {
     const key = {
       name: "acme/k",
       tenant: "acme@1",
@@ -317,8 +317,6 @@ describe("the principal of a tenant", () => {
       expiresAt: null
     } as const
     expect(keyOf(key.name, storedKey(key))).toEqual(key)
-    const former = Schema.decodeUnknownResult(Schema.fromJsonString(Schema.Struct({ role: Schema.String })))
-    assert.isTrue(Result.isFailure(former(Buffer.from(storedKey(key)).toString())))
   })
 })
 

@@ -1,6 +1,5 @@
 // Topics and properties count for the usage and the quotas, and a tenant sees its use of these.
 import { expect, it, onTestFinished } from "vitest"
-import { decodeUsage, encodeUsage, sumsByTenant } from "../../../src/features/tenants/usage/UsageRecord.ts"
 import { until } from "../../cluster/BrokerCluster.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { basic, startHttpBroker } from "../../support/httpBroker.ts"
@@ -37,15 +36,6 @@ it("the usage counts whole packets without the mount point", async () => {
   await ok(node, key, "POST /publish", { topic: "other", payload: "x", qos: 0 })
   expect((await ok(node, key, "GET /usage?from=2000-01-01")).usage[0])
     .toMatchObject({ bytes_in: 2, bytes_out: 1, packet_bytes_in: 1_017 + 11, packet_bytes_out: 1_017 })
-})
-
-it("a usage record of 0.4.0 counts its payloads as packets", () => {
-  const stored = "s 1 2 3 40 50 6 7 8 9"
-  const record = decodeUsage("2026-03-01 acme@1 run", Buffer.from(stored))!
-  expect(String(encodeUsage(record))).toBe(`${stored} 40 50`)
-  const sent = JSON.parse(JSON.stringify({ ...record, packet_bytes_in: undefined, packet_bytes_out: undefined }))
-  expect(sumsByTenant([sent]).get("acme@1"))
-    .toMatchObject({ connects: 6, stored_bytes: 17, packet_bytes_in: 40, packet_bytes_out: 50 })
 })
 
 it("a tenant has one byte rate for MQTT and HTTP", async () => {

@@ -3,10 +3,17 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, Result } from "effect"
 import { catalog, loadSettings } from "../../../src/app/settings/catalog.ts"
 import { changeValues } from "../../../src/config/stored/changeValues.ts"
-import { changedKeys, revisionAfter, revisionOf, type StoredValues } from "../../../src/config/stored/Revision.ts"
+import {
+  changedKeys,
+  type Revision,
+  revisionAfter,
+  revisionOf,
+  type StoredValues
+} from "../../../src/config/stored/Revision.ts"
 import { nodeErrors } from "../../../src/manage/config/stored/nodeErrors.ts"
 import { Revisions } from "../../../src/manage/config/stored/Revisions.ts"
 import { mergeValidator } from "../../../src/manage/config/stored/usableSettings.ts"
+import { currentRecord } from "../../../src/store/migration/records/currentRecord.ts"
 import { hasManySeeds } from "../../support/manySeeds.ts"
 
 const base = Effect.runSync(Effect.provide(
@@ -17,10 +24,15 @@ const validator = mergeValidator(base, nodeErrors)
 const allValid = () => Effect.succeed(() => Effect.succeed(true))
 let clock = 1_000_000
 
+const withoutPast = (revision: Revision): Revision => {
+  const value = Buffer.from(JSON.stringify({ ...revision, values: [...revision.values], lineage: undefined }))
+  return revisionOf(revision.id, currentRecord({ kind: "settings_revision", key: revision.id, value })!.value)!
+}
+
 class Node {
   readonly records = new Map<string, Uint8Array | null>()
   revisions = this.restart()
-  /** An earlier release writes no lineage and does not merge. */
+  /** A late build of 0.2.0 writes no lineage and does not merge. Its revisions are migrated at once. */
   isOld = false
   skew = 0
 
@@ -41,8 +53,8 @@ class Node {
   store(values: StoredValues): void {
     const { revisions } = this
     const made = { author: "ann", node: "n", time: clock++ + this.skew, settles: revisions.toSettle, values }
-    const revision = revisionAfter(revisions.traced(revisions.latest), made)
-    revisions.add(this.isOld ? { ...revision, lineage: undefined } : revision)
+    const revision = revisionAfter(revisions.latest, made)
+    revisions.add(this.isOld ? withoutPast(revision) : revision)
   }
 
   change(set: Record<string, unknown>, ...unset: Array<string>): void {
@@ -153,19 +165,14 @@ describe("a merge of stored settings", () => {
       let state = seed * 7919
       const below = (limit: number) => (state = state * 48_271 % 2_147_483_647) % limit
       const nodes = [new Node(), new Node(), new Node(), new Node()] as const
-      const isMixed = nodes[3].isOld = seed % 3 === 0
       for (const node of nodes) node.skew = below(240_000)
-      if (isMixed) {
-        nodes[0].change({})
-        await heal(nodes)
-      }
       // The model has the values of each key that are not replaced yet. A removal has the value undefined.
       const candidates = new Map<string, Array<{ id: string; value: unknown }>>()
       const change = (node: Node, values: StoredValues) => {
-        const parent = node.revisions.traced(node.revisions.latest)
+        const parent = node.revisions.latest
         node.store(values)
         for (const key of changedKeys(parent.values, values)) {
-          const unseen = (candidates.get(key) ?? []).filter(({ id }) => !parent.lineage?.includes.includes(id))
+          const unseen = (candidates.get(key) ?? []).filter(({ id }) => !parent.lineage.includes.includes(id))
           candidates.set(key, [...unseen, { id: node.revisions.latest.id, value: values.get(key) }])
         }
       }
@@ -178,7 +185,7 @@ describe("a merge of stored settings", () => {
         else if (action === 4) change(node, all[below(all.length + 1)]?.values ?? new Map())
         else if (action === 5) node.restart()
         // A link breaks in the middle of an exchange.
-        else await node.receive([...peer.records].filter(() => isMixed || below(4) > 0).reverse(), allValid)
+        else await node.receive([...peer.records].filter(() => below(4) > 0).reverse(), allValid)
         for (let count = 0; seed % 30 === 1 && step % 20 === 10 && count < 110; count++) {
           change(node, new Map(node.revisions.latest.values).set(key, -count - 1))
         }

@@ -61,20 +61,18 @@ describe("values", () => {
   })
 })
 
-describe("revisions of a release that does not merge", () => {
+describe("revisions", () => {
   const journal = { putRecord: () => 0, deleteRecord: () => 0 }
-  const after = (parent: Revision, time: number, settles: ReadonlyArray<string> = []) => ({
-    ...revisionAfter(parent, {
+  const after = (parent: Revision, time: number) =>
+    revisionAfter(parent, {
       author: "ann",
       node: "a",
       time,
-      settles,
+      settles: [],
       values: new Map([["limits.message_rate", time]])
-    }),
-    lineage: undefined
-  })
+    })
 
-  it("have the same winner and the same losers, in whatever order they arrive", () => {
+  it("have the same winner and the same other side, in whatever order they arrive", () => {
     const first = after(noRevision, 1)
     const [early, late] = [after(first, 2), after(first, 3)]
     const longer = after(late, 4)
@@ -82,11 +80,7 @@ describe("revisions of a release that does not merge", () => {
     for (const order of [all, all.toReversed(), [early, longer, first, late]]) {
       const revisions = new Revisions(catalog, journal, [])
       for (const one of order) revisions.take(one.id, recordOf(one))
-      assert.deepStrictEqual([revisions.latest, revisions.lost, [...revisions.unsettled.keys()]], [longer, [early], [
-        early
-      ]])
-      revisions.add(after(longer, 5, [early.id]))
-      assert.deepStrictEqual([revisions.lost, [...revisions.unsettled.keys()]], [[early], []])
+      assert.deepStrictEqual([revisions.latest, revisions.unmerged], [longer, [early]])
     }
     assert.strictEqual(new Revisions(catalog, journal, [first, late, early]).latest, early)
   })

@@ -171,7 +171,7 @@ export class TakenDeliveries {
     const to = new RecordWriter(64)
     to.text(clientId)
     writeTaken(to, this.all)
-    if (hasRemainders(this.all)) writeRemainders(to, this.all)
+    writeRemainders(to, this.all)
     journal.putRecord(takenKind, String(session), to.written().slice())
   }
 
@@ -206,7 +206,7 @@ export const hasRemainders = (ranges: ReadonlyArray<TakenRange>): boolean =>
 
 export const hasDebts = (ranges: ReadonlyArray<TakenRange>): boolean => ranges.some(isDebt)
 
-/** The remainders follow all ranges, where release 0.4.0 does not read. */
+/** The remainders follow all ranges, in their order. */
 export const writeRemainders = (to: RecordWriter, ranges: ReadonlyArray<TakenRange>): void => {
   for (const { remainder } of ranges) {
     to.uint8(remainder === undefined ? 0 : remainder.isInherited ? 2 : 1)
@@ -228,5 +228,5 @@ export const decodeTaken = (
 ): { readonly clientId: string; readonly notes: ReadonlyArray<TakenRange> } => {
   const from = new RecordReader(bytes)
   const [clientId, notes] = [from.text(), readTaken(from)]
-  return { clientId, notes: from.atEnd ? notes : readRemainders(from, notes) }
+  return { clientId, notes: readRemainders(from, notes) }
 }

@@ -10,7 +10,6 @@
 //   stream_holder    STREAM/MEMBER        the logs that another member had (cluster/streams/LogCatalog.ts)
 //
 // FIRST is the offset of the first message of a segment. The numbers have a fixed width, so keys sort like them.
-// Earlier releases ignore the last fields of a log and of a segment, and write these records without them.
 import { RecordReader } from "../../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../../store/records/RecordWriter.ts"
 
@@ -31,7 +30,7 @@ const gaps = [undefined, "damaged", "not_kept"] as const
 
 /** The system clock at the time of some messages. */
 export interface Timing {
-  /** A timestamp minus this is the time on the broker's clock. NaN in the record of an earlier release. */
+  /** A timestamp minus this is the time on the broker's clock. NaN if it is unknown. */
   readonly behind: number
   /** False if the system clock was not set. */
   readonly isDated: boolean
@@ -66,14 +65,18 @@ export interface LogRow extends Timing {
 /** The id of a log's tombstone. All nodes choose the same one, so a reader is told once. */
 export const tombstoneOf = (log: string): string => hex(2 ** 48 - 1 - parseInt(log, 16), 12)
 
-const laterFields = { behind: NaN, isDated: true, droppedUntil: 0, segmentsEnd: 0, runsEnd: 0 }
+/** The record of a log that has lost no message and has never moved ends before these fields. */
 const clusterFields = { deletedUntil: 0, deletedBehind: NaN, graceBytes: 0, origin: "", isTombstone: false }
 
 export const newLogRow = (given: Pick<LogRow, "stream" | "state"> & Partial<LogRow>): LogRow => ({
   maxAgeMillis: Infinity,
   maxBytes: Infinity,
   expiredBefore: 0,
-  ...laterFields,
+  behind: NaN,
+  isDated: true,
+  droppedUntil: 0,
+  segmentsEnd: 0,
+  runsEnd: 0,
   ...clusterFields,
   ...given
 })
@@ -127,19 +130,17 @@ export const readLog = (value: Uint8Array): LogRow => {
     maxAgeMillis: from.float64(),
     maxBytes: from.float64(),
     expiredBefore: from.float64(),
-    ...(from.atEnd ? laterFields : {
-      behind: from.float64(),
-      droppedUntil: from.float64(),
-      segmentsEnd: from.float64(),
-      runsEnd: from.float64(),
-      isDated: from.uint8() === 1
-    }),
+    behind: from.float64(),
+    droppedUntil: from.float64(),
+    segmentsEnd: from.float64(),
+    runsEnd: from.float64(),
+    isDated: from.uint8() === 1,
     ...(from.atEnd ? clusterFields : {
       deletedUntil: from.float64(),
       graceBytes: from.float64(),
       origin: from.text(),
       isTombstone: from.uint8() === 1,
-      deletedBehind: from.atEnd ? NaN : from.float64()
+      deletedBehind: from.float64()
     })
   }
 }
@@ -163,10 +164,10 @@ export const readSegment = (first: number, value: Uint8Array): Segment => {
     bytes: from.varint(),
     firstTime: from.varint(),
     lastTime: from.varint(),
-    previousEnd: from.atEnd ? 0 : from.varint(),
-    behind: from.atEnd ? NaN : from.float64(),
-    isDated: from.atEnd || from.uint8() === 1,
-    gap: from.atEnd ? undefined : gaps[from.uint8()]
+    previousEnd: from.varint(),
+    behind: from.float64(),
+    isDated: from.uint8() === 1,
+    gap: gaps[from.uint8()]
   }
 }
 

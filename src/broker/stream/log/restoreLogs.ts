@@ -39,7 +39,7 @@ interface Records {
 
 export interface RestoredLogs {
   readonly logs: Array<StreamLog>
-  /** The logs whose records have no means to show that one is missing, as those of earlier releases. */
+  /** The logs whose row does not say where their segments and runs end. They cannot show that one is missing. */
   readonly unchecked: Set<StreamLog>
   /** True if messages belonged to no known stream. */
   hadOrphans: boolean

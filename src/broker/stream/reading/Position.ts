@@ -6,7 +6,7 @@ import { forever, maxLast, type Start } from "../streamFilter.ts"
 /** Each start of a node without a store makes a new log, so the oldest offsets have to go at some time. */
 const maxLogs = 1_024
 
-/** In the text, `floor` and `beganAt` stand as the offsets of these logs. So earlier releases accept them. */
+/** No log has these ids. In the text, they name `floor` and `beganAt`. Clients keep such texts, so the form is fixed. */
 const floorLog = "000000000000"
 const beganLog = "000000000001"
 

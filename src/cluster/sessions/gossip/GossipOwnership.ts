@@ -279,7 +279,7 @@ export class GossipOwnership implements Ownership {
     const [session, latest] = [sessions.get(clientId), index.latestOf(clientId)]
     if (session === undefined || latest === undefined || kindOf(clientId) === "rule") return
     const isOutranked = this.isOutranked(session, latest)
-    // A stored session that moved under 0.3.0 has kept its token, so an equal entry may be its donor.
+    // A stored session may have the token of its own donor, so an equal entry does not outdate it.
     if (isOutranked && latest.token === tokenOf(session) && session.move.mayRaiseToken) {
       session.move.raiseToken(latest.token + 1)
       index.changed(clientId)

@@ -88,7 +88,7 @@ export class Locator {
       if (!speaks(voter)) continue
       if (has === Has.Change || has === Has.Claim) return { _tag: "Changing" }
       const copy = { node: voter, token, state: has === Has.Session ? "held" : "lost" } as const
-      // A donor that 0.3.0 has stored can have the token of its successor.
+      // A stored donor may have the token of its successor.
       const isTie = latest?.token === token && speaks(latest.node) && latest.state !== copy.state
       const isLatest = isTie ? has === Has.Session : isLater(copy, latest)
       if (has !== Has.Nothing && !index.hasEnded(clientId, token) && isLatest) latest = copy

@@ -142,7 +142,7 @@ export class ConnectionRecords implements BusPart {
   restore(_: string, value: Uint8Array): boolean {
     try {
       const reader = new BodyReader(Buffer.from(value))
-      this.join(reader.text(), { ...readRecord(reader, true), publishedAt: reader.atEnd ? 0 : reader.uint64() })
+      this.join(reader.text(), { ...readRecord(reader, true), publishedAt: reader.uint64() })
       return true
     } catch {
       return false

@@ -374,7 +374,7 @@ export class NotificationLog {
     if (untold !== undefined) untold.progress = progressOf(untold.row, rows)
     const open = this.entries.get(key)?.open
     if (open === undefined) return undefined
-    // A node of 0.4.0 has sent the begin.
+    // If the entry does not say what the channel knows, the present failures count as known.
     open.progress ??= progressOf(open.row, rows)
     const row = open.progress && newsOf(open.row, rows, open.progress, isUnknown)
     return row && { row, progress: progressOf(open.row, rows, open.progress) }

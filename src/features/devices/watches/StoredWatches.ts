@@ -11,13 +11,13 @@ import { atMost } from "../../../manage/server/pageResponse.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { jsonCodec } from "../../../store/RecordKind.ts"
 import { loader, recordState, watchedTopicsKind, watchStateKind } from "../../../store/StoredState.ts"
-import { isSensorKey, Report } from "../gateways/Report.ts"
+import { Report } from "../gateways/Report.ts"
 import { Placement } from "./Failures.ts"
 import { Enrolled } from "./Roster.ts"
 import { topicEvents, type TopicRow, topicRow, type WatchedTopics } from "./WatchedTopics.ts"
 
 const Times = Schema.Array(Schema.Tuple([Schema.String, Schema.Finite]))
-const Placements = Schema.optionalKey(Schema.Array(Schema.Tuple([Schema.String, Placement])))
+const Placements = Schema.Array(Schema.Tuple([Schema.String, Placement]))
 const State = Schema.Struct({
   runs: Schema.Array(Schema.Tuple([Schema.Finite, Schema.Finite])),
   late_devices: Times,
@@ -25,33 +25,17 @@ const State = Schema.Struct({
   expected: Times,
   failed_devices: Placements,
   failed_topics: Placements,
-  roster: Schema.optionalKey(Schema.Array(Schema.Tuple([Schema.String, Enrolled])))
+  roster: Schema.Array(Schema.Tuple([Schema.String, Enrolled]))
 })
 type WatchState = typeof State.Type
 type ListName = Exclude<keyof WatchState, "runs">
-type Lists = { readonly [Name in ListName]: ReadonlyArray<ReadonlyMap<string, Required<WatchState>[Name][number][1]>> }
+type Lists = { readonly [Name in ListName]: ReadonlyArray<ReadonlyMap<string, WatchState[Name][number][1]>> }
 
 const stateCodec = jsonCodec(State)
-const columns = [Schema.String, Schema.Literals(topicEvents), Schema.Finite] as const
-const topicsCodec = jsonCodec(Schema.Array(Schema.Tuple(columns)))
-
-/** 0.4.0 takes a fourth column for damage. So such a row is stored as JSON in a topic that none of its watches matches. */
-const wrapper = "$\0\0"
-const wrappedCodec = jsonCodec(Schema.Tuple([...columns, Schema.Union([Schema.String, Report])]))
-
-const storedRows = (row: TopicRow): ReadonlyArray<TopicRow> => {
-  const [topic, event, at, detail] = row
-  if (detail === undefined) return [row]
-  const wrapped: TopicRow = [wrapper + JSON.stringify(row), event, at]
-  return isSensorKey(topic) ? [wrapped] : [wrapped, [topic, event, at]]
-}
-
-const decodeRows = (key: string, value: Uint8Array): ReadonlyArray<TopicRow> | undefined => {
-  const rows = topicsCodec.decode(key, value)?.map((row): TopicRow | undefined =>
-    row[0].startsWith(wrapper) ? wrappedCodec.decode(key, Buffer.from(row[0].slice(wrapper.length))) : row
-  )
-  return rows?.every((row) => row !== undefined) ? rows : undefined
-}
+const Detail = Schema.optionalKey(Schema.Union([Schema.String, Report]))
+const topicsCodec = jsonCodec(
+  Schema.Array(Schema.Tuple([Schema.String, Schema.Literals(topicEvents), Schema.Finite, Detail]))
+)
 
 /** The lists are spread over records by the hash of each name, so that a change rewrites only one of them. */
 const rowsPerPart = 1_000
@@ -84,7 +68,7 @@ export class StoredWatches {
   }
 
   restore(node: Parts<"engine" | "losses">, takePart: (part: WatchState) => void) {
-    const takeTopics = loader(decodeRows, (rows) => rows.forEach((row) => this.topics.merge(...row)))
+    const takeTopics = loader(topicsCodec.decode, (rows) => rows.forEach((row) => this.topics.merge(...row)))
     return recordState(node, {
       [watchStateKind]: (row) => {
         this.digests.set(row.key, hash("sha256", row.value))
@@ -117,7 +101,7 @@ export class StoredWatches {
     this.isStateUnsaved = false
     let rows: Array<TopicRow> = []
     for (const one of hasTopics ? atMost(topics.all.size, topics.all.values()) : []) {
-      if (rows.push(...storedRows(topicRow(one, Math.round(one.at)))) < topicsPerRecord) continue
+      if (rows.push(topicRow(one, Math.round(one.at))) < topicsPerRecord) continue
       values.push(Buffer.from(JSON.stringify(rows)))
       rows = []
       yield topicsPerRecord
@@ -155,7 +139,7 @@ interface Part {
   readonly digest: string
 }
 
-/** Each part has the form of the one record of 0.4.0, and the first has its key and the runs. */
+/** The first part has the runs. */
 function* partsOf(runs: WatchState["runs"], lists: Lists): Work<ReadonlyMap<string, Part>> {
   const rows = sumOf(Object.values(lists).flat(), ({ size }) => size)
   const length = 2 ** Math.ceil(Math.log2(Math.max(1, rows / rowsPerPart)))
@@ -174,7 +158,7 @@ function* partsOf(runs: WatchState["runs"], lists: Lists): Work<ReadonlyMap<stri
   const parts = new Map<string, Part>()
   for (const [index, part] of spread.entries()) {
     const value = Buffer.from(JSON.stringify({ runs: index === 0 ? runs : [], ...Object.fromEntries(part) }))
-    parts.set(index === 0 ? "state" : `part ${index}`, { value, digest: hash("sha256", value) })
+    parts.set(`part ${index}`, { value, digest: hash("sha256", value) })
     yield rows / length
   }
   return parts

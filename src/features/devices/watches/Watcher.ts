@@ -91,7 +91,7 @@ export class Watcher implements DeviceWatcher {
     const { services: { scheduler, startedAt } } = node
     watcher.topics.configure(node.currentSettings.watches)
     const { devices, failedTopics, lateDevices, lateTopics } = watcher
-    // The records of 0.4.0 do not say which failures have an alert of their own.
+    // Alerts are stored more often than the lists, so the lists may lack a failure that has an alert of its own.
     for (const { clientId, kind, subject } of node.services.log.alerts.active) {
       const failures = [devices.failures, failedTopics].find((one) => one.kind === kind)
       failures?.placements.set(clientId ?? subject, { isInSummary: false, sequence: startedAt })
@@ -101,9 +101,9 @@ export class Watcher implements DeviceWatcher {
       for (const row of part.expected) devices.expected.set(...row)
       for (const row of part.late_devices) lateDevices.foundAt.set(...row)
       for (const row of part.late_topics) lateTopics.foundAt.set(...row)
-      for (const row of part.failed_devices ?? []) devices.failures.placements.set(...row)
-      for (const row of part.failed_topics ?? []) failedTopics.placements.set(...row)
-      for (const row of part.roster ?? []) devices.roster.restore(...row)
+      for (const row of part.failed_devices) devices.failures.placements.set(...row)
+      for (const row of part.failed_topics) failedTopics.placements.set(...row)
+      for (const row of part.roster) devices.roster.restore(...row)
     })
     yield* Effect.catch(restore, ({ message }) => Effect.sync(() => onFailure(message)))
     return watcher

@@ -41,13 +41,6 @@ export const addTraffic = (to: Traffic, more: Traffic): void => {
 /** The stored form is the store's id and these numbers, with spaces between. Later releases may append more. */
 const numbers = ["at", ...trafficSums, "peak_connections", "held_bytes", "retained_bytes", ...packetSums] as const
 
-/** A record that 0.4.0 has stored or sent lacks the sizes of packets. Its payloads are their lower bound. */
-export const withPacketBytes = (record: UsageRecord): UsageRecord => ({
-  ...record,
-  packet_bytes_in: record.packet_bytes_in || record.bytes_in,
-  packet_bytes_out: record.packet_bytes_out || record.bytes_out
-})
-
 export const emptyRecord = (key: string, store: string): UsageRecord => ({
   key,
   store,
@@ -62,9 +55,8 @@ export const encodeUsage = (record: UsageRecord): Uint8Array =>
 
 export const decodeUsage = (key: string, value: Uint8Array): UsageRecord | undefined => {
   const [store = "", ...words] = Buffer.from(value).toString().split(" ")
-  const read = emptyRecord(key, store)
-  for (const [index, name] of numbers.entries()) read[name] = Number(words[index])
-  const record = withPacketBytes(read)
+  const record = emptyRecord(key, store)
+  for (const [index, name] of numbers.entries()) record[name] = Number(words[index])
   return numbers.every((name) => Number.isFinite(record[name])) ? record : undefined
 }
 
@@ -83,7 +75,7 @@ export const sumsByTenant = (records: ReadonlyArray<UsageRecord>): ReadonlyMap<T
   const byTenant = Map.groupBy(latestOfEach(records, "key"), ({ key }) => tenantOfKey(key))
   return new Map(Array.from(byTenant, ([tenant, own]) => {
     const traffic = noTraffic()
-    for (const record of own) addTraffic(traffic, withPacketBytes(record))
+    for (const record of own) addTraffic(traffic, record)
     const last = latestOfEach(own, "store")
     const retained = Math.max(...last.map(({ retained_bytes }) => retained_bytes))
     return [tenant, { ...traffic, stored_bytes: retained + sumOf(last, ({ held_bytes }) => held_bytes) }]

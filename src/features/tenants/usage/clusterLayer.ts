@@ -13,7 +13,7 @@ import { leaseOf } from "../../../store/shared/HeldLease.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { usageGapKind } from "./UsageGap.ts"
 import { UsageLogService } from "./UsageLogService.ts"
-import { dayOf, type UsageRecord, withPacketBytes } from "./UsageRecord.ts"
+import { dayOf, type UsageRecord } from "./UsageRecord.ts"
 import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 
 type Failing<A> = Effect.Effect<A, { readonly message: string }>
@@ -76,7 +76,7 @@ const takeOver = Effect.fnUntraced(
     const { clusteredNode, services: { journal } } = broker
     if (clusteredNode?.state !== "member") return yield* Effect.fail({ message: "it leaves too" })
     const usage = yield* broker.extensions.load(UsageLogService)
-    for (const record of records) usage.put(withPacketBytes(record))
+    for (const record of records) usage.put(record)
     if (!usage.save()) return yield* Effect.fail({ message: "its store takes no changes" })
     yield* awaitBatch(journal, journal.barrier())
     return true

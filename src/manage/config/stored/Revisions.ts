@@ -3,14 +3,11 @@
 // Invariants: `latest` only moves on to a revision that wins over it, in whatever order the records arrive. A revision
 // is not deleted before it is merged.
 import { Effect } from "effect"
-import { isDeepStrictEqual } from "node:util"
 import { Signal } from "../../../base/std/hooks.ts"
 import type { Catalog } from "../../../config/Catalog.ts"
 import { tomlValue } from "../../../config/renderSettings.ts"
 import { isMerge, type IsValid, mergeRevisions } from "../../../config/stored/mergeRevisions.ts"
 import {
-  changedKeys,
-  lineageOf,
   noRevision,
   recordOf,
   type Revision,
@@ -79,8 +76,6 @@ export class Revisions extends ReplicatedRecords<Revision> {
   readonly catalog: Catalog
   latest = noRevision
   readonly onAdded = new Signal()
-  /** The results of `traced` for revisions whose parent has been deleted. */
-  private readonly orphans = new WeakMap<Revision, Revision>()
 
   /** `stored` are the revisions that the store has. */
   constructor(catalog: Catalog, journal: RecordJournal, stored: ReadonlyArray<Revision>) {
@@ -104,45 +99,31 @@ export class Revisions extends ReplicatedRecords<Revision> {
     return this.get(String(name)) ?? this.line.find(({ number }) => String(number) === String(name))
   }
 
-  /** Adds the lineage to a revision of an earlier release, as far as the history shows it. */
-  traced(revision: Revision): Revision {
-    if (revision.lineage !== undefined) return revision
-    const parent = this.get(revision.parent)
-    if (parent === undefined || parent.number >= revision.number) return this.orphans.get(revision) ?? revision
-    return withLineage(revision, this.traced(parent))
-  }
-
   /** The revisions of which a change has lost after a split. */
   get lost(): ReadonlyArray<Revision> {
     const { all } = this
-    const losers = new Set(all.flatMap((one) => lineageOf(one).lost.map(({ id }) => id)))
-    const beside = this.beside(this.latest)
-    return all.filter((one) => losers.has(one.id) || (one.lineage === undefined && beside.includes(one)))
+    const losers = new Set(all.flatMap((one) => one.lineage.lost.map(({ id }) => id)))
+    return all.filter((one) => losers.has(one.id))
   }
 
   /** The losers that no later author has seen, with their lost keys. */
   get unsettled(): ReadonlyMap<Revision, ReadonlyArray<string>> {
-    const { latest, line } = this
+    const { latest } = this
     const found = new Map<Revision, ReadonlyArray<string>>()
-    for (const { id, key, side } of lineageOf(latest).lost) {
+    for (const { id, key, side } of latest.lineage.lost) {
       const loser = this.get(id) ?? this.get(side) ?? latest
       found.set(loser, [...found.get(loser) ?? [], key])
-    }
-    for (const head of this.merges ? [] : this.heads(latest)) {
-      if (line.some(({ values }) => isDeepStrictEqual(values, head.values))) continue
-      found.set(head, changedKeys(latest.values, head.values))
     }
     return found
   }
 
   /** The ids for `settles` of the next change. */
   get toSettle(): ReadonlyArray<string> {
-    const ids = (this.merges ? [] : this.heads(this.latest)).map(({ id }) => id)
-    return [...new Set([...ids, ...lineageOf(this.latest).lost.map(({ side }) => side)])]
+    return [...new Set(this.latest.lineage.lost.map(({ side }) => side))]
   }
 
   get unmerged(): ReadonlyArray<Revision> {
-    return this.merges ? this.heads(this.latest) : []
+    return this.heads(this.latest)
   }
 
   /** Returns the revisions that merge all sides into the latest one, in their order. It stores nothing. */
@@ -151,9 +132,9 @@ export class Revisions extends ReplicatedRecords<Revision> {
       const made: Array<Revision> = []
       const { latest, unmerged } = this
       for (const head of unmerged) {
-        const into = made.at(-1) ?? this.traced(latest)
+        const into = made.at(-1) ?? latest
         if (!this.heads(into).includes(head)) continue
-        made.push(yield* mergeRevisions(this.catalog, into, this.traced(head), yield* validator([into, head])))
+        made.push(yield* mergeRevisions(this.catalog, into, head, yield* validator([into, head])))
       }
       return made
     })
@@ -194,33 +175,17 @@ export class Revisions extends ReplicatedRecords<Revision> {
   /** A node that was away for long may hear of a deletion before it gets the later revisions. So it keeps some. */
   private remove(revisions: ReadonlyArray<Revision>): void {
     if (revisions.length === 0) return
-    const needed = [this.latest, ...this.unmerged, ...this.merges ? this.unsettled.keys() : []]
-    for (const { id } of revisions.filter((one) => !needed.includes(one))) {
-      for (const child of this.entries.values()) if (child.parent === id) this.orphans.set(child, this.traced(child))
-      this.erase(id)
-    }
+    const needed = [this.latest, ...this.unmerged, ...this.unsettled.keys()]
+    for (const { id } of revisions.filter((one) => !needed.includes(one))) this.erase(id)
   }
 
-  /** False while all revisions are of earlier releases. An upgrade must not bring back the losers of former splits. */
-  private get merges(): boolean {
-    return [...this.entries.values()].some(({ lineage }) => lineage !== undefined)
-  }
-
-  /** The revisions with an author's change that `revision` does not include. */
-  private beside(revision: Revision): ReadonlyArray<Revision> {
-    const { horizon, includes } = lineageOf(this.traced(revision))
-    const included = new Set([noRevision.id, ...includes])
-    const isNew = (id: string) => !included.has(id) && !isMerge(id)
-    return this.all.filter(({ id, lineage, number }) =>
-      !included.has(id) && (lineage?.includes.some(isNew) ?? number >= horizon.number)
-    )
-  }
-
-  /** The last revision of each other side, unless it has lost under an earlier release and an author has seen that. */
+  /** The last revision of each other side that has an author's change which `revision` does not include. */
   private heads(revision: Revision): ReadonlyArray<Revision> {
     const { all } = this
-    return this.beside(revision).filter(({ id, lineage }) =>
-      !all.some(({ parent, settles }) => parent === id || (lineage === undefined && settles.includes(id)))
+    const included = new Set([noRevision.id, ...revision.lineage.includes])
+    const isNew = (id: string) => !included.has(id) && !isMerge(id)
+    return all.filter(({ id, lineage }) =>
+      !included.has(id) && lineage.includes.some(isNew) && !all.some(({ parent }) => parent === id)
     )
   }
 

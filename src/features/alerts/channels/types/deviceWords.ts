@@ -12,7 +12,7 @@ type WriteTime = (time: number) => string
 const namesInHeadline = 3
 const longest = { name: 40, subject: 120 }
 
-/** A row of an earlier release has none. The row of the others has those of only one of its alerts. */
+/** Only alerts about devices and topics have some. The row of the others has those of only one of its alerts. */
 export const affectedOf = ({ affected = [], subject }: AlertRow): ReadonlyArray<Affected> =>
   subject === othersInRow ? [] : affected
 
