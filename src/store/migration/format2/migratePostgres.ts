@@ -1,7 +1,6 @@
 // Turns a schema of the format 2 into one of format 3, when a broker opens it.
 // The migration is one transaction. If it is interrupted, the schema is as before, and the former release still opens
 // it.
-import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import type { LogSink } from "../../../metrics/EventLog.ts"
@@ -12,39 +11,11 @@ import type { Damaged } from "../../log/Tables.ts"
 import { type PgAccess, runSteps } from "../../postgres/PgAccess.ts"
 import type { PgAddress } from "../../postgres/PgConnector.ts"
 import { PgTables } from "../../postgres/PgTables.ts"
-import {
-  changeTables,
-  hasTable,
-  type NewTables,
-  queueStatements,
-  recordStatements,
-  requireRight,
-  statementsFor
-} from "../../postgres/schema.ts"
+import { queueStatements } from "../../postgres/schema.ts"
 import { bigints, numbers } from "../../postgres/sql.ts"
 import { storeVersion } from "../../storeVersion.ts"
 import { reportProgress } from "../progress.ts"
 import { format3 } from "../versions.ts"
-
-/** Checks the rights before anything changes, and gives format 1 the table of format 2 that the lease needs. */
-export const prepareFormerTables = Effect.fnUntraced(function* (
-  connection: PgConnection,
-  newTables: Omit<NewTables, "statements">,
-  version: number
-) {
-  const { schema } = newTables
-  const has = (table: string) => hasTable(connection, schema, table)
-  const records = (yield* has("record")) ? [] : recordStatements(schema)
-  const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
-  if (missing.length > 0) yield* requireRight(connection, { ...newTables, statements: missing }, true)
-  if (version < 2) {
-    yield* changeTables(connection, schema, [
-      ...records,
-      statementsFor(schema).first,
-      `UPDATE "${schema}".highest SET version = 2`
-    ])
-  }
-})
 
 export const migrateTables = (
   access: PgAccess,

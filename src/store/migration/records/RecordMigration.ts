@@ -1,5 +1,5 @@
 // The conversion of one kind of record, and the tools for values in JSON and in binary form.
-import { Predicate } from "effect"
+import * as Predicate from "effect/Predicate"
 import { JsonError, readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { tryOr } from "../../../base/std/errors.ts"
 import type { RecordRow } from "../../Engine.ts"

@@ -1,5 +1,5 @@
 // The records of access control. Up to 0.5.0, they hid new facts from releases that would have ignored them.
-import { Predicate } from "effect"
+import * as Predicate from "effect/Predicate"
 import { changingFields, type RecordMigration } from "./RecordMigration.ts"
 
 /** A disabled or bound user, and that of a tenant, stood in `restricted`, beside a hash that no password has. */

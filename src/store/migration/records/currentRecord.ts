@@ -1,4 +1,5 @@
 // Gives the value of a record the shape of store format 4. Pure, idempotent, and the same on all nodes.
+// The writer's thread loads this folder, so it must not load all of Effect.
 // A replicated record keeps its timestamp. Nodes compare only timestamps, so a conversion causes no traffic.
 import { currentDelayed, currentOutboxJob } from "../format3/messageRecords.ts"
 import { currentBan, currentRole, currentRule, currentTimestamp, currentUser } from "./access.ts"

@@ -1,5 +1,5 @@
 // The requests for receipts. 0.5.0 did not describe the publisher of the outcome messages.
-import { Predicate } from "effect"
+import * as Predicate from "effect/Predicate"
 import { isTenantKey, tenantMountpoint, tenantNameOf } from "../../../config/tenantNames.ts"
 import { changingJson } from "./RecordMigration.ts"
 
