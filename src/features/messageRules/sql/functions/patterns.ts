@@ -1,5 +1,4 @@
 // The functions of message rules with regular expressions. As in EMQX, they match bytes and follow PCRE.
-import { NamePattern } from "../../../../access/rules/NamePattern.ts"
 import { compileRegex, longestPattern, maxStates, type Regex } from "../../../../base/platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../../../base/platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../../../base/platform/regex/RegexSearch.ts"
@@ -58,14 +57,6 @@ const patternError = (literals: Literals): string | undefined => {
   return regex instanceof RegexRefused ? regex.message : undefined
 }
 
-/**
- * Version 0.2.0 ran the patterns of `regex_match` as those of access rules, which allow some forms that PCRE does not,
- * such as `[:digit:]`. A rule with such a pattern still starts.
- */
-const wasAccepted = ([, pattern]: Literals): boolean =>
-  typeof pattern === "string" &&
-  [pattern, `(?:${pattern})`].some((one) => NamePattern.parse(one) instanceof NamePattern)
-
 /** Bytes to copy, or the number of a group. */
 type Replacement = ReadonlyArray<Buffer | number>
 
@@ -118,7 +109,7 @@ export const patternFunctions: Functions = {
   regex_match: define(
     [binary, binary],
     ([value, pattern], { budget }) => searchIn(bytesOf(value), pattern, false, budget)?.next(),
-    { error: (literals) => wasAccepted(literals) ? undefined : patternError(literals), warning: patternError }
+    { error: patternError }
   ),
   regex_extract: define([binary, binary], ([value, pattern], { budget }) => {
     const subject = bytesOf(value)

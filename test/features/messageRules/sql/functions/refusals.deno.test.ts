@@ -32,7 +32,6 @@ describe("a rule starts, and its warning is shown", () => {
     ["sprintf('~.0f', qos)", "precision is out of range"],
     ["unescape('\\q')", "value 1 must be a text with the escapes"],
     ["topic_match(topic, 'a/#/b')", "is not a topic filter"],
-    ["regex_match(payload, '[:digit:]')", "outside of brackets"],
     ["regex_extract(payload, '\\d+')", "no group"],
     ["regex_replace(payload, '(a)', '\\2')", "names group 2"]
   ]
@@ -46,6 +45,7 @@ describe("a rule is refused", () => {
     ["regex_match(payload, '(a)\\1')", "a back reference, which cannot run in linear time"],
     ["regex_extract(payload, '(a)(?!b)')", "a look-ahead or look-behind"],
     ["regex_replace(payload, 'a++', '')", "a possessive repetition"],
+    ["regex_match(payload, '[:digit:]')", "outside of brackets"],
     ["regex_match(payload, '(a')", `"(" without ")"`],
     ["regex_match(payload, '(a{500}){500}')", "expand to more than"],
     ["regex_match(payload, '(((){999}){999}){999}')", "expand to more than"],
