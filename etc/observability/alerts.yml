@@ -97,7 +97,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: the scheduled backup fails"
-          description: The log and emqttd ctl attention have the reason, such as a full disk.
+          description: The log and emqttd ctl alerts list have the reason, such as a full disk.
 
       - alert: EmqttdStoreDamaged
         expr: emqttd_store_losses > 0
@@ -159,7 +159,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: the broker cannot get its certificate by ACME"
-          description: Read the reason with `emqttd ctl attention`.
+          description: Read the reason with `emqttd ctl alerts list`.
 
       - alert: EmqttdClusterNodeMissing
         expr: emqttd_cluster_nodes{state="stopped"} > 0

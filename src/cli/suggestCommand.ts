@@ -35,12 +35,13 @@ const synonyms: ReadonlyArray<ReadonlyArray<string>> = [
   ["add", "create", "new"],
   ["delete", "remove", "rm", "del"],
   ["kick", "disconnect"],
-  ["config", "settings"]
+  ["config", "settings"],
+  ["alerts", "alarms", "attention"]
 ]
 
 const pathsOf = (command: Command.Command.Any, parent: Path = []): ReadonlyArray<Path> => {
   const path = [...parent, command.name]
-  const below = command.subcommands.flatMap(({ commands }) => commands.filter(({ unlisted }) => !unlisted))
+  const below = command.subcommands.flatMap(({ commands }) => commands)
   return [path, ...below.flatMap((one) => pathsOf(one, path))]
 }
 

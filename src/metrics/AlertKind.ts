@@ -12,7 +12,7 @@ export const severities = ["info", "warning", "error", "critical"] as const
  */
 export type Severity = (typeof severities)[number]
 
-/** The kinds of `emqttd ctl attention`, the most urgent first. Earlier releases reject a new one. */
+/** The groups of alerts in `/api/v1/attention` and the dashboard, the most urgent first. */
 export const concernKinds = [
   "store",
   "limit",

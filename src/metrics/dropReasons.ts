@@ -1,7 +1,6 @@
 // The words for dropped messages. The detail of an alert about drops completes the sentence "…, because".
 import { counted } from "../base/std/text.ts"
 
-/** `emqttd ctl attention` has one row for each of these, with the key as its subject. So they never change. */
 export const dropReasons = {
   queue_full: "the queue of a subscriber was full",
   congested: "a subscriber read too slowly",

@@ -1,4 +1,4 @@
-// A client that keeps losing its connection at the same packet gets advice in its events and in `ctl attention`.
+// A client that keeps losing its connection at the same packet gets advice in its events and in `/api/v1/attention`.
 import { afterEach, beforeEach, expect, it } from "vitest"
 import { get } from "../manage/config/calls.ts"
 import { eventually } from "../support/eventually.ts"

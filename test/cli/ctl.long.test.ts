@@ -81,14 +81,14 @@ describe("emqttd ctl", () => {
     assert.match(broker?.stderr ?? "", /"client disconnected by the administrator" client_id=/)
   })
 
-  it("events, trace, settings, log level and diagnostics help to find a problem", async () => {
+  it("events, trace, config get, log level and diagnostics help to find a problem", async () => {
     await (await connected("lost")).disconnect()
     const node = ["--data", "node"]
     const [events, nobody, trace, settings, level, diagnostics] = await Promise.all([
       ctl("events", "lost", ...node),
       ask("events", "nobody"),
       ctl("trace", "client", "lost", "--seconds", "1", ...node),
-      ctl("settings", "node.data_dir", ...node),
+      ctl("config", "get", "node.data", ...node),
       ctl("log", "level", ...node),
       ctl("diagnostics", "report.json", ...node)
     ])

@@ -22,7 +22,7 @@ it("ctl prints load, concerns, the log, and topics from before the first look", 
   client.publish("plant/denied", "1")
   await client.publishAsync("plant/boiler", "81", { qos: 1 })
   assert.match(ctl("topics tree plant"), /^TOPIC.*\nplant\/boiler +0 +0.0 +no\n$/)
-  assert.match(ctl("attention"), /^reconnecting +pump +3 connections lost/)
+  assert.match(ctl("alerts list"), /^ +pump +3 connections lost/m)
   assert.match(ctl("load"), /^clients +1\n/)
   assert.match(ctl("log show"), /info +emqttd \S+ is ready.*warning +message denied .*plant\/denied/s)
 })

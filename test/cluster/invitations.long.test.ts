@@ -91,7 +91,7 @@ describe("a token", () => {
         if (process.platform !== "win32") assert.equal(fs.statSync(file).mode & 0o777, 0o600)
       }
     }
-    const settings = (await winner.ctl("settings", "--json")).stdout
+    const settings = (await winner.ctl("config", "get", "--json")).stdout
     assert.include(settings, "cluster.token")
     assert.notInclude([...shown, settings].join(), line.token)
   })

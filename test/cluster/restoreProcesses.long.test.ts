@@ -23,6 +23,6 @@ it("a peer delivers or counts the messages that it has kept for sessions that th
   // The outbox has an early message too if b was slow to confirm it.
   await eventually("the kept message", async () => String((await client.receive("publish")).payload) === "kept")
   await eventually("the warning", () => a.log.includes("member has returned with another store"))
-  assert.match(await a.succeeds("ctl", "attention"), /dropped \d+ messages, because another node returned without/)
+  assert.match(await a.succeeds("ctl", "alerts", "list"), /dropped \d+ messages, because another node returned without/)
   client.drop()
 })

@@ -123,7 +123,10 @@ describe("the workers of a node", onlyIf(process.platform === "linux"), () => {
     await putToSleep(node.port)
     const repair = await machine.breakSecond()
     await machine.expectNoNewSession()
-    assert.match((await node.run("ctl", "attention")).stdout, /emqttd-2@\S+ +This worker does not run/)
+    assert.match(
+      (await node.run("ctl", "alerts", "list")).stdout,
+      /^ +emqttd-2@\S+ +since .* This worker does not run/m
+    )
     await sendToAll(node.port, "first")
     await machine.signal(1, "SIGKILL")
     await machine.ready(1, 2)

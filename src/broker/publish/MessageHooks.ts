@@ -104,7 +104,7 @@ export const whenHookDecides = (hooks: Hooks, source: object, done: () => void):
     : hooks.messages?.whenDecided(source, done) ?? hooks.preparer?.whenPrepared(source, done)
 
 export interface Hooks {
-  /** The last message that was published or refused with a control character, for `emqttd ctl attention`. */
+  /** The last message that was published or refused with a control character, for its alert. */
   lastWithControl?: Pick<Message, "publisher" | "receivedAt" | "topic"> & { readonly isRefused?: true }
   /** Null, except after the start of a node in a cluster. */
   gate: PublishGate | null

@@ -16,7 +16,7 @@ import { leakedCommand } from "../../manage/leaks/ctl.ts"
 import { listenersCommand } from "../../manage/listeners/ctl.ts"
 import { publishCommand } from "../../manage/messages/ctl.ts"
 import { countersCommand, reloadCommand, statusCommand, treeCommand } from "../../manage/node/ctl.ts"
-import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
+import { loadCommand } from "../../manage/overview/ctl.ts"
 import { ownersCommand } from "../../manage/owners/ctl.ts"
 import { queuesCommand } from "../../manage/queues/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
@@ -24,7 +24,7 @@ import { sessionsCommand } from "../../manage/sessions/ctl.ts"
 import { storeCommand } from "../../manage/store/ctl.ts"
 import { streamsCommand } from "../../manage/streams/ctl.ts"
 import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
-import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
+import { diagnosticsCommand, logCommand } from "../../manage/support/ctl.ts"
 import { topicsCommand } from "../../manage/topics/ctl.ts"
 import { tokenCommand } from "../../manage/trials/ctl.ts"
 import { usersCommand } from "../../manage/users/ctl.ts"
@@ -39,7 +39,6 @@ const allCommands = (ofFeatures: ReadonlyArray<Commands>): ReadonlyArray<CtlComm
   reloadCommand,
   statusCommand,
   treeCommand,
-  attentionCommand,
   loadCommand,
   configCommand,
   listenersCommand,
@@ -67,6 +66,5 @@ const allCommands = (ofFeatures: ReadonlyArray<Commands>): ReadonlyArray<CtlComm
   dashboardCommand,
   diagnosticsCommand,
   logCommand,
-  settingsCommand,
   ...ofFeatures.flatMap(({ ctl = [] }) => ctl)
 ]

@@ -1,4 +1,4 @@
-// The alerts of the node as a whole. Earlier releases reject a new kind of concern, so the clock counts as a setting.
+// The alerts of the node as a whole.
 import { type AlertKind, fiveMinutes, type NoAlert } from "../../metrics/AlertKind.ts"
 
 export const partDown: AlertKind = {

@@ -1,4 +1,4 @@
-// Lists the active alerts of this node in the form that `emqttd ctl attention` has had since its first release.
+// Lists the active alerts of this node in short, for `/api/v1/attention`.
 import { strangersRefused } from "../../access/alerts.ts"
 import { clientLoop, clientsReconnecting } from "../../broker/connection/alerts.ts"
 import { concernKinds, severities } from "../../metrics/AlertKind.ts"
@@ -8,7 +8,6 @@ import { alertRow } from "../health/alertRows.ts"
 import { wholeBroker } from "../Scope.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { Concern } from "./api.ts"
-import { type ConcernOfAlert, withDropsSummed } from "./dropConcerns.ts"
 
 const maxOfKind = 5
 
@@ -17,25 +16,27 @@ const rankOf = (alert: Alert): number => severities.indexOf(severityOf(alert))
 /** Within a kind of concern, the most severe alerts come first, and then those with the largest counts. */
 export const concernsOf = (node: Parts<"builtIn" | "recorders" | "services">): ReadonlyArray<Concern> => {
   const ofAlerts = node.services.log.alerts.active
+    .filter(({ kind }) => !summing.includes(kind))
     .toSorted((one, other) => rankOf(other) - rankOf(one) || other.count - one.count)
-    .flatMap((alert): ReadonlyArray<ConcernOfAlert> => {
-      const { advice, client_id, id, kind, manual, message, severity, silenced, started_at, subject, tenant } =
-        alertRow(
-          node,
-          alert
-        )
-      const released = {
+    .flatMap((alert): ReadonlyArray<Concern> => {
+      const row = alertRow(node, alert)
+      const { advice, client_id, manual, message, severity, subject, tenant } = row
+      return row.silenced ? [] : [{
         node: nodeName(node),
         kind: alert.kind.concern,
         subject,
         message,
-        since: started_at,
+        since: row.started_at,
         client_id,
-        ...tenant !== undefined && { tenant }
-      }
-      return silenced ? [] : [[alert, { ...released, alert_id: id, alert_kind: kind, severity, advice, manual }]]
+        ...tenant !== undefined && { tenant },
+        alert_id: row.id,
+        alert_kind: row.kind,
+        severity,
+        advice,
+        manual
+      }]
     })
-  const all = withDropsSummed(ofAlerts.filter(([{ kind }]) => !summing.includes(kind))).concat(detailsOf(node))
+  const all = ofAlerts.concat(detailsOf(node))
   return concernKinds.flatMap((kind) => all.filter((one) => one.kind === kind).slice(0, maxOfKind))
 }
 
@@ -52,15 +53,19 @@ const detailsOf = (node: Parts<"builtIn" | "recorders" | "services">): ReadonlyA
       const row = alert && alertRow(node, alert)
       if (row?.silenced === true) return []
       const { advice, manual, name, severity } = alertKind
-      const released = {
+      return [{
         node: nodeName(node),
         kind,
         subject,
         message,
-        ...clientId !== undefined && wholeBroker.client(clientId)
-      }
-      const added = { alert_id: row?.id, alert_kind: name, severity, advice, manual }
-      return [{ ...released, since: Math.round(clock.toSystemTime(since)), ...added }]
+        since: Math.round(clock.toSystemTime(since)),
+        ...clientId !== undefined && wholeBroker.client(clientId),
+        alert_id: row?.id,
+        alert_kind: name,
+        severity,
+        advice,
+        manual
+      }]
     })
   return [...rowsOf("reconnecting", reconnecting), ...rowsOf("refused", refusedAddresses(node))]
 }

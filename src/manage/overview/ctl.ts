@@ -1,8 +1,8 @@
-// `emqttd ctl load` and `attention`. They print what the first page of the dashboard shows.
+// `emqttd ctl load`. It prints what the first page of the dashboard shows.
 import { Command } from "effect/cli"
-import { aligned, plain } from "../../base/terminal/render.ts"
+import { aligned } from "../../base/terminal/render.ts"
 import { askAndPrint, inHelp } from "../ctl/subcommand.ts"
-import type { Attention, CurrentLoad } from "./api.ts"
+import type { CurrentLoad } from "./api.ts"
 
 const loadLines = (load: CurrentLoad): ReadonlyArray<string> =>
   aligned([
@@ -16,22 +16,4 @@ export const loadCommand = Command.make("load", {}, () => askAndPrint((api) => a
   Command.withDescription("Show the number of clients and the rates of messages"),
   Command.withExamples([{ command: "emqttd ctl load" }]),
   inHelp("Overview", 3)
-)
-
-const concernLines = ({ concerns }: Attention): ReadonlyArray<string> =>
-  concerns.length === 0
-    ? ["Nothing needs attention."]
-    : aligned(concerns.map(({ kind, message, subject }) => [kind, plain(subject), plain(message)]))
-
-/** Scripts use it. The help and the manual teach `alerts list`, which shows the same and more. */
-export const attentionCommand = Command.make(
-  "attention",
-  {},
-  () => askAndPrint((api) => api.overview.attention(), concernLines)
-).pipe(
-  Command.withDescription(
-    "List some active alerts in short. For all of them, with advice, run: emqttd ctl alerts list"
-  ),
-  Command.unlisted,
-  inHelp("Overview", 2)
 )

@@ -1,4 +1,4 @@
-// `emqttd ctl log`, `settings` and `diagnostics`.
+// `emqttd ctl log`, `config get` and `diagnostics`.
 import { Console, Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
 import { writeFile } from "node:fs/promises"
@@ -103,14 +103,6 @@ export const getCommand = Command.make(
     { command: "emqttd ctl config get --changed" }
   ])
 )
-
-/** The released form of `config get`. */
-export const settingsCommand = Command.make(
-  "settings",
-  settingsFlags,
-  ({ changed, prefix }) =>
-    Effect.flatMap(ask((api) => api.support.settings()), (all) => print(selected(all, prefix, changed), settingLines))
-).pipe(Command.withDescription("List settings, like emqttd ctl config get"), Command.unlisted, inHelp("Set-up", 9))
 
 /** "wx" follows no link, and does not write into a file that other users can read. */
 const createFile = (file: string, text: string) =>

@@ -151,15 +151,4 @@ describe("the alerts about drops", () => {
     await Effect.runPromise(node.broker.shutdown)
     expect(raised(node)).toEqual(["session_lost reader 2"])
   })
-
-  it("keep the one row for each reason that ctl attention has had", async () => {
-    const node = await start("queue.capacity = 10")
-    for (const clientId of ["a", "b"]) await leave(node, "t", 4, { clientId })
-    await publish(node, 12)
-    expect((await adminCall(node, "GET", "/api/v1/attention")).body.concerns).toMatchObject([{
-      kind: "dropped",
-      subject: "queue_full",
-      message: "The broker has dropped 4 messages, because the queue of a subscriber was full."
-    }])
-  })
 })

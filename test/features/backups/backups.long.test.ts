@@ -258,13 +258,13 @@ describe("scheduled backups", () => {
     expect([others, bundle.prepare("SELECT DISTINCT worker FROM piece").all().length]).toEqual([[], 2])
   })
 
-  it("shows a full disk in ctl attention", onlyIf(canMount), async () => {
+  it("shows a full disk in ctl alerts list", onlyIf(canMount), async () => {
     const [disk, data] = [diskOf(1), newFolder()]
     disk.fill()
     const node = await BrokerProcess.start(`http.enabled = false\nbackup.directory = '${disk.directory}'`, { data })
     onTestFinished(() => node.stop())
     await node.logged(/backup: failed/)
-    expect((await run(["ctl", "attention", "--data", data])).stdout).toMatch(/backup of .*The copy needs/)
+    expect((await run(["ctl", "alerts", "list", "--data", data])).stdout).toMatch(/backup of .*The copy needs/)
     disk.free()
     node.kill("SIGHUP")
     await node.logged(/backup: written and verified/)

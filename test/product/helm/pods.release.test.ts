@@ -266,7 +266,7 @@ describe("the pods of the chart", onlyIf(isWanted), () => {
     })
     const pod = await startReady(0, 10)
     assert.include(JSON.parse(pod.log.split("\n")[0] ?? ""), { level: "info" })
-    const settings = pod.ctl(["settings", "--json"])
+    const settings = pod.ctl(["config", "get", "--json"])
     for (const text of [`variable ${odd}/`, `file ${odd}/`]) assert.include(settings, JSON.stringify(text).slice(1, -1))
 
     const anonymous = await network.client("mosquitto_pub", "-h", pod.address, "-t", "a", "-n").catch(String)

@@ -19,8 +19,8 @@ import { day, StateNode } from "./StateNode.ts"
 const MiB = 1024 * 1024
 const valuesOf = (kind) => [1, 2, 3].map((number) => `${kind}-value-${number}`)
 
-const attention = (node, pattern) =>
-  eventually(`attention says ${pattern}`, async () => pattern.test(await node.run("ctl", "attention")))
+const alerted = (node, pattern) =>
+  eventually(`an alert says ${pattern}`, async () => pattern.test(await node.run("ctl", "alerts", "list")))
 
 const withClock = (happen) => ({ column: "wrong clock", prepare: (node) => node.setClock(0), happen })
 
@@ -29,7 +29,7 @@ const runWithClock = (seconds, pattern) =>
     await node.stop()
     node.setClock(seconds)
     await node.start()
-    await attention(node, pattern)
+    await alerted(node, pattern)
     await node.stop()
     node.setClock(0)
     await node.start()
@@ -38,7 +38,7 @@ const runWithClock = (seconds, pattern) =>
 const step = (seconds, pattern) =>
   withClock(async (node) => {
     node.setClock(seconds)
-    await attention(node, pattern)
+    await alerted(node, pattern)
     assert.lengthOf(node.process.stderr.match(/the system clock was set/g), 1)
     await node.restart()
   })

@@ -47,7 +47,7 @@ describe.concurrent("a node that has lost", () => {
     await node.start({ EMQTTD_HTTP__ENABLED: "true" })
     assert.strictEqual(await node.knock(), 0x88)
     assert.deepStrictEqual(await Promise.all(["/api/v1/store", "/readyz", "/livez"].map(status)), [503, 503, 200])
-    assert.match(await node.run("ctl", "attention"), /lost security records.*accept-losses/)
+    assert.match(await node.run("ctl", "alerts", "list"), /lost security records.*accept-losses/)
     assert.match(await node.run("ctl", "store", "status"), /Z +access +0+\d+ +record rule/)
     assert.isFalse((await get(node.data, "status")).health.ok)
     assert.notInclude(await node.run("ctl", "tree"), "delayed messages")
@@ -62,7 +62,7 @@ describe.concurrent("a node that has lost", () => {
     await node.restart("SIGKILL")
     await node.publish("open")
     await (await node.connect("reader")).receive("publish", { topic: "open" })
-    assert.notInclude(await node.run("ctl", "attention"), "losses")
+    assert.notInclude(await node.run("ctl", "alerts", "list"), "losses")
   })
 
   it("the revision that has turned its access rules on is locked", async (context) => {
@@ -106,7 +106,7 @@ describe.concurrent("a node that has lost", () => {
     node.damage("closed-value")
     await node.start()
     assert.strictEqual(await node.knock(), 0)
-    assert.match(await node.run("ctl", "attention"), /Damage has cost data in 1 place/)
+    assert.match(await node.run("ctl", "alerts", "list"), /Damage has cost data in 1 place/)
   })
 
   it("a rule and a retained message of one worker gets both back from the other", async (context) => {

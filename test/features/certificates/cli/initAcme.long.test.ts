@@ -54,7 +54,7 @@ it.skipIf(pebbleMissing)("a client verifies the certificate after init --acme", 
   )
 
   const ctl = (...args: ReadonlyArray<string>) => run(["ctl", ...args], { cwd })
-  assert.match((await ctl("settings", "--changed")).stdout, /acme\.key_type.*rsa/)
+  assert.match((await ctl("config", "get", "--changed")).stdout, /acme\.key_type.*rsa/)
   const { stdout } = await ctl("certificates", "client", "meter-17")
   assert.include(stdout, `-h ${domain} -p ${port} --capath`)
   assert.notMatch(stdout, /emqttd-ca\.crt|no TLS listener/)

@@ -51,7 +51,7 @@ it("connects devices with a password, and none from the network without", canRun
   await guide.shell("ip address add 192.0.2.1/32 dev lo")
   await guide.shell("emqttd pub -h 192.0.2.1 -u bob -P PASSWORD -t a -m b")
   await expect(guide.shell("emqttd pub -h 192.0.2.1 -t a -m b")).rejects.toThrow("not authorized")
-  assert.include(await guide.shell("emqttd ctl attention || true"), "refused")
+  assert.include(await guide.shell("emqttd ctl alerts list || true"), "refused")
 })
 
 /** Returns the status of a login to the dashboard. The password is a word of the shell. */
