@@ -207,7 +207,7 @@ it("has a route to invitations only on the local socket", async () => {
   assert.oneOf((await fetch(`${node.url}/invite`, post)).status, [404, 405])
   // The same router serves the requests of other nodes.
   assert.equal(
-    (await node.broker.api.handler("refuse")(new Request("http://localhost/invite", post), ctlPrincipal)).status,
+    (await node.broker.api.handler(new Request("http://localhost/invite", post), ctlPrincipal)).status,
     404
   )
   const { paths } = await (await fetch(`${node.url}/openapi.json`, { headers: node.as.administrator })).json()

@@ -53,8 +53,7 @@ it("a node that has left acknowledges no message of the API or the library", asy
   const [a] = await start({ a: {}, b: {} })
   const body = JSON.stringify({ topic: "a", payload: "x", qos: 1 })
   const request = { method: "POST", headers: { "content-type": "application/json" }, body }
-  const post = () =>
-    a.broker.api.handler("refuse")(new Request("http://localhost/api/v1/publish", request), ctlPrincipal)
+  const post = () => a.broker.api.handler(new Request("http://localhost/api/v1/publish", request), ctlPrincipal)
   expect((await post()).status).toBe(200)
   await leave(a)
   expect((await post()).status).toBe(503)

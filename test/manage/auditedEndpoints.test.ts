@@ -43,7 +43,7 @@ const withEntries = async (run) => {
 
 /** Sends all requests to a server in which `handler` responds to each endpoint. */
 const entriesWith = async (handler, principal = ctlPrincipal) => {
-  const handlerOf = await webHandler(
+  const serve = await webHandler(
     broker.broker,
     resourcesOf(features).map(({ loadGroup }) => ({
       loadGroup,
@@ -53,7 +53,6 @@ const entriesWith = async (handler, principal = ctlPrincipal) => {
       }
     }))
   )
-  const serve = handlerOf("refuse")
   const [, added] = await withEntries(async () => {
     for (const { body, method, path } of requests) {
       // An error that the endpoint does not declare is a defect.

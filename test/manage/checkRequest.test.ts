@@ -113,10 +113,13 @@ describe("a wrong request", () => {
     }
   })
 
-  it("over the socket, unknown fields are ignored, because ctl may have another version", async () => {
-    const user = { name: "ben", password: "x", later: true }
-    assert.strictEqual((await adminCall(broker, "POST", "/api/v1/users/?later=1", user)).status, 204)
-    const { body, status } = await adminCall(broker, "POST", "/api/v1/users/", { name: "ben" })
-    assert.deepStrictEqual([status, body._tag], [400, "Invalid"])
+  it("over the socket, unknown fields and parameters are refused too", async () => {
+    const user = { name: "ben", password: "x" }
+    for (const [query, sent] of [["?tenent=acme", user], ["", { ...user, tenent: "acme" }]]) {
+      const { body, status } = await adminCall(broker, "POST", `/api/v1/users/${query}`, sent)
+      assert.deepStrictEqual([status, body._tag], [400, "Invalid"])
+      assert.include(body.message, "tenent")
+    }
+    assert.strictEqual((await adminCall(broker, "POST", "/api/v1/users/", user)).status, 204)
   })
 })

@@ -11,7 +11,7 @@ const start = async () => {
   const { broker } = await startWith()
   const { accounts, keys } = broker.builtIn
   for (const name of ["ann", "bob"]) accounts.put({ name, passwordHash: decoyHash(), role: "administrator", since: 0 })
-  const api = broker.api.handler("refuse")
+  const api = broker.api.handler
   const call = async (name: string, method: string, path: string, body?: object) => {
     const principal = { ...ctlPrincipal, name, keyName: /^key (.+)/.exec(name)?.[1] }
     const sent = body && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) }

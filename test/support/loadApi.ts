@@ -4,4 +4,4 @@ import type { Broker } from "../../src/app/Broker.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
 
 export const loadApi = (broker: Broker, path: string): Promise<Response> =>
-  broker.api.handler("refuse")(new Request(`http://localhost${path}`), ctlPrincipal)
+  broker.api.handler(new Request(`http://localhost${path}`), ctlPrincipal)

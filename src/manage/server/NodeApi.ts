@@ -2,15 +2,9 @@
 import type { ApiDefinition } from "../Api.ts"
 import type { ApiHandler } from "../Principal.ts"
 
-/**
- * "refuse" rejects unknown fields with an error, so that clients notice typing errors. "ignore" lets programs of
- * another version talk to this node.
- */
-export type UnknownFields = "refuse" | "ignore"
-
 export interface NodeApi {
   /** The handler responds for this node alone. */
-  readonly handler: (unknownFields: UnknownFields) => ApiHandler
+  readonly handler: ApiHandler
   readonly definition: () => Promise<ApiDefinition>
   /** The dry runs in progress. Those of all resources have one limit. */
   readonly dryRuns: { count: number }

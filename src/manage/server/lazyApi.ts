@@ -40,8 +40,7 @@ export const lazyApi = (node: NodeParts): NodeApi => {
   let loaded: Promise<NodeApi["handler"]> | undefined
   return {
     definition,
-    handler: (unknownFields) => async (request, principal) =>
-      (await (loaded ??= load()))(unknownFields)(request, principal),
+    handler: async (request, principal) => (await (loaded ??= load()))(request, principal),
     dryRuns: { count: 0 }
   }
 }

@@ -88,7 +88,7 @@ const isForAllNodes = ({ method, url }: Request): boolean =>
   method !== "GET" || new URL(url).pathname.startsWith("/api/v1/alerts")
 
 const asOwner = (node: Needs) => {
-  const own = node.api.handler("ignore")
+  const own = node.api.handler
   const api: ApiHandler = async (request, principal) => {
     const nodes = node.clusteredNode?.otherNodes
     if (nodes === undefined) return own(request, principal)

@@ -24,7 +24,7 @@ import {
 import type { Resource } from "../Resource.ts"
 import { resourcesOf } from "../resources.ts"
 import { audited, type Handler } from "./Handlers.ts"
-import type { NodeApi, UnknownFields } from "./NodeApi.ts"
+import type { NodeApi } from "./NodeApi.ts"
 import { type NodeParts, showsPayloads } from "./NodeParts.ts"
 import { parkRequest } from "./parkRequest.ts"
 import { BodyError, readJsonBody } from "./readJsonBody.ts"
@@ -61,7 +61,7 @@ export const webHandler = async (
   const definition = await node.api.definition()
   const { api } = definition
   const identifiers = await Promise.all(resources.map(async ({ loadGroup }) => (await loadGroup()).identifier))
-  const askers = new WeakMap<object, { readonly principal: Principal; readonly unknownFields: UnknownFields }>()
+  const principals = new WeakMap<object, Principal>()
   const defects = new WeakMap<object, unknown>()
   const later = oneInEachRound()
   const groups = Object.keys(api.groups).map((identifier) =>
@@ -70,11 +70,8 @@ export const webHandler = async (
   invariant(Arrays.isArrayNonEmpty(groups), "the API has a resource")
   const routes = later(HttpApiBuilder.layer(api)).pipe(
     Layer.provide(groups),
-    Layer.provide(checkRequest(
-      (request) => askers.get(request)?.unknownFields ?? "refuse",
-      (request, defect) => defects.set(request, defect)
-    )),
-    Layer.provide(roleCheck((request) => askers.get(request)?.principal, node)),
+    Layer.provide(checkRequest((request, defect) => defects.set(request, defect))),
+    Layer.provide(roleCheck((request) => principals.get(request), node)),
     Layer.provide(HttpServer.layerServices),
     // The first request runs much new code, so it gets a round of its own too.
     Layer.tap(() => Effect.sleep(2))
@@ -85,8 +82,8 @@ export const webHandler = async (
     // byte may take three characters in a URL. The HTTP server limits the whole head.
     routerConfig: { maxParamLength: 3 * 65_535 }
   })
-  return (unknownFields) => async (request, principal) => {
-    askers.set(request, { principal, unknownFields })
+  return async (request, principal) => {
+    principals.set(request, principal)
     const response = await handler(request)
     // The server logs the defect and responds with 500.
     if (defects.has(request)) throw defects.get(request)
@@ -125,24 +122,20 @@ const roleCheck = (principalOf: (request: object) => Principal | undefined, node
   )
 
 /**
- * Checks path, query and body before the endpoint runs, so an invalid request changes nothing. The response names the
- * field and the value. `onDefect` is called when an endpoint fails unexpectedly.
+ * Checks path, query and body before the endpoint runs, so an invalid request changes nothing. An unknown field is an
+ * error too. The response names the field and the value. `onDefect` is called when an endpoint fails unexpectedly.
  */
-const checkRequest = (
-  unknownFieldsOf: (request: object) => UnknownFields,
-  onDefect: (request: object, defect: unknown) => void
-) =>
+const checkRequest = (onDefect: (request: object, defect: unknown) => void) =>
   Layer.succeed(
     RequestCheck,
     RequestCheck.of(Effect.fnUntraced(function* (response, { endpoint }) {
       const request = yield* HttpServerRequest.HttpServerRequest
       const { params } = yield* HttpRouter.RouteContext
-      const unknownFields = unknownFieldsOf(request.source)
-      const options = { onExcessProperty: unknownFields === "refuse" ? "error" : "ignore" } as const
+      const options = { onExcessProperty: "error" } as const
       if (endpoint.params !== undefined) yield* checkValue("parameter", endpoint.params, params, {})
       const query = yield* HttpServerRequest.ParsedSearchParams
       if (endpoint.query !== undefined) yield* checkValue("parameter", endpoint.query, query, options)
-      else if (unknownFields === "refuse") yield* refuseAny(query)
+      else yield* refuseAny(query)
       const type = mediaType(request.headers["content-type"], endpoint)
       if (endpoint.payload.size > 0 && endpoint.method !== "GET") {
         const body = endpoint.payload.get(type)

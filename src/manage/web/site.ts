@@ -26,7 +26,7 @@ import { checkMillis, whileAllowed } from "./whileAllowed.ts"
 export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api">): HttpHandler => {
   const { clientHooks } = parts.node.services
   const identify = identifyPrincipal({ ...parts, clientHooks })
-  const api = allNodes(parts.node.api.handler("refuse"), parts.node)
+  const api = allNodes(parts.node.api.handler, parts.node)
   const host: SiteHost = { ...parts, api, identify, readMetrics: nodeMetrics(parts.node) }
   const siteParts = [
     metricsPart(host),

@@ -152,7 +152,7 @@ it("one node responds for the cluster, and a node that leaves hands its alerts o
   await loadApi(a.broker, "/api/v1/alerts")
   const call = async (method: string, path: string, body?: object) => {
     const init = { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) }
-    const api = allNodes(b.broker.api.handler("refuse"), b.broker)
+    const api = allNodes(b.broker.api.handler, b.broker)
     return (await api(new Request(`http://localhost/api/v1/alerts${path}`, init), ctlPrincipal)).json()
   }
   for (const alerts of [ofA, ofB]) {

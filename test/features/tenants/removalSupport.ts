@@ -34,7 +34,7 @@ const apis = new WeakMap<Broker, ReturnType<typeof lazyApi>>()
 /** A request of the operator, or of an administrator of this tenant. */
 export const call = async ({ broker }: Node, line: string, body?: object, name?: string) => {
   const [method = "", path = ""] = line.split(" ")
-  const api = apis.get(broker) ?? allNodes(broker.api.handler("refuse"), broker)
+  const api = apis.get(broker) ?? allNodes(broker.api.handler, broker)
   apis.set(broker, api)
   const tenant = name === undefined ? undefined : broker.services.tenants.keyOf(name)
   const principal = name === undefined
