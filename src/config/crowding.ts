@@ -26,8 +26,7 @@ export const withLongerTimeouts = (settings: Settings): Settings => {
       ...cluster,
       probeIntervalMillis: cluster.probeIntervalMillis * slowdown,
       probeTimeoutMillis: cluster.probeTimeoutMillis * slowdown,
-      // A worker of an earlier release closes a link that is silent for five of its own intervals.
-      heartbeatIntervalMillis: cluster.heartbeatIntervalMillis * Math.min(4, slowdown),
+      heartbeatIntervalMillis: cluster.heartbeatIntervalMillis * slowdown,
       connectTimeoutMillis: cluster.connectTimeoutMillis * slowdown,
       claimTimeoutMillis: cluster.claimTimeoutMillis * slowdown
     },

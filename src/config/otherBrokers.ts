@@ -10,13 +10,13 @@ export const otherBrokerNames: { readonly [Kind in OtherBroker]: string } = {
   emqx: "EMQX 5 and later"
 }
 
-/** A block, or a key that earlier releases do not have. EMQX 5 has dotted lines too, so these prove nothing. */
+/** A block, or a key that EMQX 4 does not have. EMQX 5 has dotted lines too, so these prove nothing. */
 const ofEmqx5 =
   /^[ \t]*(?:[a-z][\w."-]*[ \t]*\{|(?:node|cluster|mqtt|dashboard|log|listeners|authentication|authorization)[ \t]*[=:][ \t]*[{[]|listeners\.(?:tcp|ssl|wss?|quic)\.[\w"-]+(?:\.|[ \t]*[=:][ \t]*[{m])|(?:authentication|authorization|zones|flapping_detect|sys_topics|cluster\.discovery_strategy)\b[\w.]*[ \t]*=)/m
 const ofEmqx4 =
   /^[ \t]*(?:(?:listener|zone|module|auth|mqtt\.(?:listener|session))\.[\w.-]+|(?:mqtt\.)?(?:allow_anonymous|acl_\w+)|cluster\.discovery|loaded_plugins)[ \t]*=/m
 
-/** Returns undefined if the keys fit both releases. */
+/** Returns undefined if the keys fit both EMQX 4 and 5. */
 export const emqxReleaseOf = (text: string): 4 | 5 | undefined =>
   ofEmqx5.test(text) ? 5 : ofEmqx4.test(text) ? 4 : undefined
 

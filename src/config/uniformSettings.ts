@@ -16,13 +16,12 @@ const eachTable = ".*"
 /** Other nodes get no longer value. Above it, one digest stands for all tables. */
 const maxDigestsLength = 2_000
 
-/** Values as texts, by keys such as "queue.capacity". Nodes of earlier releases get them too, so keep their form. */
+/** Values as texts, by keys such as "queue.capacity". Members compare these texts, so their form is a protocol. */
 export const uniformSettings = (settings: Settings): ReadonlyMap<string, string> => {
   const values: Array<readonly [key: string, value: string]> = []
   const names: typeof values = []
-  // Earlier releases have no automatic capacity. Their default is the least that it holds, and must not look different.
+  // In that form, an automatic capacity is the least that it holds, and "auto" as the wait after a crash is false.
   const queue = { ...settings.queue, capacity: leastCapacity(settings.queue) }
-  // The same holds for "auto" as the wait after a crash.
   const cluster = { ...settings.cluster, waitAfterCrash: settings.cluster.waitAfterCrash === true }
   const compared = { ...settings, cluster, queue }
   for (const [table, { fields, hasUniformNames, hasUniformTables }] of sectionsOf(settings)) {

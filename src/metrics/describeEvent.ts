@@ -56,7 +56,7 @@ export const describeEvent = (info: EventInfo, times = 1): string => {
         ? `disconnected${from(info)}: the client sent DISCONNECT ${code(info)}${advised(info)}`
         : `disconnected${from(info)}${because(info)}${advised(info)}`
     case "subscribed":
-      // The notice has no event name of its own, because clients of the API may know only the released names.
+      // With a reason, the event is a notice about overlapping subscriptions.
       return info.reason === undefined
         ? `subscribed to ${topic}${others}`
         : `got ${topic} as one packet with several Subscription Identifiers${because(info)}`

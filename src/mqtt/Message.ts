@@ -362,7 +362,7 @@ export class Message implements Frame, PublishBytes {
   /**
    * The packet with QoS 0, RETAIN 0, DUP 0, without subscription identifiers and without message expiry. If `expiresAt
    * !== 0`, use writePublish instead: subscribers must get the remaining expiry interval. The frame is made once for
-   * MQTT 5 and once for older versions. If the PUBLISH arrived as exactly these bytes, the message itself is returned.
+   * MQTT 5 and once for MQTT 3. If the PUBLISH arrived as exactly these bytes, the message itself is returned.
    */
   frame(version: ProtocolVersion): Frame {
     if (version === 5) {

@@ -101,7 +101,7 @@ export class RequestDecoder {
 const errorOf = (filter: string, version: ProtocolVersion): readonly [clause: string, message: string] | undefined => {
   // [MQTT-4.7.1-2] [MQTT-4.7.1-3] [MQTT5-4.7.1-1] [MQTT5-4.7.1-2]
   if (!validateTopicFilter(filter)) return ["MQTT-4.7.1-2", "a wildcard that is not a whole level, or # before the end"]
-  // [MQTT5-4.8.2-1] [MQTT5-4.8.2-2] Older versions have no shared subscriptions: the session rejects such a filter.
+  // [MQTT5-4.8.2-1] [MQTT5-4.8.2-2] MQTT 3 has no shared subscriptions: the session rejects such a filter.
   return version === 5 && /^(?:\$local\/)?\$share\//.test(filter) && parseSharedFilter(filter) === undefined
     ? ["MQTT5-4.8.2-2", "$share/ without a name, with a wildcard in the name, or without a filter"]
     : undefined

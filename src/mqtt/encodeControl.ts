@@ -133,7 +133,7 @@ const encodeCodes = (
   return encode({ cmd, messageId, granted: [...codes], properties }, 2, more?.userProperties)
 }
 
-/** Only for MQTT 5: in older versions a server does not send DISCONNECT. */
+/** Only for MQTT 5: in MQTT 3 a server does not send DISCONNECT. */
 export const encodeDisconnect = (reasonCode: number, properties: DisconnectProperties = {}): Uint8Array => {
   const packet: Packet = {
     cmd: "disconnect",

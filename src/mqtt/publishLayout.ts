@@ -185,7 +185,7 @@ const writeAnew = (source: PublishBytes, hop: PublishHop, target: Buffer, start:
     target[at + 1] = hop.packetIdentifier & 0xff
     at += 2
   }
-  // [MQTT31-7] Older versions get the message without its properties.
+  // [MQTT31-7] MQTT 3 gets the message without its properties.
   if (hop.version === 5) at = writeProperties(source, hop, target, at)
   copyBytes(buffer, end - payloadLength, end, target, at)
   return at + payloadLength

@@ -1,4 +1,4 @@
-// The id of a message's receipt travels as a user property. So the store, other nodes and earlier releases keep it.
+// The id of a message's receipt travels as a user property. So the store and other nodes keep it.
 import { Buffer } from "node:buffer"
 import type { Message } from "./Message.ts"
 

@@ -2,14 +2,10 @@
 import { assert, it } from "@effect/vitest"
 import { renameSync } from "node:fs"
 import { join } from "node:path"
-import { checkOfStatus } from "../../src/manage/ctl/checkLine.ts"
-import { combinedStatus } from "../../src/manage/node/api.ts"
-import { nodeStatus } from "../../src/manage/node/nodeStatus.ts"
 import { defect } from "../../src/metrics/generalAlerts.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { startHttpBroker } from "../support/httpBroker.ts"
-import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { run } from "./EmqttdProcess.ts"
 import { runInProcess } from "./runInProcess.ts"
 
@@ -50,18 +46,4 @@ it("follows the alerts, and only --check changes its exit code for a degraded no
   await inner.end()
   const down = await status("--check")
   assert.match(`${down.code} ${down.stdout}`, /^2 EMQTTD CRITICAL - no node responds .*\n$/)
-})
-
-it("a member of an earlier release counts by its health.ok", async (context) => {
-  const inner = await startInnerBrokerWithoutStore()
-  context.onTestFinished(inner.stop)
-  const own = nodeStatus(inner.broker)
-  const earlier = (...reasons: ReadonlyArray<string>) => ({
-    ...own,
-    node: "old",
-    health: { ok: reasons.length === 0, reasons }
-  })
-  assert.strictEqual(combinedStatus([earlier(), own]).health.state, "ok")
-  assert.strictEqual(combinedStatus([own, earlier("the store cannot write")]).health.state, "failing")
-  assert.match(checkOfStatus(earlier("full")).line, /^EMQTTD CRITICAL - health failing: full \| /)
 })

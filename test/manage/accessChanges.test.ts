@@ -1,15 +1,8 @@
 // Access rules are edited and moved, users are limited to their own topics, and events say why a client was turned away.
 import { spawn } from "node:child_process"
-import { once } from "node:events"
-import { mkdtempSync, rmSync } from "node:fs"
-import { createServer } from "node:http"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
 import { createInterface } from "node:readline"
-import { text } from "node:stream/consumers"
 import { afterEach, assert, describe, it } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
-import { run } from "../cli/EmqttdProcess.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { brokerProgram } from "../support/brokerCommand.ts"
@@ -175,32 +168,6 @@ describe("a user with own topics", () => {
     assert.include((await add("plug")).stderr, "plug may also use the own topics of other users, such as ann/#.")
     assert.notInclude((await add("lamp", "--own-topics")).stderr, "own topics")
     assert.include((await add("tenants", "--own-topics")).stderr, "would be those of all tenants")
-  })
-
-  it("is removed again by ctl if a node of an earlier release has ignored own_topics", async (context) => {
-    await start()
-    await addRules({ effect: "allow" })
-    const data = mkdtempSync(join(tmpdir(), "emqttd-earlier-"))
-    // This socket passes each request on to the node, without the field that an earlier release does not know.
-    const earlier = createServer(async (request, response) => {
-      const sent = await text(request)
-      const known = sent === "" ? undefined : { ...JSON.parse(sent), own_topics: undefined }
-      const { body, status } = await adminCall(inner, request.method, request.url, known)
-      response.writeHead(status, { "content-type": "application/json", connection: "close" })
-      response.end(status === 204 ? undefined : JSON.stringify(body))
-    })
-    context.onTestFinished(() => {
-      earlier.close()
-      rmSync(data, { recursive: true, force: true })
-    })
-    await once(earlier.listen(join(data, "emqttd.sock")), "listening")
-    const add = (name: string, folder: string) =>
-      run(["ctl", "users", "add", name, "--own-topics", "--data", folder], { input: "pw\n" })
-    const refused = await add("ann", data)
-    assert.include(refused.stderr, "the user was not added, because the node does not apply --own-topics")
-    assert.include(refused, { code: 1, stdout: "" })
-    assert.include(await add("bob", inner.broker.services.settings.node.dataDir), { code: 0, stdout: "added: bob\n" })
-    assert.deepStrictEqual((await call("GET", "users")).body.users.map(({ name }) => name), ["bob"])
   })
 
   it("is not added if the limit could not hold", async () => {

@@ -131,8 +131,8 @@ const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting, tenan
 
               { title: c.protocol, kind: "extra", cell: (row) => protocolText(row.protocol) },
               { title: c.rate, kind: "number", sort: "rate", cell: (row) => row.messages_per_second ?? 0 },
-              { title: c.messagesIn, kind: "number minor", cell: (row) => row.messages_in ?? "–" },
-              { title: c.messagesOut, kind: "number minor", cell: (row) => row.messages_out ?? "–" },
+              { title: c.messagesIn, kind: "number minor", cell: (row) => row.messages_in },
+              { title: c.messagesOut, kind: "number minor", cell: (row) => row.messages_out },
               { title: c.waiting, kind: "number", sort: "owed", cell: (row) => row.owed },
               {
                 title: c.since,

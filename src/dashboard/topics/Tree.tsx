@@ -40,13 +40,8 @@ const previewOf = (topic: string, preview: string): string =>
   preview !== "" && sparkplugTopic(topic) ? texts.payload.kinds.sparkplug : preview
 
 export const Tree = ({ current, search }: { readonly search: string; readonly current: string | undefined }) => {
-  const [exact, setExact] = useState("")
-  const loose = search === exact || search === "" || hasWildcard(search) ? undefined : "true"
+  const loose = search === "" || hasWildcard(search) ? undefined : "true"
   const { error, value } = useLive<Branches>(withQuery("topics/tree", { search, loose }))
-  // A node of an older version refuses the parameter, so it is missing. An exact search has its topics too.
-  useLayoutEffect(() => {
-    if (value?.missing?.length) setExact(search)
-  }, [value])
   const [open, setOpen] = useState(() => ancestorsOf(current ?? ""))
   const tree = useRef<HTMLUListElement>(null)
   const toggle = (topic: string) => {

@@ -57,7 +57,7 @@ const askTroubledClients = Effect.fnUntraced(function* ({ alerts }: ActiveAlerts
       Effect.catchIf(isForbidden, () => Effect.succeed([]))
     )
   )
-  return concerns.filter(({ alert_kind = "", subject }) =>
+  return concerns.filter(({ alert_kind, subject }) =>
     summingKinds.includes(alert_kind) && !alerts.some((alert) => alert.kind === alert_kind && alert.subject === subject)
   )
 })
@@ -198,23 +198,14 @@ const silence = Command.make("silence", {
     const is_pattern = !exact && subject?.includes("*") === true
     const payload = { ...rest, is_pattern, milliseconds: yield* readLifetime(lifetime, durations) }
     const added = yield* ask((api) => api.alerts.silence({ payload }))
-    // The silence is stored, so a node of 0.4.0, which cannot count, must not fail the command.
-    const found = yield* ask((api) =>
-      Effect.orElseSucceed(
-        api.alerts.matches({ query: { kind, subject, is_pattern: `${is_pattern}` } }),
-        () => undefined
-      )
-    )
-    const matches = found === undefined
-      ? "not counted"
-      : counted(found.alerts, "active alert") + (subject === undefined ? "" : `, ${counted(found.devices, "device")}`)
+    const found = yield* ask((api) => api.alerts.matches({ query: { kind, subject, is_pattern: `${is_pattern}` } }))
+    const matches = counted(found.alerts, "active alert") +
+      (subject === undefined ? "" : `, ${counted(found.devices, "device")}`)
     yield* print(
       added,
       () => [`silenced: ${[...selectionCells(added), untilText(added)].join(", ")}`, `matches now: ${matches}`]
     )
-    if (is_pattern && !added.is_pattern) {
-      printNotice("emqttd: this node takes the * as it stands. Patterns need release 0.5.0")
-    } else if (found?.alerts === 0 && found.devices === 0) {
+    if (found.alerts === 0 && found.devices === 0) {
       printNotice("emqttd: the silence matches nothing yet. Compare it with: emqttd ctl alerts list")
     }
   })).pipe(

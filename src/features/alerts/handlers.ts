@@ -100,7 +100,7 @@ export const handlers: Handlers<typeof AlertsApi, Needs> = (node) => ({
 
 const invalid = (message: string) => new Invalid({ message })
 
-/** After a downgrade, the node may have alerts of a kind that only a later release declares. */
+/** A stored alert may have a kind that this build does not declare. */
 const checkKind = (
   { alertKinds, services: { log } }: Parts<"alertKinds" | "services">,
   name: string | null | undefined

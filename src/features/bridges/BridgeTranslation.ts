@@ -39,8 +39,8 @@ const hiveMqHops = Buffer.from("hmq-bridge-hop-count", "latin1")
 const owed = ({ qos, topic }: Message, entry: { readonly qos: QoS }) => ({ topic, qos: Math.min(qos, entry.qos) })
 
 /**
- * The remote broker would serve a request for a receipt with the rights of the bridge. A message still has one if it
- * comes from the store or a node of an earlier release, or in a build without receipts.
+ * The remote broker would serve a request for a receipt with the rights of the bridge. A message has one only if the
+ * node that accepted it has not taken the request out, as in a build without receipts.
  */
 const withoutRequest = (message: Message): Message =>
   message.userProperty(receiptRequestName) === undefined ? message : withReceiptId(message, undefined)

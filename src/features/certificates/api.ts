@@ -28,12 +28,12 @@ export const Certificates = Schema.Struct({
    * CA of the next certificate. Null until the first certificate is made, and if listeners use ACME instead.
    */
   authority: Schema.NullOr(Schema.String),
-  /** The listeners whose certificate an own CA has signed. Earlier releases lack this field and the next two. */
-  listeners: Schema.optional(Schema.Array(ListenerCa)),
+  /** The listeners whose certificate an own CA has signed. */
+  listeners: Schema.Array(ListenerCa),
   /** The listeners that get their certificate by ACME, each with one of its domains. */
-  acme_listeners: Schema.optional(Schema.Array(Schema.Struct({ name: Schema.String, host: Schema.String }))),
+  acme_listeners: Schema.Array(Schema.Struct({ name: Schema.String, host: Schema.String })),
   /** The default for a new certificate: "rsa" if such a one is in use. */
-  key_type: Schema.optional(KeyType),
+  key_type: KeyType,
   /** The names and addresses of the machines of all nodes, as a proposal. */
   hosts: Hosts,
   missing
@@ -68,8 +68,8 @@ const ClientCertificatesPage = Schema.Struct({
   ...pageFields,
   certificates: Schema.Array(Schema.Struct({
     ...ListedClientCertificate.fields,
-    /** When it has connected last, to within a week. Earlier releases lack this field. */
-    last_used_at: Schema.optional(Schema.NullOr(Schema.Finite))
+    /** When it has connected last, to within a week. */
+    last_used_at: Schema.NullOr(Schema.Finite)
   }))
 })
 
@@ -111,10 +111,10 @@ export const CertificatesApi = group("certificates", {
     description:
       "Returns the CAs of the certificates in use, which clients have to trust, and proposes hosts for a new certificate.",
     combining: merged<Certificates>("members", (all) => {
-      const ofNodes = all.flatMap(({ listeners = [] }) => listeners)
+      const ofNodes = all.flatMap(({ listeners }) => listeners)
       const listeners = [...new Map(ofNodes.map((one) => [one.name + one.authority, one])).values()]
       const hosts = [...new Set(all.flatMap(({ hosts }) => hosts))]
-      const withAcme = all.flatMap(({ acme_listeners = [] }) => acme_listeners)
+      const withAcme = all.flatMap(({ acme_listeners }) => acme_listeners)
       const acme_listeners = [...new Map(withAcme.map((one) => [one.name, one])).values()]
       const authority = bundleOf(listeners) ?? (withAcme.length > 0 ? null : all[0].authority)
       return { ...all[0], authority, listeners, acme_listeners, hosts }

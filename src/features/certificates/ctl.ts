@@ -16,7 +16,7 @@ import { plain, timeText } from "../../base/terminal/render.ts"
 import { keyTypes } from "../../config/sections/acme.ts"
 import { parseName } from "../../config/tenantNames.ts"
 import { warnWithoutTenant } from "../../manage/activation/ctl.ts"
-import { ask, askAndPrint, askForPage, inHelp, print, requireTenant, wrongUsage } from "../../manage/ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import { stoppedLines } from "../../manage/leaks/ctl.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"
 import { caCommand } from "./ctlCa.ts"
@@ -55,7 +55,7 @@ const authority = Command.make("authority", {
   listener: textFlag("listener", "NAME", "Print only the CA of this listener (default: those of all listeners)")
 }, ({ listener }) =>
   Effect.gen(function* () {
-    const { acme_listeners = [], authority: ofAll, listeners = [] } = yield* ask((api) => api.certificates.show())
+    const { acme_listeners, authority: ofAll, listeners } = yield* ask((api) => api.certificates.show())
     const authority = listener === undefined
       ? ofAll
       : listeners.filter(({ name }) => name === listener).map((one) => one.authority).join("")
@@ -85,7 +85,6 @@ const client = Command.make("client", {
     const { saveClientFiles } = yield* Effect.promise(() => import("./cli/clientFiles.ts"))
     // A node that is down has issued nothing, so its error needs no warning about a lost key.
     yield* ask((api) => api.certificates.listClients({ query: { limit: 0 } }))
-    yield* requireTenant(tenant)
     const issued = yield* saveClientFiles({ name: parseName(name, tenant).short, days, key_type: keyType, tenant })
     yield* print(issued, () =>
       [
@@ -126,9 +125,7 @@ const revokedLines = ({ not_enforced, revoked, stopped }: ClientCertificatesRevo
     ...revoked.map(({ name, serial }) => `revoked: ${name}, serial number ${serial}`),
     ...stoppedLines(stopped),
     ...not_enforced.map(({ node, reason }) => `Warning: ${node} may still accept it: ${reason}`),
-    ...not_enforced.length === 0 ? [] : [
-      "A node gets the revocation when its link is back. A node of an earlier release enforces it only after its upgrade."
-    ]
+    ...not_enforced.length === 0 ? [] : ["A node gets the revocation when its link is back."]
   ].map(plain)
 
 const revoke = Command.make("revoke", {

@@ -13,7 +13,7 @@ import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import type { Device } from "./Device.ts"
-import { type DeviceRecord, neverSeen, shifted } from "./DeviceRecord.ts"
+import { type DeviceRecord, shifted } from "./DeviceRecord.ts"
 import type { DevicePeers, Devices, RefusedLogin } from "./Devices.ts"
 
 interface Entry {
@@ -34,7 +34,7 @@ type Version = readonly [clientId: string, connectedAt: number]
 
 /** The response has the entries of these ids. */
 const findRequest = requestKind<
-  { ids: ReadonlyArray<string>; refused: ReadonlyArray<RefusedLogin>; dismissed?: ReadonlyArray<string> },
+  { ids: ReadonlyArray<string>; refused: ReadonlyArray<RefusedLogin>; dismissed: ReadonlyArray<string> },
   Entries
 >(
   "devices find"
@@ -95,7 +95,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
     const { journal, scheduler, settings } = services
     this.rounds = new TokenBucket(1_000, 2 * longestRoundMillis, scheduler.now)
     this.timeout = { limitMillis: findRequest.limitMillis * slowdownOf(settings) }
-    node.requests.serve(findRequest, ({ dismissed = [], ids, refused }) => {
+    node.requests.serve(findRequest, ({ dismissed, ids, refused }) => {
       for (const clientId of dismissed) devices.dismiss(clientId)
       for (const login of refused) devices.noteRefusal(login)
       return this.entriesOf(ids.flatMap((clientId) => devices.find(clientId) ?? []))
@@ -244,12 +244,8 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
     const own = this.clocks
     const delay = own.systemNow - systemNow
     const millis = own.now - now - (Math.abs(delay) < skewMillis ? delay : 0)
-    return entries.map((one) => {
-      // An older node sends fewer fields.
-      const record = { ...neverSeen, ...one.record }
-      // Both clocks count whole ms.
-      return { ...one, record: Math.abs(millis) <= 2 ? record : shifted(record, millis) }
-    })
+    // Both clocks count whole ms.
+    return Math.abs(millis) <= 2 ? entries : entries.map((one) => ({ ...one, record: shifted(one.record, millis) }))
   }
 
   private get clocks() {

@@ -72,8 +72,8 @@ export interface RefusedLogin {
   readonly userName: string
   readonly address: string
   readonly reason: string
-  /** A `Cause`. Nodes of 0.4.0 send none. */
-  readonly cause?: string
+  /** A `Cause`. */
+  readonly cause: string
 }
 
 /** The other nodes of the cluster. Neither method waits. */
@@ -245,7 +245,7 @@ export class Devices implements ConnectionObserver {
     this.put(device.clientId, { ...device.record(this.now), timeline: this.timelineOf(device) ?? "" })
   }
 
-  /** The released field `state`, which knows only the connection and the watches. */
+  /** The field `state` of the API, which knows only the connection and the watches. */
   stateOf(device: Device): DeviceState {
     if (device.isOnline) return this.watcher.value?.isSilent(device) === true ? "silent" : "online"
     return device.isRefused ? "refused" : "offline"
@@ -347,7 +347,7 @@ export class Devices implements ConnectionObserver {
   }
 
   /** Anybody can claim a client id, so the user name or the network has to match too. Returns false for an unknown id. */
-  noteRefusal({ address, cause = "", clientId, reason, userName }: RefusedLogin): boolean {
+  noteRefusal({ address, cause, clientId, reason, userName }: RefusedLogin): boolean {
     const device = this.find(clientId)
     if (device === undefined || device.isOnline) return device !== undefined
     const record = device.record(this.now)

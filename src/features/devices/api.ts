@@ -22,13 +22,13 @@ export const DeviceRow = Schema.Struct({
   display_name: Schema.String,
   /** A silent device is connected, but a watch misses its messages. */
   state: State,
-  /** More exact than `state`. Rows of a node of 0.4.0 lack this field and the next four. */
-  status: Schema.optional(Schema.Literals(states)),
-  status_since: Schema.optional(Time),
+  /** More exact than `state`. */
+  status: Schema.Literals(states),
+  status_since: Time,
   /** A code such as "wrong_password". Later releases may add codes. Null while it is online. */
-  cause: Schema.optional(Text),
-  cause_text: Schema.optional(Text),
-  advice: Schema.optional(Text),
+  cause: Text,
+  cause_text: Text,
+  advice: Text,
   tags: Schema.Array(Schema.String),
   note: Schema.String,
   /** Its last connect, message or disconnect. */
@@ -75,7 +75,7 @@ export const DevicesQuery = Schema.Struct({
   failures_first: Schema.optional(Schema.Literals(["true", "false"])),
   state: Schema.optional(State),
   one_time: Schema.optional(Schema.Literals(["hide", "only"])),
-  status: DeviceRow.fields.status,
+  status: Schema.optional(DeviceRow.fields.status),
   tag: Schema.optional(Schema.String)
 })
 

@@ -20,7 +20,6 @@ import { removeCommand } from "./ctlRemove.ts"
 import { clientId, showCommand, when } from "./ctlShow.ts"
 import { importCommand } from "./onboarding/ctlImport.ts"
 import { states, stateText } from "./state/causes.ts"
-import { hasStatus, stateOfRow } from "./state/stateOfRow.ts"
 
 const filters = {
   tenant: onlyTenant,
@@ -34,9 +33,9 @@ const filters = {
   tag: textFlag("tag", "TAG", "Show only devices with this tag")
 }
 
-/** The records of 0.4.0 have a reason but no cause. */
+/** The exact reason stands in for a cause that is unknown. */
 const reasonOf = ({ cause, cause_text, disconnect_reason, refusal_reason, state }: DeviceRow): string | null =>
-  cause_text !== undefined && cause !== "unknown"
+  cause !== "unknown"
     ? cause_text
     : state === "refused"
     ? refusal_reason
@@ -57,7 +56,7 @@ const list = Command.make("list", {
     cells: (device) => [
       plain(device.client_id),
       plain(device.display_name || device.reported_name || "-"),
-      stateText(stateOfRow(device)),
+      stateText(device.status),
       when(device.last_seen_at),
       plain(device.tags.join(",") || "-"),
       plain(reasonOf(device) ?? "-")
@@ -118,7 +117,7 @@ const exportCommand = Command.make(
   Effect.fnUntraced(function* ({ bom, separator, ...filter }) {
     const { csvHead, csvLines } = yield* Effect.promise(() => import("./deviceCsv.ts"))
     const node = yield* nodeClient
-    // The principal of a tenant may not list the tenants, and older nodes cannot.
+    // The principal of a tenant may not list the tenants.
     const hasTenants = yield* node.ask((api) =>
       api.tenants.list({ query: { limit: 0 } }).pipe(
         Effect.match({ onSuccess: ({ total }) => total > 0, onFailure: () => false })
@@ -129,7 +128,7 @@ const exportCommand = Command.make(
     for (let after: string | null | undefined; after !== null;) {
       const query = { ...filter, limit: 10_000, after }
       const page: DevicesPage = yield* node.ask((api) => api.devices.list({ query }))
-      const text = head + csvLines(page.devices.filter(hasStatus(filter.status)), separator, hasTenants)
+      const text = head + csvLines(page.devices, separator, hasTenants)
       if (text !== "") yield* Console.log(text.slice(0, -1))
       isComplete &&= (page.missing?.length ?? 0) + node.missingWorkers.length === 0
       head = ""

@@ -60,7 +60,7 @@ export const removeCommand = Command.make("remove", {
     yield* print(removal, linesOf)
     if (removal.missing.length === 0) return
     return yield* exitWith(ExitCode.Unavailable, [
-      "emqttd: these nodes may still have the device. Repeat the command when they are back or upgraded."
+      "emqttd: these nodes may still have the device. Repeat the command when they are back."
     ])
   })).pipe(
     Command.withDescription(

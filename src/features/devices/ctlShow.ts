@@ -10,7 +10,6 @@ import { askEvents, eventLines } from "../../manage/events/ctl.ts"
 import type { KeptUser } from "../../manage/users/api.ts"
 import { concernsDevice } from "./state/concernsDevice.ts"
 import { stateText } from "./state/causes.ts"
-import { stateOfRow } from "./state/stateOfRow.ts"
 import { timelineRows } from "./timeline/timelineRows.ts"
 
 export const clientId = namedArgument("client-id", "The client id of the device")
@@ -50,7 +49,7 @@ const detailLines = (
     ["device", plain(device.client_id)],
     ...tenantRows(device),
     ["name", plain(device.display_name || device.reported_name || "-")],
-    ["state", stateText(stateOfRow(device))],
+    ["state", stateText(device.status)],
     ...device.status_since ? [["since", timeText(device.status_since)]] : [],
     ...device.cause_text ? [["cause", plain(device.cause_text)], ["advice", plain(device.advice ?? "-")]] : [],
     ...alerts.map(({ message }) => ["alert", plain(message)]),

@@ -1,7 +1,6 @@
 // The list of devices as CSV.
 import { csvLine, headLine, type Separator } from "../../manage/csvExport.ts"
 import type { DeviceRow } from "./api.ts"
-import { stateOfRow } from "./state/stateOfRow.ts"
 
 const columns = [
   "client_id",
@@ -38,7 +37,7 @@ export const csvHead = (hasBom: boolean, separator: Separator, hasTenants: boole
   headLine(columnsOf(hasTenants), hasBom, separator)
 
 const cellOf = (row: DeviceRow, column: keyof DeviceRow): string | number => {
-  const value = column === "status" ? stateOfRow(row) : row[column] ?? ""
+  const value = row[column] ?? ""
   if (typeof value === "object") return value.join(",")
   return typeof value === "number" && column !== "protocol" ? new Date(value).toISOString() : value
 }

@@ -3,10 +3,9 @@ import { Console, Effect } from "effect"
 import { counted } from "../../base/std/text.ts"
 import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain } from "../../base/terminal/render.ts"
-import { isInvalid } from "../../manage/ctl/RemoteFailed.ts"
-import { ask, printPage, printsJson, type Table, wrongUsage } from "../../manage/ctl/subcommand.ts"
+import { ask, printPage, printsJson, type Table } from "../../manage/ctl/subcommand.ts"
 import type { DeviceRow, DevicesQuery } from "./api.ts"
-import { maxUnfolded } from "./state/stateOfRow.ts"
+import { maxUnfolded } from "./state/maxUnfolded.ts"
 
 /** Each node with a client of the login has a row of the device. */
 const sharedLogins = (rows: ReadonlyArray<DeviceRow>): ReadonlyArray<string> => {
@@ -23,18 +22,9 @@ export const printDevices = Effect.fnUntraced(
     const isForPeople = !(yield* printsJson)
     const failures_first = isForPeople && (query.sort ?? query.order) === undefined ? "true" : undefined
     const list = (more: DevicesQuery) =>
-      ask((api) =>
-        api.devices.list({ query: { ...query, failures_first, ...more } }).pipe(
-          // Over HTTP, a node of 0.4.0 refuses the added parameters.
-          Effect.catchIf(isInvalid, () => api.devices.list({ query }))
-        )
-      )
+      ask((api) => api.devices.list({ query: { ...query, failures_first, ...more } }))
     const isSearch = (query.search ?? query.prefix ?? query.tag) !== undefined
     const whole = yield* list({})
-    if (query.status !== undefined && whole.devices.some(({ status }) => status === undefined)) {
-      return yield* wrongUsage("the release of this node cannot filter by --status. Use --state")
-    }
-    // A node of 0.4.0 ignores `one_time`, so only the difference counts the hidden ids.
     const rest = isForPeople && !all && !isSearch ? yield* list({ one_time: "hide" }) : whole
     const folded = whole.total - rest.total
     const page = folded > maxUnfolded ? rest : whole

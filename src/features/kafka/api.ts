@@ -27,10 +27,10 @@ export const ListedKafkaSource = Schema.Struct({
     Schema.Struct({ partition: Schema.Int, offset: Schema.Finite, lag: Schema.NullOr(Schema.Finite) })
   ),
   published: Schema.Int,
-  /** Published records that had no subscriber and were not retained. Release 0.4.0 does not send it. */
-  unreceived: Schema.optionalKey(Schema.Int),
-  /** Records that were skipped because of max_age. Release 0.4.0 does not send it. */
-  expired: Schema.optionalKey(Schema.Int),
+  /** Published records that had no subscriber and were not retained. */
+  unreceived: Schema.Int,
+  /** Records that were skipped because of max_age. */
+  expired: Schema.Int,
   /** The average of the last seconds. */
   per_second: Schema.Finite,
   /** Records of this broker's own sinks that would have returned to their MQTT topic. */
@@ -77,13 +77,14 @@ type KafkaLetterCount = typeof KafkaLetterCount.Type
 
 /** The state is that of the node which runs the source. Other nodes may have run it before, so the counters add up. */
 const combinedSource = (all: All<ListedKafkaSource>): ListedKafkaSource => {
-  const total = (field: "dead_letters" | "errors" | "headers_left_out" | "loops" | "missed" | "published") =>
-    sumOf(all, (one) => one[field])
+  const total = (
+    field: "dead_letters" | "errors" | "expired" | "headers_left_out" | "loops" | "missed" | "published" | "unreceived"
+  ) => sumOf(all, (one) => one[field])
   return {
     ...all.find(({ state }) => state !== "elsewhere" && state !== "disabled") ?? all[0],
     published: total("published"),
-    unreceived: sumOf(all, ({ unreceived = 0 }) => unreceived),
-    expired: sumOf(all, ({ expired = 0 }) => expired),
+    unreceived: total("unreceived"),
+    expired: total("expired"),
     loops: total("loops"),
     missed: total("missed"),
     headers_left_out: total("headers_left_out"),

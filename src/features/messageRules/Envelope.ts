@@ -234,8 +234,7 @@ const withSequences = (fields: ValueMap, replace: Replace): ValueMap => {
 }
 
 // --- the stored JSON -------------------------------------------------------------------------------------------------
-// Most results have only values that the runtime's own JSON keeps, which is fastest. The others begin with a mark. A
-// broker that does not know the mark still reads them as JSON.
+// Most results have only values that the runtime's own JSON keeps, which is fastest. The others begin with a mark.
 
 const mark = `{"exact":true,`
 

@@ -19,7 +19,6 @@ export const UnreadablePayload = Schema.Struct({
   excerpt: Schema.optional(Schema.String)
 })
 
-/** Nodes of older versions lack the optional fields. */
 export const ListedMessageRule = Schema.Struct({
   name: Schema.String,
   /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */
@@ -33,7 +32,7 @@ export const ListedMessageRule = Schema.Struct({
   /** The last failure of the sink since the start, also if it works again. */
   last_error: Schema.optional(Schema.Struct({ at: Schema.Finite, reason: Schema.String })),
   /** The parts of the rule that cannot do what their writer meant. */
-  warnings: Schema.optional(Schema.Array(Schema.String)),
+  warnings: Schema.Array(Schema.String),
   /** Empty if the rule publishes its results as messages, or sends them to a channel. */
   sink: Schema.String,
   /** The channel of a rule with `notify`. */
@@ -42,7 +41,7 @@ export const ListedMessageRule = Schema.Struct({
   matched: Schema.Int,
   written: Schema.Int,
   /** A moving average. */
-  written_per_second: Schema.optional(Schema.Finite),
+  written_per_second: Schema.Finite,
   /** Attempts that have failed because of the sink. */
   retried: Schema.Int,
   /** Results that the sink refuses permanently. They are kept until somebody tries them again or deletes them. */
@@ -52,7 +51,7 @@ export const ListedMessageRule = Schema.Struct({
   /** Results that `on_change` or `every` has left out. */
   left_out: Schema.Int,
   /** Messages that the rule could not read as JSON, and the last of them. */
-  unreadable: Schema.optional(Schema.Int),
+  unreadable: Schema.Int,
   last_unreadable: Schema.optional(UnreadablePayload),
   /** The number of dropped results by reason. */
   dropped: Schema.Record(Schema.String, Schema.Int),
@@ -106,12 +105,12 @@ const together = (one: ListedMessageRule, other: ListedMessageRule): ListedMessa
   return {
     ...worse,
     ...(last_error === undefined ? {} : { last_error }),
-    warnings: [...new Set([...one.warnings ?? [], ...other.warnings ?? []])],
-    unreadable: (one.unreadable ?? 0) + (other.unreadable ?? 0),
+    warnings: [...new Set([...one.warnings, ...other.warnings])],
+    unreadable: one.unreadable + other.unreadable,
     ...(last.last_unreadable === undefined ? {} : { last_unreadable: last.last_unreadable }),
     matched: one.matched + other.matched,
     written: one.written + other.written,
-    written_per_second: Math.round(((one.written_per_second ?? 0) + (other.written_per_second ?? 0)) * 10) / 10,
+    written_per_second: Math.round((one.written_per_second + other.written_per_second) * 10) / 10,
     retried: one.retried + other.retried,
     set_aside: one.set_aside + other.set_aside,
     without_result: one.without_result + other.without_result,

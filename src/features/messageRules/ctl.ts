@@ -38,7 +38,7 @@ const list = Command.make("list", {}, () =>
     yield* print({ node, rules }, listLines)
   })).pipe(Command.withDescription("List the message rules and what became of their results"))
 
-const unreadableRows = ({ last_unreadable: last, unreadable = 0 }: ListedMessageRule): Array<Array<string>> => [
+const unreadableRows = ({ last_unreadable: last, unreadable }: ListedMessageRule): Array<Array<string>> => [
   ["not JSON", `${unreadable} messages`],
   ...last === undefined ? [] : [
     ["last of them", `${timeText(last.at)} ${plain(last.topic)} from ${plain(last.client_id)}`],
@@ -54,11 +54,11 @@ const detailLines = (rule: ListedMessageRule): ReadonlyArray<string> => {
     ["rule", plain(rule.name)],
     ["state", stateText(rule)],
     ...rule.retry_seconds === undefined ? [] : [["next attempt", `within ${spanText(rule.retry_seconds)}`]],
-    ...(rule.warnings ?? []).map((warning) => ["warning", plain(warning)]),
+    ...rule.warnings.map((warning) => ["warning", plain(warning)]),
     ["sink", sinkText(rule)],
     ["matched", `${rule.matched} results`],
     ["written", String(rule.written)],
-    ...rule.written_per_second === undefined ? [] : [["rate", `${rule.written_per_second} a second`]],
+    ["rate", `${rule.written_per_second} a second`],
     ["stored", rule.stored === 0 ? "none" : `${rule.stored}, ${bytesText(rule.stored_bytes)}${oldest}`],
     ["set aside", String(rule.set_aside)],
     ["dropped", dropped.length === 0 ? "none" : dropped.map(([reason, count]) => `${count} ${reason}`).join(", ")],

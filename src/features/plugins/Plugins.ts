@@ -225,7 +225,7 @@ export class Plugins {
     return retired
   }
 
-  /** If the file is invalid, the former version keeps running. */
+  /** If the file is invalid, the loaded code keeps running. */
   private renew(name: string, file: string, isStart: boolean): Effect.Effect<void, PluginError> {
     return Effect.gen({ self: this }, function* () {
       const entry = this.entryOf(name)
@@ -272,7 +272,7 @@ export class Plugins {
     })
   }
 
-  /** Gives new calls to `next`. The former version completes its calls in the background, and then ends. */
+  /** Gives new calls to `next`. The replaced code completes its calls in the background, and then ends. */
   private replace(entry: Entry, next: HostedPlugin | undefined, retire = Effect.void): Effect.Effect<unknown> {
     const before = entry.retire
     if (entry.current !== undefined) entry.current.successor = next

@@ -158,13 +158,14 @@ export class ReceiptSync implements OtherNodes {
     this.busy.add(peer)
     const all = Array.from(taken, ([receipt, receivers]) => this.reportOf(receipt, receivers))
     const result = await this.cluster.requests.ask(reports, peer, all)
-    const isOlder = "error" in result && result.error === "unsupported"
+    // A build without receipts is the home of none.
+    const lacksReceipts = "error" in result && result.error === "unsupported"
     const unknown = new Set("response" in result ? result.response : [])
     for (const [receipt, receivers] of taken) {
-      const isMiss = isOlder || unknown.has(receipt.id)
+      const isMiss = lacksReceipts || unknown.has(receipt.id)
       this.conclude(receipt, queue, isMiss || "error" in result ? receivers : undefined, isMiss)
     }
-    if ("error" in result && !isOlder) await new Promise((resolve) => setTimeout(resolve, retryMillis).unref?.())
+    if ("error" in result && !lacksReceipts) await new Promise((resolve) => setTimeout(resolve, retryMillis).unref?.())
     this.busy.delete(peer)
     this.sendAfter(0)
   }

@@ -1,5 +1,5 @@
 // The browsers that are logged in by single sign-on. Like those of Logins.ts, the records are stored, replicated, and
-// have a fixed number of slots. They are a kind of their own, which older nodes ignore.
+// have a fixed number of slots.
 // Invariants: the provider's tokens are encrypted with a key that follows from the cookie, so neither the store nor a
 // backup reveals them. A login counts only while the provider has confirmed it lately, and a mapping gives it a role.
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto"

@@ -63,13 +63,8 @@ const keysOf = Effect.fnUntraced(function* (given: string) {
   const account = accounts.find(({ name }) => name === given) ??
     accounts.find(({ name, tenant }) => name === parseName(given, tenant).full)
   const creator = `account ${account?.name ?? given}`
-  // A node of 0.4.0 refuses or ignores the parameter, and knows no creators.
-  const { keys, total } = yield* ask((api) =>
-    api.keys.list({ query: { created_by: creator } }).pipe(
-      Effect.catchTag("Invalid", () => Effect.succeed({ keys: [], total: 0 }))
-    )
-  )
-  if (keys[0]?.created_by === undefined) return undefined
+  const { keys, total } = yield* ask((api) => api.keys.list({ query: { created_by: creator } }))
+  if (total === 0) return undefined
   const names = keys.map(({ name }) => plain(name)).join(", ") + (total > keys.length ? ", …" : "")
   return { creator, text: `${counted(total, "API key")} of ${creator} (${names})` }
 })

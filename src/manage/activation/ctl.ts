@@ -76,7 +76,7 @@ export const warnWithoutTenant = Effect.gen(function* () {
 export const offerActivation = Effect.fnUntraced(function* (subject: Subject, isConfirmed: boolean, tenant?: string) {
   const { active, command, inactive } = words[subject]
   if (subject === "users" && tenant === undefined) yield* warnWithoutTenant
-  // A node of an earlier release does not know the request. That matters only if the operator wants the change.
+  // The request fails for a tenant's own login. That matters only if the caller wants the change.
   const activation = yield* ask((api) =>
     Effect.catch(api.activation[subject](), (error) => isConfirmed ? Effect.fail(error) : Effect.undefined)
   )

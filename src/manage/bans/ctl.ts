@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
-import { ask, askForPage, inHelp, print, requireTenant } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 import type { Ban } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */
@@ -51,7 +51,6 @@ const add = Command.make("add", {
   )
 }, ({ lifetime, reason, tenant, value, word }) =>
   Effect.gen(function* () {
-    yield* requireTenant(tenant)
     const payload = {
       kind: kindOf[word],
       value,
@@ -74,7 +73,6 @@ const add = Command.make("add", {
 
 const remove = Command.make("remove", { word, value, tenant }, ({ tenant, value, word }) =>
   Effect.gen(function* () {
-    yield* requireTenant(tenant)
     const query = { kind: kindOf[word], value, tenant }
     yield* ask((api) => api.bans.remove({ query }))
     yield* print({ removed: query }, () => [`ban removed: ${word} ${valueText(query)}`])

@@ -8,8 +8,8 @@ import { Invalid, NotFound } from "../errors.ts"
 import { ClientEvent } from "../events/api.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
-/** The messages that the client has published, and those that it was sent, since it connected. Older nodes omit them. */
-const traffic = { messages_in: Schema.optional(Schema.Int), messages_out: Schema.optional(Schema.Int) }
+/** The messages that the client has published, and those that it was sent, since it connected. */
+const traffic = { messages_in: Schema.Int, messages_out: Schema.Int }
 
 export const Client = Schema.Struct({
   client_id: Schema.String,

@@ -90,7 +90,7 @@ const detailLines = (client: ClientDetails): ReadonlyArray<string> => {
       ...(connection === null ? [["connected", "no"]] : [
         ["connected", `since ${timeText(connection.connected_at)} from ${connection.peer} on ${connection.listener}`],
         ["protocol", `MQTT ${protocolName(connection.protocol)}, keep alive ${connection.keep_alive_seconds} s`],
-        ["messages", `${connection.messages_in ?? "-"} in, ${connection.messages_out ?? "-"} out`]
+        ["messages", `${connection.messages_in} in, ${connection.messages_out} out`]
       ]),
       ...sessionRows(client)
     ]),

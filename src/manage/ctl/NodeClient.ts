@@ -16,7 +16,6 @@ import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
-import { tenantEndpoints } from "./tenantEndpoints.ts"
 import { withProgress } from "./withProgress.ts"
 
 /** Sends the requests of the call that runs. */
@@ -44,8 +43,6 @@ type ApiClient = Effect.Success<ReturnType<typeof makeApi>>
 
 interface Request {
   readonly params?: object
-  readonly query?: { readonly tenant?: unknown }
-  readonly payload?: { readonly tenant?: unknown }
 }
 
 type Endpoints = Record<string, (request?: Request) => Effect.Effect<unknown, unknown>>
@@ -60,24 +57,6 @@ const refuseDotNames = (api: ApiClient): ApiClient => {
           ? send(request)
           : Effect.fail(new Invalid({ message: `the name "${name}" does not fit into the address of a request` }))
       }
-    }
-  }
-  return api
-}
-
-/** On its socket, a node of an earlier release would ignore `tenant`, and act on what the operator has. */
-const requireTenants = (api: ApiClient): ApiClient => {
-  const probe = Effect.catchIf(
-    Effect.suspend(() => tenantEndpoints(api).list({ query: { limit: 0 } })),
-    (error) => error instanceof HttpClientError.HttpClientError && error.response?.status === 404,
-    () => new Invalid({ message: "the release of the running node has no tenants" })
-  )
-  for (const endpoints of Object.values<object>(api) as Array<Endpoints>) {
-    for (const [key, send] of Object.entries(endpoints)) {
-      endpoints[key] = (request) =>
-        (request?.query?.tenant ?? request?.payload?.tenant) === undefined
-          ? send(request)
-          : Effect.andThen(probe, send(request))
     }
   }
   return api
@@ -106,7 +85,7 @@ export class NodeClient {
       makeApi(definition.api, this.url ?? "http://localhost"),
       (made) => refuseDotNames(this.timed(made))
     )
-    this.api = Effect.runSync(Effect.cached(this.url === undefined ? Effect.map(api, requireTenants) : api))
+    this.api = Effect.runSync(Effect.cached(api))
   }
 
   get hasWorkers(): boolean {

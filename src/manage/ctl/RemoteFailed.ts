@@ -16,6 +16,5 @@ const hasTag = (tag: string) => (error: unknown): boolean =>
   error.reason.cause instanceof RemoteFailed && error.reason.cause.tag === tag
 
 export const isForbidden = hasTag("Forbidden")
-export const isInvalid = hasTag("Invalid")
 
 export const exitFor = ({ exitCode, message, tag }: RemoteFailed) => exitWith(exitCode, [`emqttd: ${message}`], tag)

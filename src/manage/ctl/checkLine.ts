@@ -2,7 +2,6 @@
 import { plain } from "../../base/terminal/render.ts"
 import { severities } from "../../metrics/AlertKind.ts"
 import type { Status } from "../node/api.ts"
-import { stateOf } from "../node/stateOf.ts"
 
 const codes = { OK: 0, WARNING: 1, CRITICAL: 2, UNKNOWN: 3 } as const
 const results = { ok: "OK", degraded: "WARNING", failing: "CRITICAL" } as const
@@ -31,15 +30,13 @@ export const checkResult = (
 
 export const checkOfStatus = (status: Status): CheckResult => {
   const { connections, event_loop_lag_ms, health, memory, sessions } = status
-  const state = stateOf(health)
-  const causes = [...health.reasons, ...health.causes ?? []]
+  const { state } = health
+  const causes = [...health.reasons, ...health.causes]
   return checkResult(results[state], state === "ok" ? "health ok" : `health ${state}: ${causes.join("; ")}`, [
     `connections=${connections};;;0`,
     `sessions=${sessions};;;0`,
     `memory=${memory.resident_bytes}B;;;0;${memory.limit_bytes}`,
     `event_loop_lag=${event_loop_lag_ms}ms;;;0`,
-    ...severities.toReversed().flatMap((one) =>
-      health.alerts === undefined ? [] : [`alerts_${one}=${health.alerts[one]};;;0`]
-    )
+    ...severities.toReversed().map((one) => `alerts_${one}=${health.alerts[one]};;;0`)
   ])
 }

@@ -4,7 +4,6 @@ import { aligned, bytesText, plain, spanText } from "../../base/terminal/render.
 import type { ListenerStatus } from "../listeners/api.ts"
 import type { Status } from "../node/api.ts"
 import { backupText } from "../node/backupText.ts"
-import { stateOf } from "../node/stateOf.ts"
 
 export const listenerLines = (listeners: ReadonlyArray<ListenerStatus>): ReadonlyArray<string> =>
   aligned([
@@ -20,9 +19,9 @@ export const listenerLines = (listeners: ReadonlyArray<ListenerStatus>): Readonl
 export const noChannelAdvice = "none, so nobody is told about alerts. Add one: emqttd ctl channels add"
 
 const healthRows = (health: Status["health"]): ReadonlyArray<ReadonlyArray<string>> => {
-  const { causes = [], ok, reasons } = health
+  const { causes, ok, reasons, state } = health
   return [
-    ["health", ok ? stateOf(health) : `failing, not ok: ${reasons.join("; ")}`],
+    ["health", ok ? state : `failing, not ok: ${reasons.join("; ")}`],
     ...causes.map((cause) => ["", plain(cause)]),
     ...(causes.length === 0 ? [] : [["", "For details, run: emqttd ctl alerts list"]])
   ]
@@ -41,7 +40,7 @@ export const statusLines = (status: Status): ReadonlyArray<string> => {
       ["retained", `${retained.messages} messages, ${bytesText(retained.bytes)}`],
       ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
       ["event loop", `${status.event_loop_lag_ms} ms late`],
-      ["store", store.failure === "" ? (store.full === true ? "full" : "ok") : `cannot write: ${store.failure}`],
+      ["store", store.failure === "" ? (store.full ? "full" : "ok") : `cannot write: ${store.failure}`],
       ...backup === undefined ? [] : [["last backup", backupText(backup, spanText)]],
       ...status.channels === 0 ? [["channels", noChannelAdvice]] : [],
       ["overload", overload.length === 0 ? "none" : "the broker refuses new clients:"],

@@ -9,7 +9,6 @@ import { ExitCode, type ExitWith, exitWith, JsonErrors } from "../../base/termin
 import { placed, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
-import { tenantEndpoints } from "./tenantEndpoints.ts"
 
 /** The help of `emqttd ctl` lists the subcommands by task, in this order. */
 export const helpGroups = [
@@ -46,10 +45,6 @@ export const printsJson = JsonErrors
 
 /** Returns one response for the whole node, with or without workers. An error ends the command with its exit code. */
 export const ask = <A, E>(call: ApiCall<A, E>) => Effect.flatMap(nodeClient, (node) => node.ask(call))
-
-/** A node of an earlier release would ignore the tenant, and make the change for the operator. */
-export const requireTenant = (name: string | undefined) =>
-  name === undefined ? Effect.void : Effect.asVoid(ask((api) => tenantEndpoints(api).show({ params: { name } })))
 
 /** Prints the response itself with --json, and else its lines. */
 export const print = Effect.fnUntraced(function* <A>(response: A, linesOf: (response: A) => ReadonlyArray<string>) {

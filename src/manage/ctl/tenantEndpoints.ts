@@ -1,10 +1,9 @@
-// The two endpoints with which the commands of the core check `--tenant`. A feature declares them.
+// The endpoint with which the commands of the core learn whether there are tenants. A feature declares it.
 import type { Effect } from "effect"
 import { invariant } from "../../base/std/invariant.ts"
 
 interface TenantEndpoints {
   list(request: { readonly query: { readonly limit: number } }): Effect.Effect<{ readonly total: number }, Failure>
-  show(request: { readonly params: { readonly name: string } }): Effect.Effect<unknown, Failure>
 }
 
 type Failure = { readonly message: string }

@@ -331,7 +331,7 @@ export class BrokerClient {
   private lost(reason: string, code: string, hasTls: boolean): void {
     if (!this.isConnected) return this.end(hasTls ? handshakeReasons.get(code) ?? reason : reason, code)
     if (this.hasResponded) return this.end(reason, code)
-    // Many servers close the connection without a response if the protocol is wrong. Old brokers do so for MQTT 5.
+    // Many servers close the connection without a response if the protocol is wrong. Brokers for MQTT 3 do so for MQTT 5.
     const guess = `${reason}. Perhaps this port expects ${hasTls ? "a client certificate" : "TLS"} or WebSocket`
     if (this.version !== 5) return this.end(guess, code)
     const reasonCode = ReasonCode.UnsupportedProtocolVersion

@@ -11,7 +11,7 @@ import { errorCode } from "../../base/std/errors.ts"
 import { type BrokerAccess, socketTo } from "./BrokerAccess.ts"
 import { BrokerFailed } from "./BrokerFailed.ts"
 
-/** The HTTP statuses of the broker. One of an earlier release does not know the request, and responds with 404 too. */
+/** The HTTP statuses of the broker. */
 export const OwnerStatus = { Connected: 101, UsePort: 204, NoSuchListener: 404 } as const
 
 /** Yields the paths at which the admin socket may be. A later one is only needed if the earlier ones fail. */

@@ -10,7 +10,6 @@ import { Refused } from "../errors.ts"
 import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
 import { settingsWait } from "../timeLimits.ts"
 import { backupStates } from "./backupText.ts"
-import { stateOf } from "./stateOf.ts"
 
 /** A limit that is reached. The node refuses new clients because of it. */
 export const ReachedLimit = Schema.Struct({
@@ -20,19 +19,16 @@ export const ReachedLimit = Schema.Struct({
   refused: Schema.Int
 })
 
-/** Nodes of earlier releases have only `ok` and `reasons`. */
 const Health = Schema.Struct({
   /** False if the node does not do all its work. The exit code of `emqttd ctl status` follows it. */
   ok: Schema.Boolean,
   reasons: Schema.Array(Schema.String),
   /** It follows from the active alerts, and is "failing" if `ok` is false. */
-  state: Schema.optional(Schema.Literals(healthStates)),
+  state: Schema.Literals(healthStates),
   /** One line for each kind of alert that makes the state worse than ok. */
-  causes: Schema.optional(Schema.Array(Schema.String)),
+  causes: Schema.Array(Schema.String),
   /** The number of active alerts that are not silenced. */
-  alerts: Schema.optional(
-    Schema.Struct({ critical: Schema.Int, error: Schema.Int, warning: Schema.Int, info: Schema.Int })
-  )
+  alerts: Schema.Struct({ critical: Schema.Int, error: Schema.Int, warning: Schema.Int, info: Schema.Int })
 })
 
 const LastBackup = Schema.Struct({ state: Schema.Literals(backupStates), age_seconds: Schema.NullOr(Schema.Finite) })
@@ -55,9 +51,9 @@ export const Status = Schema.Struct({
   overload: Schema.Array(ReachedLimit),
   /**
    * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. While it is
-   * `full`, it refuses new messages. Nodes of earlier releases omit that field.
+   * `full`, it refuses new messages.
    */
-  store: Schema.Struct({ failure: Schema.String, full: Schema.optional(Schema.Boolean), pending_bytes: Schema.Finite }),
+  store: Schema.Struct({ failure: Schema.String, full: Schema.Boolean, pending_bytes: Schema.Finite }),
   /** The last scheduled backup. Missing unless the node has a schedule, or has lost it. */
   backup: Schema.optionalKey(LastBackup),
   /** The number of channels for alerts. */
@@ -131,12 +127,12 @@ export const ReloadPreviews = Schema.Struct({
 export type ReloadPreviews = typeof ReloadPreviews.Type
 
 const combinedHealth = (all: All<Status>): Status["health"] => {
-  const countOf = (severity: Severity) => sumOf(all, ({ health }) => health.alerts?.[severity] ?? 0)
+  const countOf = (severity: Severity) => sumOf(all, ({ health }) => health.alerts[severity])
   return {
     ok: all.every(({ health }) => health.ok),
     reasons: all.flatMap(({ health, node }) => health.reasons.map((reason) => `${node}: ${reason}`)),
-    state: healthStates.findLast((state) => all.some(({ health }) => stateOf(health) === state)),
-    causes: [...new Set(all.flatMap(({ health }) => health.causes ?? []))],
+    state: healthStates.findLast((state) => all.some(({ health }) => health.state === state)) ?? "ok",
+    causes: [...new Set(all.flatMap(({ health }) => health.causes))],
     alerts: {
       critical: countOf("critical"),
       error: countOf("error"),
@@ -170,7 +166,7 @@ export const combinedStatus = (all: All<Status>): Status => ({
   overload: all.flatMap(({ overload }) => overload),
   store: {
     failure: all.map(({ store }) => store.failure).find((failure) => failure !== "") ?? "",
-    full: all.some(({ store }) => store.full === true),
+    full: all.some(({ store }) => store.full),
     pending_bytes: sumOf(all, ({ store }) => store.pending_bytes)
   },
   ...combinedBackup(all),
@@ -229,7 +225,6 @@ export const NodeApi = group("node", {
     waits: settingsWait,
     combining: merged("workers", combinedReloads)
   })),
-  // A node of an earlier release would ignore a parameter on its socket, and reload.
   HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: ReloadPreviews, error: Refused }).pipe(declared({
     summary: "Say what a reload would do",
     description:

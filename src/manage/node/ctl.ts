@@ -9,7 +9,6 @@ import type { MissingWorker } from "../ctl/askWorkers.ts"
 import { statusLines } from "../ctl/statusLines.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import type { Counts, ReloadPreviews, Status, TreePart } from "./api.ts"
-import { stateOf } from "./stateOf.ts"
 
 const figureHeadings = ["UP", "CONNECTIONS", "SESSIONS", "MEMORY"]
 
@@ -33,7 +32,7 @@ const workerLines = (
 const nodeLines = (nodes: ReadonlyArray<Status>): ReadonlyArray<string> =>
   aligned([
     ["NODE", "HEALTH", ...figureHeadings],
-    ...nodes.map((one) => [plain(one.node), stateOf(one.health), ...figures(one)])
+    ...nodes.map((one) => [plain(one.node), one.health.state, ...figures(one)])
   ])
 
 const askStatus = Effect.gen(function* () {
@@ -42,10 +41,7 @@ const askStatus = Effect.gen(function* () {
   const { combinedStatus } = yield* Effect.promise(() => import("./api.ts"))
   // Over HTTP a member of a cluster has added up the figures already, and lists the nodes.
   const { missing, nodes } = all[0].response
-  const sum = nodes === undefined
-    ? combinedStatus(Array.map(all, ({ response }) => response))
-    // A member of an earlier release passes on the state of each node, but does not combine them.
-    : { ...all[0].response, ...Array.isReadonlyArrayNonEmpty(nodes) && { health: combinedStatus(nodes).health } }
+  const sum = nodes === undefined ? combinedStatus(Array.map(all, ({ response }) => response)) : all[0].response
   const absent = node.missingWorkers.length + (missing?.length ?? 0)
   return { node, all, nodes, sum: absent === 0 ? sum : withAbsent(sum, absent) }
 })
@@ -53,8 +49,8 @@ const askStatus = Effect.gen(function* () {
 /** The alerts of a member that does not respond are unknown, so the whole is not ok. */
 const withAbsent = <A extends Status>(status: A, count: number): A => {
   const { health } = status
-  const state = stateOf(health) === "failing" ? "failing" : "degraded"
-  const causes = [...health.causes ?? [], `No response from ${counted(count, "member")}`]
+  const state = health.state === "failing" ? "failing" : "degraded"
+  const causes = [...health.causes, `No response from ${counted(count, "member")}`]
   return { ...status, health: { ...health, state, causes } }
 }
 

@@ -255,7 +255,7 @@ const writeCells = (cells: Float32Array): Uint8Array => {
   return new Uint8Array(view.buffer)
 }
 
-/** A record of another release may have more or fewer curves. */
+/** A stored record may have more or fewer curves. */
 const readCells = (value: Uint8Array, width: number): Float32Array | undefined => {
   const storedWidth = value.length / 4 / chunkSteps
   if (!Number.isInteger(storedWidth) || storedWidth < 2) return undefined

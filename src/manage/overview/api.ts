@@ -62,12 +62,12 @@ export const Concern = Schema.Struct({
   client_id: Schema.optional(Schema.String),
   /** The tenant of that client. */
   tenant: Schema.optional(Schema.String),
-  /** These fields are those of the alert. Members of earlier releases omit them. */
+  /** These fields are those of the alert. A few refusals raise none, so their rows have no id. */
   alert_id: Schema.optional(Schema.String),
-  alert_kind: Schema.optional(Schema.String),
-  severity: Schema.optional(Schema.Literals(severities)),
-  advice: Schema.optional(Schema.String),
-  manual: Schema.optional(Schema.String)
+  alert_kind: Schema.String,
+  severity: Schema.Literals(severities),
+  advice: Schema.String,
+  manual: Schema.String
 })
 
 export const Attention = Schema.Struct({ concerns: Schema.Array(Concern), missing })

@@ -8,7 +8,7 @@ import { pageQuery } from "../pages.ts"
 import { amountNames, noAmounts } from "./amounts.ts"
 
 const ListedOwner = Schema.Struct({
-  /** Such as "user ann" or "tenant acme". "" is the broker itself, and data of earlier releases. */
+  /** Such as "user ann" or "tenant acme". "" is the broker itself, and stored data without an owner. */
   owner: Schema.String,
   ...Record.map(noAmounts, () => Schema.Finite)
 })

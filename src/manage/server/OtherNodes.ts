@@ -62,7 +62,7 @@ interface Asker {
   readonly tenant?: TenantKey | undefined
 }
 
-/** The tenant is a part of the role, as in "viewer:acme@1". A release without tenants gives such a role no rights. */
+/** The tenant is a part of the role, as in "viewer:acme@1". */
 export const passedPrincipal = ({ name, role, tenant }: Asker): Pick<ApiRequest, "principal" | "role"> => ({
   principal: name,
   role: tenant === undefined ? role : `${role}:${tenant}`

@@ -53,8 +53,7 @@ export const Diagnostics = Schema.Struct({
     /** Null outside of a cluster. */
     cluster: Schema.Json,
     settings: Schema.Array(ListedSetting),
-    /** A node of 0.3.0 has none. */
-    alerts: Schema.optional(Schema.Struct({ active: Schema.Array(Schema.Json), history: Schema.Array(Schema.Json) })),
+    alerts: Schema.Struct({ active: Schema.Array(Schema.Json), history: Schema.Array(Schema.Json) }),
     log: Schema.Array(Schema.Struct({
       at: Schema.Finite,
       level: Schema.String,

@@ -43,7 +43,7 @@ export const BranchesQuery = Schema.Struct({
   /** Without a parent, the response has the first level. */
   parent: Schema.optional(Schema.String),
   search: Schema.optional(Schema.String),
-  /** The search for a text ignores case and accents. Nodes of older versions refuse it, and are `missing`. */
+  /** The search for a text ignores case and accents. */
   loose: Schema.optional(Schema.Literals(["true", "false"]))
 })
 

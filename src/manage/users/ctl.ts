@@ -12,7 +12,7 @@ import { readNames } from "../../base/terminal/readNames.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
 import { parseName } from "../../config/tenantNames.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
-import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, requireTenant, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
 import { declareIf, leakedFlag, stoppedLines } from "../leaks/ctl.ts"
 import { confirmRemoval, countRows, removalFlags } from "../removal/ctlConfirm.ts"
 import { toEnableAll, toEnableOne } from "./advice.ts"
@@ -57,18 +57,6 @@ const list = Command.make("list", {
 const passwordSource =
   "Without --generate, the command asks for the password, or reads the first line of standard input"
 
-/** A node of an earlier release ignores `own_topics`. The user must not stay without its limit. */
-const confirmOwnTopics = Effect.fnUntraced(function* (name: string) {
-  const query = { action: "publish", topic: `${name}-other`, user_name: name, client_id: name } as const
-  // The user exists by now, so a failed test must not fail the command.
-  const decision = yield* ask((api) => Effect.orElseSucceed(api.rules.test({ query }), () => undefined))
-  if (decision?.allowed !== true) return
-  yield* ask((api) => api.users.remove({ params: { name }, query: {} }))
-  return yield* exitWith(ExitCode.Refused, [
-    "emqttd: the user was not added, because the node does not apply --own-topics. Upgrade and restart the node."
-  ])
-})
-
 /** Where some users have own topics, a device without the flag is probably a mistake. A back end is not. */
 const noteWideRights = Effect.fnUntraced(function* (name: string) {
   // The key of a tenant may not read the access rules.
@@ -109,7 +97,6 @@ const add = Command.make("add", {
   enable: enableFlag
 }, ({ enable, generate, name, ownTopics, superuser, tenant }) =>
   Effect.gen(function* () {
-    yield* requireTenant(tenant)
     const noteRights = (added = "") =>
       ownTopics || superuser || tenant !== undefined ? Effect.void : noteWideRights(added)
     if (generate) {
@@ -125,7 +112,6 @@ const add = Command.make("add", {
     const password = yield* askSecret(name)
     if (ownTopics) yield* offerActivation("rules", enable)
     yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics, tenant } }))
-    if (ownTopics && tenant === undefined) yield* confirmOwnTopics(name)
     const added = parseName(name, tenant).full
     yield* print({ added }, () => [`added: ${plain(added)}`])
     yield* noteRights(name)
@@ -146,7 +132,7 @@ const add = Command.make("add", {
   )
 
 const notKicked =
-  "emqttd: the password has changed, but clients may still be connected. On a node of an earlier release, run: emqttd ctl clients kick ID"
+  "emqttd: the password has changed, but clients may still be connected. To disconnect one, run: emqttd ctl clients kick ID"
 
 const password = Command.make(
   "password",
@@ -203,7 +189,7 @@ const set = Command.make("set", changeFlags, ({ anyClientId, clientId, disabled,
     ])
   )
 
-/** The user is deleted in any case. A node of an earlier release cannot tell what it has left. */
+/** The user is deleted already, so a failed count must not fail the command. */
 const reportLeftovers = Effect.fnUntraced(function* (name: string) {
   const found = yield* Effect.option(ask((api) => api.removal.previewUser({ query: { name } })))
   const left = Option.isSome(found) ? countRows(found.value).map(([noun, count]) => `${noun}: ${count}`) : []

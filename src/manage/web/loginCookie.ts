@@ -10,10 +10,7 @@ import type { SiteRequest } from "./SiteRequest.ts"
 
 export const tokenHeader = "emqttd-token"
 
-/**
- * Browsers send a cookie to all ports of a machine, so each address of a broker has its own cookie name. Release 0.3.0
- * used the first digits of the digest, also for a Secure cookie.
- */
+/** Browsers send a cookie to all ports of a machine, so each address of a broker has its own cookie name. */
 const cookieNameOf = (host: string): string => `emqttd_${createHash("sha256").update(host).digest("hex").slice(-8)}`
 
 /** Over HTTP, a browser cannot replace a Secure cookie. So that one has another name. */

@@ -22,7 +22,7 @@ export const shownOwner = (owner: Owner): string => {
   return tenant === undefined ? owner : `tenant ${tenantNameOf(tenant)}`
 }
 
-/** The broker itself, its bridges, message rules and plugins, and data of earlier releases. It has no quota. */
+/** The broker itself, its bridges, message rules and plugins, and stored data without an owner. It has no quota. */
 export const noOwner = ""
 
 /** The tenant, the verified user name, the API key, or else the address. It makes a new text, so keep the result. */

@@ -4,10 +4,6 @@ import { Effect } from "effect"
 import { SignJWT } from "jose"
 import { generate, parser } from "mqtt-packet"
 import { once } from "node:events"
-import { mkdtempSync, rmSync } from "node:fs"
-import { createServer } from "node:http"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { expect, onTestFinished } from "vitest"
 import { rightsOf } from "../../../src/features/sso/personOf.ts"
@@ -360,23 +356,6 @@ describe("the operator", () => {
     const { ctl } = await start()
     assert.include(await ctl("users", "add", "own", "--generate"), "can use the topics of all tenants")
     assert.notInclude(await ctl("users", "add", "dev2", "--generate", "--tenant", "acme"), "all tenants")
-  })
-
-  it("cannot give --tenant to a node of an earlier release, which would ignore it", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "emqttd-earlier-"))
-    const asked: Array<string> = []
-    const server = createServer(({ method }, response) => {
-      asked.push(method ?? "")
-      response.writeHead(404, { "content-type": "application/json" }).end(`{"_tag":"NotFound","message":"nothing"}`)
-    }).listen(join(directory, "emqttd.sock"))
-    onTestFinished(() => {
-      server.close()
-      rmSync(directory, { recursive: true })
-    })
-    await once(server, "listening")
-    const { stderr } = await runInProcess(["ctl", "keys", "add", "k", "--tenant", "acme", "--data", directory])
-    assert.include(stderr, "has no tenants")
-    assert.notInclude(asked, "POST")
   })
 
   it("makes a key with which ctl shows the tenant's view", async () => {

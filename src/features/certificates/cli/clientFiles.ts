@@ -105,8 +105,6 @@ export const saveClientFiles = Effect.fnUntraced(function* (wanted: Wanted, fold
           if (isRefusal(error)) atRisk = undefined
         }))
     )
-    // An earlier release chooses the number itself.
-    atRisk = issued.serial
     yield* write("key", key)
     yield* write("certificate", certificate)
     return { ...issued, certificate_file: files.certificate, key_file: files.key }

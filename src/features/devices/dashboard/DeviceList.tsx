@@ -16,7 +16,7 @@ import { tenantColumn } from "../../../dashboard/widgets/Tenant.tsx"
 import { Name, NameLink, Paragraph } from "../../../dashboard/widgets/Text.tsx"
 import type { DeviceCounts, DeviceRow, DevicesPage } from "../api.ts"
 import { isFailure, type State, states } from "../state/causes.ts"
-import { maxUnfolded, stateOfRow } from "../state/stateOfRow.ts"
+import { maxUnfolded } from "../state/maxUnfolded.ts"
 import { AddDevice, ImportDevices } from "./NewDevices.tsx"
 import { deviceTexts as t, nameOf } from "./texts.ts"
 import { useSelection } from "./useSelection.tsx"
@@ -107,8 +107,8 @@ const nameCell = (row: DeviceRow) => (
 
 const stateCell = (row: DeviceRow) => (
   <>
-    <StateBadge of={stateOfRow(row)} />
-    {isFailure(stateOfRow(row)) && row.cause_text && <Paragraph class="quiet small" of={row.cause_text} />}
+    <StateBadge of={row.status} />
+    {isFailure(row.status) && row.cause_text && <Paragraph class="quiet small" of={row.cause_text} />}
     {row.login_shared_by && <p class="quiet small">{t.sharesLogin}</p>}
   </>
 )

@@ -17,7 +17,6 @@ import { SeverityBadge, useActiveAlerts } from "../../alerts/dashboard/index.ts"
 import type { ClientCertificatesPage } from "../../certificates/dashboard/index.ts"
 import type { DeviceDetails } from "../api.ts"
 import { concernsDevice } from "../state/concernsDevice.ts"
-import { stateOfRow } from "../state/stateOfRow.ts"
 import { StateBadge, Tags, tones } from "./DeviceList.tsx"
 import { DeviceTimeline } from "./DeviceTimeline.tsx"
 import { RemoveDevice } from "./RemoveDevice.tsx"
@@ -50,10 +49,9 @@ const EditDevice = ({ device: { client_id, display_name, note, tags, tenant } }:
 
 const time = (at: number | null) => at !== null && <Time at={at} />
 
-/** The exact reason follows the cause. A node of 0.4.0 knows only the reason. */
+/** The exact reason follows the cause. */
 const Cause = ({ device }: Props) => {
-  const { advice, cause_text, disconnect_reason, refusal_reason, state } = device
-  const status = stateOfRow(device)
+  const { advice, cause_text, disconnect_reason, refusal_reason, state, status } = device
   const reason = state === "refused" ? refusal_reason : state === "offline" ? disconnect_reason : null
   return !cause_text && !reason ? null : (
     <div class={`note ${tones[status]}`}>
@@ -150,7 +148,7 @@ export const useDeviceRecord = ({ id, tenant }: ClientName): ClientRecord => {
             <Text of={nameOf(device)} isName />
           </b>
         )}
-        <StateBadge of={stateOfRow(device)} />
+        <StateBadge of={device.status} />
         {device.status_since && (
           <span class="quiet">
             {` ${texts.page.since} `}

@@ -19,7 +19,7 @@ import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
 import { type ClientCertificateIssued, issueClient } from "../../certificates/dashboard/index.ts"
 import type { ColumnMapping, ImportPlan, PlannedRow, PlanRequest } from "../onboarding/api.ts"
 import { meanings } from "../onboarding/columns.ts"
-import { batchesOf, countOf, csvOf, devicesCsv, ignoredTenantError } from "../onboarding/importFiles.ts"
+import { batchesOf, countOf, csvOf, devicesCsv } from "../onboarding/importFiles.ts"
 import { ConnectPanel } from "./ConnectPanel.tsx"
 import { onboardingTexts as t } from "./onboardingTexts.ts"
 
@@ -37,15 +37,8 @@ const withPlan = async (
   next: (plan: ImportPlan) => Promise<void> | void
 ): Promise<void> => {
   const packed = await new Response(file.stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer()
-  const makePlan = async () => {
-    const made = await send<ImportPlan>("POST", "devices/import/plan", {
-      ...options,
-      file: toBase64(new Uint8Array(packed))
-    })
-    const error = ignoredTenantError(made, options.tenant)
-    if (error !== undefined) throw new Error(error)
-    return made
-  }
+  const makePlan = () =>
+    send<ImportPlan>("POST", "devices/import/plan", { ...options, file: toBase64(new Uint8Array(packed)) })
   const plan = await makePlan()
   const needsRules = plan.obstacles.length > 0 && countOf(plan, "error") === 0 &&
     plan.rows.some(({ device }) => device.topics)
@@ -179,7 +172,7 @@ const checkFile = (file: Blob, options: Options): Promise<void> =>
   withPlan(file, options, (plan) => showPlan(file, plan, options))
 
 const showPlan = (file: Blob, plan: ImportPlan, options: Options): void => {
-  const { columns = [] } = plan
+  const { columns } = plan
   const errors = countOf(plan, "error")
   const isRight = errors === 0 && plan.obstacles.length === 0
   const effect = t.summary(countOf(plan, "add"), countOf(plan, "update"), countOf(plan, "skip"))

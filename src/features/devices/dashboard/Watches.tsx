@@ -79,7 +79,7 @@ export const Watches = () => {
               }
             },
             watches?.some((row) => row.not_installed) === true &&
-            { title: t.notInstalled, kind: "number", cell: (row) => row.not_installed ?? 0 },
+            { title: t.notInstalled, kind: "number", cell: (row) => row.not_installed },
             {
               title: t.failed,
               kind: "number",

@@ -42,8 +42,8 @@ const PlannedRow = Schema.Struct({
 export const ImportPlan = Schema.Struct({
   ...tenantOfRow,
   rows: Schema.Array(PlannedRow),
-  /** The meaning of each column. A node of 0.4.0 does not send it, and ignores `columns` in the request. */
-  columns: Schema.optional(ColumnMapping),
+  /** The meaning of each column. */
+  columns: ColumnMapping,
   warnings: Schema.Array(Schema.String),
   /** Why the import would be refused, although its rows may be right. */
   obstacles: Schema.Array(Schema.String),

@@ -21,7 +21,7 @@ import { ask, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { hasClientFiles, onFile, saveClientFiles } from "../../certificates/cli/index.ts"
 import type { ImportPlan } from "./api.ts"
 import { meanings } from "./columns.ts"
-import { batchesOf, countOf, devicesCsv, ignoredTenantError } from "./importFiles.ts"
+import { batchesOf, countOf, devicesCsv } from "./importFiles.ts"
 
 /** A request has at most 1 MiB, so the file goes compressed. */
 const readPacked = Effect.fnUntraced(function* (file: string) {
@@ -43,7 +43,7 @@ const readMapping = Effect.fnUntraced(function* (text: string) {
 const mappingHint = "to give a column another meaning, add --column HEADING=MEANING, such as --column Serial=name"
 
 /** Without a column of names the first line may be a device with its password, so it is not shown. */
-const columnLines = ({ columns = [] }: ImportPlan): ReadonlyArray<string> =>
+const columnLines = ({ columns }: ImportPlan): ReadonlyArray<string> =>
   !columns.some(({ meaning }) => meaning === "name") ? [] : aligned([
     ["COLUMN", "READ AS"],
     ...columns.map((
@@ -146,15 +146,11 @@ export const importCommand = Command.make(
       certificates: certificates !== undefined,
       tenant
     }
-    const makePlan = ask((api) => api.onboarding.plan({ payload })).pipe(Effect.tap((made) => {
-      const isUnmapped = columns.length > 0 && made.columns === undefined
-      const error = isUnmapped ? "--column needs release 0.5.0 on the node" : ignoredTenantError(made, tenant)
-      return error === undefined ? Effect.void : exitWith(ExitCode.Refused, [`emqttd: ${error}`])
-    }))
+    const makePlan = ask((api) => api.onboarding.plan({ payload }))
     let plan = yield* makePlan
     if (dryRun) yield* printRows(plan)
     for (const warning of plan.warnings) yield* Console.error(`emqttd: ${plain(warning)}`)
-    const read = plan.columns?.map(({ meaning }) => meaning) ?? []
+    const read = plan.columns.map(({ meaning }) => meaning)
     const isUnclear = read.includes("ignore") || new Set(read).size < read.length
     if (isUnclear && columns.length === 0) yield* Console.error(`emqttd: ${mappingHint}`)
     const stopAtErrors = () => {

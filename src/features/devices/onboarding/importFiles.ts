@@ -24,9 +24,5 @@ export const batchesOf = ({ rows }: Pick<ImportPlan, "rows">): ReadonlyArray<Rea
   return batches
 }
 
-/** A node of 0.4.0 ignores the tenant, and would give the users access to all tenants. */
-export const ignoredTenantError = (plan: ImportPlan, tenant: string | undefined): string | undefined =>
-  tenant === undefined || plan.tenant === tenant ? undefined : "an import for a tenant needs release 0.5.0 on the node"
-
 export const countOf = ({ rows }: ImportPlan, result: PlannedRow["result"]): number =>
   rows.filter((row) => row.result === result).length

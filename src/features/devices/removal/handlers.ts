@@ -84,7 +84,7 @@ const onAllNodes = (node: Needs, scope: Scope, clientId: string, missing: Map<st
         if ("reason" in response) missing.set(name, response)
         else if (response.status === 200) all.push(jsonOf(response) as DeviceTraces)
         else {
-          const reason = response.status === 404 ? "its release cannot remove devices" : whyRefused(response)
+          const reason = response.status === 404 ? "its build has no devices" : whyRefused(response)
           missing.set(name, { node: name, reason })
         }
       }))

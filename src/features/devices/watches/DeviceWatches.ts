@@ -116,7 +116,7 @@ export class DeviceWatches {
 
   *judge(suspects: Iterable<Suspect>, found: Lateness, moment: Moment, isFirstNode: boolean): Work<void> {
     const expected = new Map<string, number>()
-    // A node of 0.4.0 or another worker may have had any device that nobody lists.
+    // A member without a roster here, such as another worker, may have had any device that nobody lists.
     const isAnyNodeUnknown = absentMembers(this.node).some(({ name }) => !this.roster.sharers.has(name))
     for (const suspect of suspects) {
       yield 4

@@ -39,7 +39,7 @@ export class Roster {
   readonly others = new Map<string, Enrolled>()
   /** The part of `others` that no node has confirmed since a link was lost, or since the start. */
   readonly stranded = new Set<string>()
-  /** The nodes that share their devices. A node of 0.4.0 does not. */
+  /** The nodes that share their devices. The workers of this node do not. */
   readonly sharers = new Set<string>()
   /** A removal must not wait for the budget of writes, or a crash would bring the device back. */
   unsaved: "nothing" | "changes" | "removal" = "nothing"

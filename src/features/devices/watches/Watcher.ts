@@ -366,7 +366,7 @@ export class Watcher implements DeviceWatcher {
     for (const one of topics) yield rowOf(one, this.now)
   }
 
-  /** Returns false if a linked node has not responded. A node of an earlier release knows nothing. */
+  /** Returns false if a linked node has not responded. A build without devices knows nothing. */
   private askAll<Item, Row>(
     kind: RequestKind<ReadonlyArray<Item>, ReadonlyArray<Row>>,
     items: Iterable<Item>,

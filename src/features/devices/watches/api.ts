@@ -21,10 +21,10 @@ const ListedWatch = Schema.Struct({
   covered: Schema.Int,
   late: Schema.Int,
   /** The devices that have never connected. They become late too, but raise no alert of their own. */
-  not_installed: Schema.optionalKey(Schema.Int),
+  not_installed: Schema.Int,
   /** The late ones without those that have never connected. */
   failed: Schema.optionalKey(Schema.Int),
-  severity: Schema.optionalKey(Schema.String)
+  severity: Schema.String
 })
 export type ListedWatch = typeof ListedWatch.Type
 
@@ -55,7 +55,7 @@ const together = (one: ListedWatch, other: ListedWatch): ListedWatch => {
     covered: join(one.covered, other.covered),
     late: join(one.late, other.late),
     failed: join(one.failed ?? one.late, other.failed ?? other.late),
-    not_installed: join(one.not_installed ?? 0, other.not_installed ?? 0)
+    not_installed: join(one.not_installed, other.not_installed)
   }
 }
 

@@ -26,7 +26,7 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
       const watcher = await load()
       watcher.coveredBy.set(
         name,
-        new Map(counts.map(([watch, covered, notInstalled = 0]) => [watch, { covered, notInstalled }]))
+        new Map(counts.map(([watch, covered, notInstalled]) => [watch, { covered, notInstalled }]))
       )
     }
     return []

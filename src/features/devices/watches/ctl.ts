@@ -38,7 +38,7 @@ const listLines = ({ missing = [], watches }: WatchList): ReadonlyArray<string> 
       plain(selectionOf(watch))
     ])
   ]),
-  ...watches.flatMap(({ covered, name, not_installed = 0 }) =>
+  ...watches.flatMap(({ covered, name, not_installed }) =>
     not_installed === 0 ? [] : `${name}: ${not_installed} of ${covered} not installed yet`
   ),
   ...missing.map(({ node, reason }) => plain(`${node}: ${reason}`))

@@ -20,10 +20,10 @@ export const rosterRequest = requestKind<{ readonly node: string; readonly rows:
   "watched devices roster"
 )
 
-/** How many devices of a node each watch covers, and how many of them are not installed. 0.4.0 sends only the first. */
+/** How many devices of a node each watch covers, and how many of them are not installed. */
 type Covered = readonly [
   node: string,
-  counts: ReadonlyArray<readonly [watch: string, devices: number, notInstalled?: number]>
+  counts: ReadonlyArray<readonly [watch: string, devices: number, notInstalled: number]>
 ]
 
 export const coveredRequest = requestKind<ReadonlyArray<Covered>, ReadonlyArray<never>>("watched devices covered")

@@ -1,7 +1,7 @@
 // The only file that imports @platformatic/kafka (ADR 0010). The library encodes requests and parses responses. Here
 // each request gets one function for all its versions.
 // scripts/release/kafkaWireOnly.ts bundles only the requests that this file names.
-// It uses old versions of the requests, without tagged fields, because more servers support them.
+// It uses low versions of the requests, without tagged fields, because more servers support them.
 import {
   apiVersionsV1,
   compressionsAlgorithms,

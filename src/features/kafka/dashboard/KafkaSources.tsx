@@ -66,8 +66,8 @@ const SourceList = (
         },
         { title: t.in, kind: "number minor", cell: (row) => row.per_second },
         { title: t.published, kind: "number minor", cell: (row) => row.published },
-        { title: t.unreceived, kind: "number minor", cell: (row) => row.unreceived ?? "-" },
-        { title: t.expired, kind: "number minor", cell: (row) => row.expired ?? "-" },
+        { title: t.unreceived, kind: "number minor", cell: (row) => row.unreceived },
+        { title: t.expired, kind: "number minor", cell: (row) => row.expired },
         { title: t.loops, kind: "number minor", cell: (row) => row.loops },
         { title: t.missed, kind: "number minor", cell: (row) => row.missed },
         { title: t.deadLetters, kind: "number", cell: (row) => row.dead_letters }

@@ -44,7 +44,7 @@ export interface SinkDeclaration<F extends Fields> {
   readonly templates?: (settings: ValuesOf<F>) => ReadonlyArray<string>
   /** The fields of a message that these templates can read even if SELECT does not name them. */
   readonly givenFields?: ReadonlyArray<string>
-  /** Its sinks refuse the settings of other types, and those refuse its own. The types of 0.3.0 ignore each other's. */
+  /** Its sinks refuse the settings of other types, and those refuse its own. Types without it ignore each other's. */
   readonly isStrict?: boolean
 }
 

@@ -55,8 +55,8 @@ const Days = ({ path }: { readonly path: string }) => {
         { title: t.messagesOut, kind: "number", cell: (row) => row.messages_out },
         { title: t.bytesIn, kind: "number", cell: (row) => bytesText(row.bytes_in) },
         { title: t.bytesOut, kind: "number", cell: (row) => bytesText(row.bytes_out) },
-        { title: t.packetBytesIn, kind: "number", cell: (row) => bytesText(row.packet_bytes_in ?? row.bytes_in) },
-        { title: t.packetBytesOut, kind: "number", cell: (row) => bytesText(row.packet_bytes_out ?? row.bytes_out) },
+        { title: t.packetBytesIn, kind: "number", cell: (row) => bytesText(row.packet_bytes_in) },
+        { title: t.packetBytesOut, kind: "number", cell: (row) => bytesText(row.packet_bytes_out) },
         { title: t.connects, kind: "number", cell: (row) => row.connects },
         { title: t.peak, kind: "number", cell: (row) => row.peak_connections },
         { title: t.stored, kind: "number", cell: (row) => bytesText(row.stored_bytes) }

@@ -18,9 +18,9 @@ const UsageRow = Schema.Struct({
   /** Both byte counts cover only payloads. */
   bytes_in: Schema.Finite,
   bytes_out: Schema.Finite,
-  /** Whole PUBLISH packets, with topics and properties. A node of 0.4.0 responds without them. */
-  packet_bytes_in: Schema.optional(Schema.Finite),
-  packet_bytes_out: Schema.optional(Schema.Finite),
+  /** Whole PUBLISH packets, with topics and properties. */
+  packet_bytes_in: Schema.Finite,
+  packet_bytes_out: Schema.Finite,
   /** Accepted MQTT connections, and the most that were open at once. */
   connects: Schema.Finite,
   peak_connections: Schema.Finite,

@@ -59,8 +59,8 @@ const usageLines = ({ usage }: Pick<UsagePage, "usage">): ReadonlyArray<string> 
       String(row.connects),
       String(row.peak_connections),
       bytesText(row.stored_bytes),
-      bytesText(row.packet_bytes_in ?? row.bytes_in),
-      bytesText(row.packet_bytes_out ?? row.bytes_out)
+      bytesText(row.packet_bytes_in),
+      bytesText(row.packet_bytes_out)
     ])
   ])
 

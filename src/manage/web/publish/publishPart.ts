@@ -1,5 +1,5 @@
 // Responds to the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than
-// the message itself. The code for the paths of older programs is loaded at their first request.
+// the message itself. The code for the paths of EMQX and the original emqttd is loaded at their first request.
 import { publishers } from "../../messages/api.ts"
 import { publishRequest } from "../../messages/handlers.ts"
 import type { SitePart, SiteServices } from "../SiteRequest.ts"

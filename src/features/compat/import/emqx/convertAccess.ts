@@ -48,7 +48,7 @@ const convertAuthenticators = (to: Conversion, lines: Lines, { find }: Installat
   to.set("access.anonymous", links.includes("anonymous") ? "anywhere" : "nowhere")
 }
 
-/** EMQX 5 admits everybody until it has an authenticator. Earlier releases need `allow_anonymous`. */
+/** EMQX 5 admits everybody until it has an authenticator. EMQX 4 needs `allow_anonymous`. */
 const convertAnonymous = (to: Conversion, inForce: InForce, { release }: Installation): void => {
   to.set("access.anonymous", "anywhere")
   for (const line of inForce("allow_anonymous")) {

@@ -1,4 +1,4 @@
-// Converts the HTTP authenticator of EMQX 5, and the plugin emqx_auth_http of earlier releases, to `[auth_http]`. Plain
+// Converts the HTTP authenticator of EMQX 5, and the plugin emqx_auth_http of EMQX 4, to `[auth_http]`. Plain
 // code without I/O. The service gets the same fields as before, and `response_format` reads its responses as EMQX did.
 // A request that emqttd cannot send closes what it has protected.
 import type { Conversion, ForeignLine, Gate } from "../Conversion.ts"

@@ -64,7 +64,7 @@ export const convertListeners = (
   return enabled
 }
 
-/** EMQX 5 has lists where earlier releases have a text with commas. */
+/** EMQX 5 has lists where EMQX 4 has a text with commas. */
 const joinLists = (lines: ReadonlyArray<FlatSetting>): ReadonlyArray<FlatSetting> =>
   [...Map.groupBy(lines, (line) => /^(listeners\.\w+\.[^.]+\..+)\.\d+$/.exec(line.key)?.[1] ?? line)].map((
     [key, parts]

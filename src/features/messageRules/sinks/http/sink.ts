@@ -27,7 +27,7 @@ const clickHouse: ReadonlyArray<readonly [Verdict, codes: ReadonlyArray<number>]
   // It cannot parse or convert a text, date, number, list, UUID or address, or a constraint is violated.
   ["data", [6, 25, 26, 27, 32, 33, 38, 41, 53, 69, 70, 72, 128, 130, 131, 190, 321, 349, 376, 407, 441, 467, 469]],
   ["data", [117, 563, 632, 675, 676, 691]],
-  // Old versions use these codes for an unknown member of an Enum.
+  // Some versions of ClickHouse use these codes for an unknown member of an Enum.
   ["doubtful", [36, 49]],
   // A column, table, database, format, setting or user is unknown, or the syntax is wrong, or a right is missing.
   ["setting", [16, 47, 60, 62, 73, 81, 115, 164, 192, 193, 194, 195, 497, 516]]
