@@ -9,7 +9,7 @@
 // "k3J9x0Qa0000000000b8 7f3a9c01 e5f6a7b8.5d41402a0123456789abcdef". The fixed lengths let the functions here read and
 // write four bytes at a time, because readInt32LE compiles to a plain load.
 //
-// Earlier releases make no seals. They take a seal for a part of a name, keep it, and add their names after it.
+// A mark may lack the seal, as that of a stored message can. It then fits any payload, and the next broker seals it.
 import { Buffer } from "node:buffer"
 import { copyBytes } from "../base/std/copyBytes.ts"
 import { type Digest, hashPayload, type WithPayload } from "./hashPayload.ts"
@@ -85,31 +85,20 @@ export const readMark = (buffer: Buffer, at: number, next: number): Mark | undef
   const low = digitsIn(buffer.readInt32LE(at + numberAt + 8))
   if ((high | middle | low) < 0) return undefined
   const number = high * 0x1_0000_0000 + middle * 0x1_0000 + low
-  const sealAt = findSeal(buffer, at + pathAt, next)
-  if (sealAt < 0) {
-    const trail = trailOf(buffer, at, next, false)
-    return trail === undefined ? undefined : { trail, number, salt: 0, high: 0, low: 0 }
-  }
-  const trail = sealAt + sealLength === next ? trailOf(buffer, at, sealAt, true) : trailOf(
-    Buffer.concat([buffer.subarray(at, sealAt), buffer.subarray(sealAt + sealLength, next)]),
-    0,
-    size - sealLength,
-    true
-  )
+  const sealAt = next - sealLength
+  const isSealed = sealAt >= at + pathAt + 2 && isSeal(buffer, sealAt)
+  const trail = trailOf(buffer, at, isSealed ? sealAt : next, isSealed)
   if (trail === undefined) return undefined
+  if (!isSealed) return { trail, number, salt: 0, high: 0, low: 0 }
   const salt = wordAt(buffer, sealAt + 1)
   return { trail, number, salt, high: wordAt(buffer, sealAt + 9), low: wordAt(buffer, sealAt + 17) }
 }
 
-/** Returns the position of the last seal that ends a name in buffer[from..to), or -1. */
-const findSeal = (buffer: Buffer, from: number, to: number): number => {
-  for (let at = to - sealLength; at >= from + 2; at--) {
-    if (buffer[at] !== dot || (at + sealLength < to && buffer[at + sealLength] !== 0x20)) continue
-    let digits = 0
-    for (let part = at + 1; part < at + sealLength; part += 4) digits |= digitsIn(buffer.readInt32LE(part))
-    if (digits >= 0) return at
-  }
-  return -1
+const isSeal = (buffer: Buffer, at: number): boolean => {
+  if (buffer[at] !== dot) return false
+  let digits = 0
+  for (let part = at + 1; part < at + sealLength; part += 4) digits |= digitsIn(buffer.readInt32LE(part))
+  return digits >= 0
 }
 
 /** buffer[at..end) is the property without its seal. */

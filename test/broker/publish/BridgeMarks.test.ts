@@ -168,17 +168,14 @@ describe("BridgeMarks", () => {
     assert.isFalse(a.takes({ mark: textOf(changed[0] ?? message()), payload: "7 at noon" }))
   })
 
-  it("work with the marks of earlier releases, which have no seal or have names after it", () => {
-    const [a, b, c] = [new TestedBroker("a"), new TestedBroker("b"), new TestedBroker("c")]
+  it("seal a mark that has no seal", () => {
+    const [b, c] = [new TestedBroker("b"), new TestedBroker("c")]
     const old = "k3J9x0Qa0000000000b8 old"
     const atB = received({ mark: old })
     assert.isTrue(b.marks.enter(atB, 0, false))
     assert.match(textOf(atB), /^k3J9x0Qa0000000000b8 old b\.0{8}[\da-f]{16}$/)
     assert.deepStrictEqual([textOf(atB), old].map((mark) => c.takes({ mark })), [true, false])
     assert.isTrue(c.takes({ mark: old, payload: "8" }))
-    const passed = `${textOf(a.publish())} old older`
-    assert.strictEqual(received({ mark: passed }).mark?.trail.path, " a old older")
-    assert.deepStrictEqual(["7", "8"].map((payload) => a.takes({ mark: passed, payload })), [false, true])
   })
 
   it("let a message in again that the store has lost, and make the acknowledgement of a copy wait for the first one", () => {
