@@ -118,11 +118,11 @@ const missingKeys = ({ sections }: Catalog, tree: Tree): ReadonlyArray<CrossErro
 /** Leaves out stored URLs (databasesIn.ts), and tables that lack a required setting, such as their type. */
 const urlErrors = (settings: Settings, tree: Tree, storedKeys: ReadonlyArray<string>): ReadonlyArray<CrossError> =>
   databaseErrors(settings).flatMap(({ key, message }) => {
-    const path = key.split(".")
+    // The name of a table may contain dots.
+    const path = /^([^.]+)\.(.+)\.(url)$/.exec(key)?.slice(1) ?? key.split(".")
     const isIncomplete = missingKeys(catalogOf(settings), tree)
       .some(({ paths: [, table] }) => key === `${table?.join(".")}.url`)
-    // A table with a dot in its name gets a warning instead, because released versions start with it.
-    return isIncomplete || path.length > 3 || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
+    return isIncomplete || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
   })
 
 const quotaErrors = ({ quotas: { users } }: Settings): ReadonlyArray<CrossError> => {

@@ -85,6 +85,12 @@ describe("a database URL", () => {
     assert.include(errorOf({ ...sink("influx", "http://h/write"), "sinks.s.tls": true }), "Write https://")
   })
 
+  it("with an error is refused also if the name of its sink has a dot", () => {
+    const values = Object.entries({ type: "postgres", url: "postgres://h/d?sslmod=require" })
+    const source = assignmentSource(values.map(([key, value]) => ({ path: ["sinks", "a.b", key], value, origin: "-" })))
+    assert.match(Result.getOrThrow(Result.flip(decodeSettings([source]))).map(formatError).join(), /a\.b.*url.*sslmod/)
+  })
+
   it("of the store needs a valid schema, and its engine", () => {
     assert.include(errorOf(store("postgres://h/d?schema=pg_x")), "schema=name")
     assert.include(warningsOf({ "store.url": "postgres://h/d" }).join(), `Set store.engine = "postgres"`)
@@ -113,7 +119,7 @@ describe("a stored URL", () => {
     }
   )
 
-  it("with an error cannot be set, but one of an earlier release blocks no other change", () => {
+  it("with an error cannot be set, but one that is there blocks no other change", () => {
     const invalid = stored("sslmod=require")
     assert.include(databaseWarnings(invalid).join(), "the broker does not connect")
     assert.lengthOf(changeErrors(invalid, invalid, ["sinks.s.url"]), 1)
