@@ -105,8 +105,8 @@ export const sessionIdOfClaim = (clientId: string, tenant?: TenantKey): string =
   sessionIdOf(isOfTenant(clientId) ? clientId.replace(substitute, "\ufffd") : clientId, tenant)
 
 /**
- * The id of a session from the store. Earlier versions gave a client that is called "bridge:x" the
- * id of that bridge. Only the zone tells their sessions apart.
+ * The id of a session from the store. The row of a client that is called "bridge:x" may have the id of that bridge.
+ * Only the zone tells their sessions apart.
  */
 export const sessionIdOfRow = (
   { clientId, zone = "" }: { readonly clientId: string; readonly zone?: string }
