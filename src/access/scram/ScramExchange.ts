@@ -145,7 +145,7 @@ const isNonce = (text: string): boolean => /^[\x21-\x2b\x2d-\x7e]+$/.test(text)
 const readClientFirst = (text: string): ClientFirst | InputError => {
   const [, gs2Header, flag, authorization, bare] = /^(([^,]*),([^,]*),)(.*)$/s.exec(text) ?? []
   if (gs2Header === undefined || flag === undefined || bare === undefined) return otherError
-  // The broker offers no mechanism with channel binding. So the flag "y" is not a downgrade, and the flag "p" asks for
+  // The broker offers no mechanism with channel binding. So the flag "y" shows no attack, and the flag "p" asks for
   // a mechanism that does not exist here.
   if (flag.startsWith("p=")) return new InputError("server-does-support-no-channel-binding")
   if (flag !== "n" && flag !== "y") return otherError

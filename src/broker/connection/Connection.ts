@@ -510,7 +510,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.request = new FilterRequest(this, session, null, { packet, read: () => true })
   }
 
-  /** MQTT 5 clients that are bridges get the marks of messages. The older versions have no properties. */
+  /** MQTT 5 clients that are bridges get the marks of messages. MQTT 3 has no properties. */
   recogniseBridge(): void {
     if (this.version !== 5 || this.translation instanceof BridgeClientTranslation) return
     this.translation = new BridgeClientTranslation(this.translation)

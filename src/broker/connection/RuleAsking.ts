@@ -127,7 +127,7 @@ const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asker: As
 
 /**
  * A message does not go back to the bridge that brought it, and RETAIN stays as it was published. MQTT 5 has options
- * for that. Bridges of older versions ask for it with bit 7 of the protocol level, as Mosquitto does.
+ * for that. Bridges with MQTT 3 ask for it with bit 7 of the protocol level, as Mosquitto does.
  */
 const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
   ...request,

@@ -328,7 +328,7 @@ function mountWill(attempt: ConnectAttempt): CheckResult {
   return undefined
 }
 
-/** MQTT 5 gives an interval. The older versions only say whether the session ends with its connection. */
+/** MQTT 5 gives an interval. MQTT 3 only says whether the session ends with its connection. */
 function limitSessionExpiry(attempt: ConnectAttempt): CheckResult {
   const { connect, connection: { services: { settings } } } = attempt
   if (connect.protocolVersion === 5) {
