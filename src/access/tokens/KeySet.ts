@@ -1,11 +1,11 @@
-// The keys that verify tokens: a shared secret, or public keys (JWKS, RFC 7517). node:crypto checks the signatures, at
-// once and without a promise, so a login with a known key waits for nothing.
+// The keys that verify tokens: a shared secret, or public keys (JWKS, RFC 7517). The keys are chosen here and not by
+// jose's key sets, which do not say which key has signed a token. A client is disconnected when its key is withdrawn.
 // Invariant: a key verifies only the algorithms of its own type (RFC 8725 section 3.1). A public key is never a secret.
 import { Predicate } from "effect"
-import { constants, createHmac, createPublicKey, hash, type KeyObject, timingSafeEqual, verify } from "node:crypto"
+import type { JWK } from "jose"
+import { createPublicKey, hash } from "node:crypto"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { tryOr } from "../../base/std/errors.ts"
-import type { Token } from "./Token.ts"
 
 export interface SigningKey {
   /** The `kid` of a JWKS. */
@@ -15,21 +15,15 @@ export interface SigningKey {
   readonly algorithms: ReadonlyArray<string>
   /** A likely cause of wrong signatures. */
   readonly hint?: string
-  /** `algorithm` is one of `algorithms`. */
-  hasSigned(token: Token, algorithm: string): boolean
+  /** What jose verifies with. It imports a JWK once for each algorithm. */
+  readonly material: Uint8Array | JWK
 }
-
-/** RFC 7518 section 3.1 names each algorithm after its hash. */
-const hashOf = (algorithm: string): string => `sha${algorithm.slice(2)}`
 
 export const secretKey = (secret: Uint8Array): SigningKey => ({
   id: undefined,
   fingerprint: hash("sha256", secret, "base64url"),
   algorithms: ["HS256", "HS384", "HS512"],
-  hasSigned: ({ signature, signed }, algorithm) => {
-    const right = createHmac(hashOf(algorithm), secret).update(signed).digest()
-    return right.length === signature.length && timingSafeEqual(right, signature)
-  }
+  material: secret
 })
 
 export type Jwk = { readonly [name: string]: unknown }
@@ -45,16 +39,6 @@ const algorithmsByType: ReadonlyMap<unknown, ReadonlyArray<string>> = new Map([
 
 /** RFC 7518 section 3.3. */
 const fewestRsaBits = 2_048
-
-const isSignedBy = (key: KeyObject, { signature, signed }: Token, algorithm: string): boolean => {
-  if (algorithm.startsWith("Ed")) return verify(null, signed, key, signature)
-  const options = algorithm.startsWith("ES")
-    ? { key, dsaEncoding: "ieee-p1363" as const }
-    : algorithm.startsWith("PS")
-    ? { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: Number(algorithm.slice(2)) / 8 }
-    : key
-  return verify(hashOf(algorithm), signed, options, signature)
-}
 
 const textsOf = (jwk: Jwk, names: ReadonlyArray<string>): Record<string, string> =>
   Object.fromEntries(names.flatMap((name) => typeof jwk[name] === "string" ? [[name, jwk[name]]] : []))
@@ -79,8 +63,8 @@ const publicKey = (jwk: Jwk): SigningKey | undefined => {
     id: typeof kid === "string" ? kid : undefined,
     fingerprint: hash("sha256", key.export({ type: "spki", format: "der" }), "base64url"),
     algorithms,
-    // A signature of the wrong length throws.
-    hasSigned: (token, algorithm) => tryOr(() => isSignedBy(key, token, algorithm), false)
+    // Web Crypto is stricter than node:crypto about the base64 in a JWK.
+    material: textsOf({ ...key.export({ format: "jwk" }) }, materialNames)
   }
 }
 

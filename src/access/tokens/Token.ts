@@ -8,9 +8,8 @@ export interface Token {
   readonly _tag: "Token"
   readonly header: Claims
   readonly claims: Claims
-  /** The header and the claims as they were sent. The signature covers these bytes. */
-  readonly signed: Buffer
-  readonly signature: Buffer
+  /** The token as it was sent. */
+  readonly text: string
 }
 
 export interface TokenRefusal {
@@ -32,14 +31,14 @@ export const tokenRefusal = (signature: TokenRefusal["signature"], reason: strin
   signature
 })
 
-const tokenForm = /^([\w-]+)\.([\w-]*)\.([\w-]*)$/
+const tokenForm = /^([\w-]+)\.([\w-]*)\.[\w-]*$/
 
 const decoded = (part: string): unknown => readRoundedJson(Buffer.from(part, "base64url").toString())
 const isClaims = (value: unknown): value is Claims => Predicate.isObject(value) && !(value instanceof JsonError)
 
 /** Returns undefined if the text is no token. The caller limits its length. */
 export const readToken = (text: string): Token | TokenRefusal | undefined => {
-  const [, first, second = "", third = ""] = tokenForm.exec(text) ?? []
+  const [, first, second = ""] = tokenForm.exec(text) ?? []
   const header = first === undefined ? undefined : decoded(first)
   if (!isClaims(header)) return undefined
   const claims = decoded(second)
@@ -47,8 +46,7 @@ export const readToken = (text: string): Token | TokenRefusal | undefined => {
     const isTooDeep = claims instanceof JsonError && claims.isTooDeep
     return tokenRefusal("forged", isTooDeep ? "nested too deep" : "its claims are no JSON object")
   }
-  const signed = Buffer.from(text.slice(0, -third.length - 1), "latin1")
-  return { _tag: "Token", header, claims, signed, signature: Buffer.from(third, "base64url") }
+  return { _tag: "Token", header, claims, text }
 }
 
 /** Explains a text that is no token, if it was meant to be one. */

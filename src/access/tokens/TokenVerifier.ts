@@ -1,6 +1,9 @@
-// Verifies the tokens of one issuer: algorithm, signature, kind, issuer, audience and times (RFC 7519, RFC 8725).
-// A refusal names the values. A key that the token itself brings or names by URL counts for nothing.
+// Verifies the tokens of one issuer (RFC 7519, RFC 8725). jose checks the algorithm, the signature, the issuer, the
+// audience and the times. This file chooses the key, checks the kind of token, and names the values in a refusal.
+// A key that the token itself brings or names by URL counts for nothing.
 import { Effect } from "effect"
+import { JOSEError, JWTClaimValidationFailed, JWTExpired, JWTInvalid } from "jose/errors"
+import { jwtVerify } from "jose/jwt/verify"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import type { Claims } from "./claims.ts"
 import type { KeySet, SigningKey } from "./KeySet.ts"
@@ -77,89 +80,126 @@ export class TokenVerifier {
   verify(text: string): Effect.Effect<VerifiedToken, TokenRefusal | AuthenticatorFailure> {
     return Effect.suspend(() => {
       const token = readToken(text) ?? tokenRefusal("forged", `not a JWT: ${whyNoToken(text) ?? "it may be opaque"}`)
-      const result = token._tag === "Token" ? this.check(token) : token
       return Effect.flatMap(
-        Effect.isEffect(result) ? result : Effect.succeed(result),
+        token._tag === "Token" ? this.check(token) : Effect.succeed(token),
         (one) => one._tag === "VerifiedToken" ? Effect.succeed(one) : Effect.fail(one)
       )
     })
   }
 
-  /** Returns at once, unless keys have to be downloaded. Fails if there are no keys. */
-  check(token: Token, mayDownload = true): Verification | Effect.Effect<Verification, AuthenticatorFailure> {
-    const { alg, crit, kid } = token.header
-    const { keys, kinds, secret } = this.options
+  /** Fails if there are no keys. */
+  check(token: Token): Effect.Effect<Verification, AuthenticatorFailure> {
+    const { alg, crit } = token.header
+    const { kinds, secret } = this.options
+    const refuse = (...cause: Parameters<typeof tokenRefusal>) => Effect.succeed(tokenRefusal(...cause))
     if (typeof alg !== "string" || !this.accepts(alg)) {
       // Keycloak signs refresh tokens with a secret of its own.
       const kind = kindOf(token)
-      if (kind === "refresh") return tokenRefusal("unchecked", wrongKind(kind, kinds))
-      return tokenRefusal("forged", `the algorithm ${quoted(alg)} is not accepted here`)
+      if (kind === "refresh") return refuse("unchecked", wrongKind(kind, kinds))
+      return refuse("forged", `the algorithm ${quoted(alg)} is not accepted here`)
     }
-    // RFC 7515 section 4.1.11.
-    if (crit !== undefined) return tokenRefusal("forged", "its header demands an extension (crit)")
-    if (secret?.algorithms.includes(alg) === true) {
-      return secret.hasSigned(token, alg)
-        ? this.checkClaims(token, secret)
-        : tokenRefusal("forged", wrongSignature(token, secret, kinds))
-    }
-    const set = keys instanceof RemoteKeys ? keys.current : keys
-    const [key, otherKey] = set?.fitting(kid, alg) ?? []
-    if (otherKey === undefined && key?.hasSigned(token, alg) === true) return this.checkClaims(token, key)
-    // A provider can replace a key and keep its `kid`, so a wrong signature counts like an unknown key.
-    if (keys instanceof RemoteKeys) {
-      const renewal = mayDownload ? keys.renewal() : undefined
-      if (renewal !== undefined) {
-        return Effect.flatMap(renewal, () => {
-          const result = this.check(token, false)
-          return Effect.isEffect(result) ? result : Effect.succeed(result)
-        })
-      }
-      if (set === undefined) return Effect.fail(authenticatorFailure(`no keys from ${keys.failure || keys.name}`))
-    }
-    if (otherKey !== undefined) return tokenRefusal("unchecked", "several keys fit and the token names none (kid)")
-    if (key !== undefined) return tokenRefusal("unchecked", wrongSignature(token, key, kinds))
-    const known = quoted(set?.keys.map(({ id }) => id ?? "no kid"))
-    return tokenRefusal("unchecked", `no key for kid ${quoted(kid)} and ${alg}. The known keys are ${known}`)
+    // RFC 7515 section 4.1.11. jose would accept the extension b64.
+    if (crit !== undefined) return refuse("forged", "its header demands an extension (crit)")
+    if (secret?.algorithms.includes(alg) !== true) return this.checkWithPublicKeys(token, alg, true)
+    return Effect.map(
+      this.checkWith(secret, token),
+      (result) => result ?? tokenRefusal("forged", wrongSignature(token, secret, kinds))
+    )
   }
 
-  private checkClaims(token: Token, key: SigningKey): Verification {
+  private checkWithPublicKeys(
+    token: Token,
+    algorithm: string,
+    mayDownload: boolean
+  ): Effect.Effect<Verification, AuthenticatorFailure> {
+    return Effect.gen({ self: this }, function* () {
+      const { kid } = token.header
+      const { keys, kinds } = this.options
+      const set = keys instanceof RemoteKeys ? keys.current : keys
+      const [key, otherKey] = set?.fitting(kid, algorithm) ?? []
+      const result = key !== undefined && otherKey === undefined ? yield* this.checkWith(key, token) : undefined
+      // A download may have ended during the check, and may have withdrawn this key or brought the right one.
+      if (keys instanceof RemoteKeys && keys.current !== set) {
+        return yield* this.checkWithPublicKeys(token, algorithm, mayDownload)
+      }
+      if (result !== undefined) return result
+      // A provider can replace a key and keep its `kid`, so a wrong signature counts like an unknown key.
+      if (keys instanceof RemoteKeys) {
+        const renewal = mayDownload ? keys.renewal() : undefined
+        if (renewal !== undefined) {
+          return yield* Effect.andThen(renewal, this.checkWithPublicKeys(token, algorithm, false))
+        }
+        if (set === undefined) {
+          return yield* Effect.fail(authenticatorFailure(`no keys from ${keys.failure || keys.name}`))
+        }
+      }
+      if (otherKey !== undefined) return tokenRefusal("unchecked", "several keys fit and the token names none (kid)")
+      if (key !== undefined) return tokenRefusal("unchecked", wrongSignature(token, key, kinds))
+      const known = quoted(set?.keys.map(({ id }) => id ?? "no kid"))
+      return tokenRefusal("unchecked", `no key for kid ${quoted(kid)} and ${algorithm}. The known keys are ${known}`)
+    })
+  }
+
+  /** Gives undefined if the key has not signed the token. */
+  private checkWith(key: SigningKey, token: Token): Effect.Effect<Verification | undefined> {
+    const { audience, issuers, leewayMillis, requireExp, systemTime } = this.options
+    return Effect.promise(() => {
+      const now = systemTime()
+      return jwtVerify(token.text, key.material, {
+        algorithms: [...key.algorithms],
+        ...issuers.length > 0 && { issuer: [...issuers] },
+        ...audience.length > 0 && { audience: [...audience] },
+        requiredClaims: requireExp ? ["exp"] : [],
+        currentDate: new Date(now),
+        // jose rounds the time down to seconds. This makes `nbf` exact, and `conclude` makes `exp` exact.
+        clockTolerance: (leewayMillis + now % 1000) / 1000
+      }).then(() => this.conclude(token, key, now), (error: unknown) => {
+        if (isAboutClaims(error)) return this.conclude(token, key, now, error)
+        if (error instanceof JOSEError) return undefined
+        throw error
+      })
+    })
+  }
+
+  /** The signature of the token is right. `error` is what jose has found in its claims. */
+  private conclude(token: Token, key: SigningKey, now: number, error?: ClaimsError): Verification {
     const { audience, kinds, leewayMillis } = this.options
     const kind = kindOf(token)
     const { claims } = token
-    const reason = kinds.includes(kind) ? this.namesError(claims) ?? this.timesError(claims) : wrongKind(kind, kinds)
-    if (reason !== undefined) return tokenRefusal("genuine", reason)
+    if (!kinds.includes(kind)) return tokenRefusal("genuine", wrongKind(kind, kinds))
+    if (error !== undefined) return tokenRefusal("genuine", this.reasonOf(error, claims, now))
     const { aud, exp } = claims
+    const expiresAt = typeof exp === "number" ? exp * 1000 + leewayMillis : undefined
+    if (expiresAt !== undefined && expiresAt <= now) return tokenRefusal("genuine", expired(claims, now))
     // RFC 7519 section 4.1.3: the broker has to identify itself with one of the token's audiences.
     const audiences = [aud].flat().filter((one) => (one ?? "") !== "")
     if (audience.length === 0 && audiences.length > 0) {
       return { ...tokenRefusal("genuine", `claim aud: the token is for ${quoted(aud)}`), audiences }
     }
-    const expiresAt = typeof exp === "number" ? exp * 1000 + leewayMillis : undefined
     return { _tag: "VerifiedToken", claims, kind, key: key.fingerprint, expiresAt }
   }
 
-  private namesError({ aud, iss }: Claims): string | undefined {
-    const { audience, issuers } = this.options
-    if (issuers.length > 0 && !issuers.some((one) => one === iss)) return mismatch("iss", issuers, iss)
-    const isMeant = (one: string) => one === aud || (Array.isArray(aud) && aud.includes(one))
-    return audience.length === 0 || audience.some(isMeant) ? undefined : mismatch("aud", audience, aud)
-  }
-
-  private timesError(claims: Claims): string | undefined {
-    const { leewayMillis, requireExp, systemTime } = this.options
-    const invalid = timeClaims.find((name) => claims[name] !== undefined && typeof claims[name] !== "number")
-    if (invalid !== undefined) return `claim ${invalid}: expected a number, got ${quoted(claims[invalid])}`
-    const { exp, nbf } = claims
-    const now = systemTime()
-    if (typeof nbf === "number" && nbf * 1000 > now + leewayMillis) {
-      return `not valid yet: it begins in ${roughly(nbf * 1000 - now)}. Check the clocks, or raise the leeway`
-    }
-    if (typeof exp !== "number") return requireExp ? "claim exp: missing" : undefined
-    return exp * 1000 + leewayMillis <= now ? `expired ${roughly(now - exp * 1000)} ago` : undefined
+  private reasonOf(error: ClaimsError, claims: Claims, now: number): string {
+    if (!("claim" in error)) return "its claims are no JSON object in UTF-8"
+    const { claim, reason } = error
+    const value = claims[claim]
+    if (claim === "iss") return mismatch(claim, this.options.issuers, value)
+    if (claim === "aud") return mismatch(claim, this.options.audience, value)
+    if (reason === "missing") return `claim ${claim}: missing`
+    if (reason === "invalid") return `claim ${claim}: expected a number, got ${quoted(value)}`
+    return claim === "nbf"
+      ? `not valid yet: it begins in ${roughly(Number(value) * 1000 - now)}. Check the clocks, or raise the leeway`
+      : expired(claims, now)
   }
 }
 
-const timeClaims = ["exp", "nbf", "iat"]
+type ClaimsError = JWTClaimValidationFailed | JWTExpired | JWTInvalid
+
+/** jose throws these only after it has verified the signature. */
+const isAboutClaims = (error: unknown): error is ClaimsError =>
+  error instanceof JWTClaimValidationFailed || error instanceof JWTExpired || error instanceof JWTInvalid
+
+const expired = ({ exp }: Claims, now: number): string => `expired ${roughly(now - Number(exp) * 1000)} ago`
 
 export const mismatch = (claim: string, expected: ReadonlyArray<string>, got: unknown): string =>
   `claim ${claim}: expected ${quoted(expected.length === 1 ? expected[0] : expected)}, got ${quoted(got)}`

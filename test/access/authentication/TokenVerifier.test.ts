@@ -1,4 +1,5 @@
-// A differential test: jose and TokenVerifier judge the same random tokens, and must agree.
+// A differential test: TokenVerifier must judge random tokens as jose does with its own choice of keys.
+import { Effect } from "effect"
 import { CompactSign, createLocalJWKSet, jwtVerify } from "jose"
 import { expect, it } from "vitest"
 import { KeySet, secretKey } from "../../../src/access/tokens/KeySet.ts"
@@ -25,7 +26,7 @@ const usual = {
 }
 const judge = (text, options = {}) => {
   const token = readToken(text)
-  return token?._tag === "Token" ? new TokenVerifier({ ...usual, ...options }).check(token) : token
+  return token?._tag === "Token" ? Effect.runPromise(new TokenVerifier({ ...usual, ...options }).check(token)) : token
 }
 
 const randomToken = async (random) => {
@@ -76,7 +77,8 @@ it.each([1, 2])("accepts the same tokens as jose, with seed %i", async (seed) =>
       currentDate: new Date(now * 1_000),
       requiredClaims: requireExp ? ["exp"] : []
     }).then(() => true, () => false)
-    expect(judge(text, { leewayMillis: leeway * 1_000, requireExp })?._tag === "VerifiedToken", text).toBe(isValid)
+    const result = await judge(text, { leewayMillis: leeway * 1_000, requireExp })
+    expect(result?._tag === "VerifiedToken", text).toBe(isValid)
     if (isValid) accepted++
   }
   expect(accepted).toBeGreaterThan(80)
@@ -84,6 +86,33 @@ it.each([1, 2])("accepts the same tokens as jose, with seed %i", async (seed) =>
 })
 
 it("a wrong signature is a guess at a secret, but not at a public key, which may have been replaced", async () => {
-  expect(judge(await sign(strangers[0], {}, { kid: "k2" })).signature).toBe("unchecked")
-  expect(judge(await sign(strangers[1], {})).signature).toBe("forged")
+  expect((await judge(await sign(strangers[0], {}, { kid: "k2" }))).signature).toBe("unchecked")
+  expect((await judge(await sign(strangers[1], {}))).signature).toBe("forged")
+})
+
+const good = { iss: "us", aud: "mqtt" }
+
+it.each([
+  [{ exp: 1_000.5 }, 0, false],
+  [{ exp: 1_000.75 }, 0, false],
+  [{ exp: 1_000.875 }, 0, true],
+  [{ exp: 1_000 }, 500, false],
+  [{ exp: 1_000 }, 875, true],
+  [{ nbf: 1_000.75 }, 0, true],
+  [{ nbf: 1_000.875 }, 0, false],
+  [{ nbf: 1_001 }, 250, true],
+  [{ nbf: 1_001 }, 125, false]
+])("counts parts of a second: %j with a leeway of %i ms", async (times, leewayMillis, isValid) => {
+  const result = await judge(await sign(bySecret, { ...good, ...times }), { leewayMillis, systemTime: () => 1_000_750 })
+  expect(result._tag).toBe(isValid ? "VerifiedToken" : "TokenRefusal")
+})
+
+it("refuses the extension b64, which jose knows", async () => {
+  expect((await judge(forge({ alg: "HS256", crit: ["b64"], b64: true }, good, secret))).reason).toContain("crit")
+})
+
+it("takes a key whose JWK has padded base64", async () => {
+  const { jwk } = pairs[0]
+  const padded = new KeySet([{ ...jwk, n: Buffer.from(jwk.n, "base64url").toString("base64") }])
+  expect((await judge(await sign(pairs[0], good), { keys: padded }))._tag).toBe("VerifiedToken")
 })

@@ -27,7 +27,7 @@ import { onlyTenant } from "../../tenants/namedTenant.ts"
 import { claimAt, type Claims } from "../../tokens/claims.ts"
 import type { KeysHost } from "../../tokens/RemoteKeys.ts"
 import { bindingError, quoted, readToken, type TokenRefusal, tokenRefusal, whyNoToken } from "../../tokens/Token.ts"
-import { mismatch, type Verification, type VerifiedToken } from "../../tokens/TokenVerifier.ts"
+import { mismatch, type VerifiedToken } from "../../tokens/TokenVerifier.ts"
 import { type Issuer, makeIssuers } from "./makeIssuers.ts"
 
 export interface JwtOptions extends Pick<AuthJwtSettings, "from" | "maxTokenLength"> {
@@ -68,10 +68,11 @@ export class JwtAuthenticator implements Authenticator {
       const known = issuers.flatMap(({ verifier }) => verifier.options.issuers)
       return refused(tokenRefusal("unchecked", mismatch("iss", known, iss)))
     }
-    const result = issuer.verifier.check(token)
-    const conclude = (one: Verification) =>
-      one._tag === "TokenRefusal" ? refused(this.withRemedy(issuer, one)) : this.resultOf(issuer, one, credentials)
-    return Effect.isEffect(result) ? Effect.map(result, conclude) : conclude(result)
+    return Effect.map(
+      issuer.verifier.check(token),
+      (one) =>
+        one._tag === "TokenRefusal" ? refused(this.withRemedy(issuer, one)) : this.resultOf(issuer, one, credentials)
+    )
   }
 
   /** A client goes with its key or its issuer. */
