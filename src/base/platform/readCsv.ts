@@ -1,5 +1,7 @@
 // Reads a table in CSV (RFC 4180) as spreadsheets save it: with commas, semicolons or tabs, and perhaps with a first line
-// such as `sep=;`. Pure, and its cost depends only on the length of the text.
+// such as `sep=;`. Effect parses it, and this file adds the line of each row and which fields had quotes. Pure.
+import { Effect, Result, Stream } from "effect"
+import * as Csv from "effect/encoding/Csv"
 
 export interface CsvField {
   readonly text: string
@@ -26,50 +28,46 @@ export const readCsv = (
   likelySeparator?: string,
   maxFields = Infinity
 ): ReadonlyArray<CsvRow> | CsvError => {
-  const named = /^(?:sep=(.)|"sep=(.)")[,;\t]*\n/i.exec(text)
-  const separator = named?.[1] ?? named?.[2] ?? likelySeparator ?? /[,;\t|]/.exec(text)?.[0] ?? ","
-  const rows: Array<CsvRow> = []
-  let at = named?.[0].length ?? 0
+  const named = /^(?:sep=([^"\n])|"sep=([^"\n])")[,;\t]*\n/i.exec(text)
+  const delimiter = named?.[1] ?? named?.[2] ?? likelySeparator ?? /[,;\t|]/.exec(text)?.[0] ?? ","
+  // The parser would skip a further byte-order mark, and the positions below would be wrong.
+  const body = text.slice(named?.[0].length).replace(/^\ufeff+/, "")
   let line = named === null ? 1 : 2
-  let fields = 0
-  const endsField = (): boolean => at >= text.length || text[at] === separator || text[at] === "\n"
-  const plain = (): string => {
-    const from = at
-    while (!endsField()) at++
-    return text.slice(from, at)
+  const parsed = Stream.make(body).pipe(
+    Stream.pipeThroughChannel(Csv.decodeString({ delimiter, maxRecordSize: Infinity })),
+    Stream.runCollect,
+    Effect.result,
+    Effect.runSync
+  )
+  if (Result.isFailure(parsed)) {
+    const { column, line: lineInBody } = parsed.failure
+    return { line: line + lineInBody - 1, message: `field ${column} ${wrongQuote}` }
   }
-  /** Returns undefined if the closing quote is missing. */
-  const quoted = (): string | undefined => {
-    const from = ++at
-    for (; at < text.length; at++) {
-      if (text[at] === "\n") line++
-      // Two quotes stand for one.
-      else if (text[at] === '"' && text[++at] !== '"') return text.slice(from, at - 1).replaceAll('""', '"')
-    }
-    return undefined
-  }
-  for (; at < text.length; line++) {
-    const row = { line, fields: new Array<CsvField>() }
-    do {
-      if (++fields > maxFields) return { line, message: "the file has too many fields. Delete columns, or split it." }
-      const isQuoted = text[at] === '"'
-      const field = isQuoted ? quoted() : plain()
-      if (field === undefined) return { line: row.line, message: "a quote is not closed." }
-      if (!endsField()) return { line, message: `a field goes on after its closing quote. Write "" for a quote.` }
-      row.fields.push({ text: field, isQuoted })
-    } while (text[at++] === separator)
-    if (row.fields.some((field) => field.text.trim() !== "")) rows.push(row)
+  const rows: Array<CsvRow> = []
+  let [at, count] = [0, 0]
+  for (const cells of parsed.success) {
+    count += cells.length
+    if (count > maxFields) return { line, message: "the file has too many fields. Delete columns, or split it." }
+    const fields = cells.map((cell) => {
+      const isQuoted = body[at] === '"'
+      at += 1 + (isQuoted ? cell.replaceAll('"', '""').length + 2 : cell.length)
+      return { text: cell, isQuoted }
+    })
+    if (cells.some((cell) => cell.trim() !== "")) rows.push({ line, fields })
+    line += cells.join("").split("\n").length
   }
   return rows
 }
+
+const wrongQuote = "has a quote that is not closed, or one within its text. Put the whole field in quotes, " +
+  `and write "" for each quote in it. Of a formula such as ="007", write the text alone.`
 
 /** Finds what people and spreadsheets do to a field by mistake. Quotes say that the field is meant as it stands. */
 export const damageOf = (column: string, { isQuoted, text }: CsvField): string | undefined => {
   if (text.includes("\n")) return `${column} contains a line break.`
   if (isQuoted) return undefined
   if (text !== text.trim()) return `${column} begins or ends with a space. Remove it, or put the field in quotes.`
-  if (/^\d(?:[.,]\d+)?E\+\d\d$/.test(text)) {
-    return `${column} is a number that a spreadsheet has shortened. Format the column as text, or put the field in quotes.`
-  }
-  return /^=".*"$/.test(text) ? `${column} is a formula. Write its text alone.` : undefined
+  return /^\d(?:[.,]\d+)?E\+\d\d$/.test(text)
+    ? `${column} is a number that a spreadsheet has shortened. Format the column as text, or put the field in quotes.`
+    : undefined
 }

@@ -51,8 +51,8 @@ describe("an import of users", () => {
     [`${head}bob`, /Line 4: an empty password/],
     [`${head}bob, s3cret`, /Line 4: password begins or ends with a space/],
     [`${head}8.61234E+14,s3cret`, /Line 4: user_id is a number/],
-    [`${head}bob,"s3cret\neve,x`, /Line 4: a quote is not closed/],
-    [`${head}bob,"s3"cret`, /Line 4: a field goes on/],
+    [`${head}bob,"s3cret\neve,x`, /Line 4: field 2 has a quote/],
+    [`${head}bob,"s3"cret`, /Line 4: field 2 has a quote/],
     [`My users\n${head}`, /Line 1: the first row must name/],
     ["user_id,password,superuser\nann,s3cret,true", /Line 1: column 3 must have the name is_superuser/],
     [`[\n{"user_id": "ann", "password": s3cret}]`, /Line 2: not valid JSON/]
