@@ -10,6 +10,7 @@ import { compiledIn, licenceTexts } from "./licenceTexts.ts"
 export const libraries: ReadonlyArray<string> = [
   "@effect/platform-node",
   "@effect/sql-pg",
+  "@exodus/bytes",
   "@platformatic/kafka",
   "@redis/client",
   "bcryptjs",

@@ -1,6 +1,7 @@
 // Reads a file that a setting names. An error is one line with the file, the reason and the setting.
 import { Effect, type FileSystem } from "effect"
-import { decodeKey, decodePem, decodeText } from "../base/platform/decodeText.ts"
+import { decodeKey, decodePem } from "../base/platform/decodePem.ts"
+import { decodeText } from "../base/platform/decodeText.ts"
 import { readTextFile } from "../config/readTextFile.ts"
 
 const reader = (decode: typeof decodeText) =>

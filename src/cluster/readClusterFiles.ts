@@ -2,7 +2,8 @@
 // secret in the data directory. If one named file has an error, a reload takes none of them.
 import { Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
-import { decodeKey, decodePem, decodeText } from "../base/platform/decodeText.ts"
+import { decodeKey, decodePem } from "../base/platform/decodePem.ts"
+import { decodeText } from "../base/platform/decodeText.ts"
 import type { ClientTls } from "../base/platform/outbound/connect.ts"
 import { errorCode, errorMessage } from "../base/std/errors.ts"
 import { hasSecret } from "../config/nodeAddresses.ts"

@@ -12,7 +12,8 @@ import { readText } from "../../src/access/readText.ts"
 import { type RuleTextType } from "../../src/access/rules/loadRules.ts"
 import { makeRulesReaderAlone } from "../../src/access/rules/makeRulesReader.ts"
 import { defaultSettings, loadSettings } from "../../src/app/settings/catalog.ts"
-import { decodePem, decodeText } from "../../src/base/platform/decodeText.ts"
+import { decodePem } from "../../src/base/platform/decodePem.ts"
+import { decodeText } from "../../src/base/platform/decodeText.ts"
 import { parseRules } from "../support/parseAccessFiles.ts"
 
 let directory = ""
@@ -89,7 +90,7 @@ describe.each(formats)("%s", (name, text, line, read) => {
   it.effect("is refused in Windows-1252, with the line", () =>
     Effect.gen(function* () {
       const refused = String(JSON.stringify(yield* result(windows1252(text))))
-      assert.include(refused, `${name}:${line}: not in UTF-8. It is probably Windows-1252`)
+      assert.include(refused, `${name}:${line}: not in UTF-8. The file may be in Windows-1252`)
     }))
 })
 
@@ -102,7 +103,7 @@ describe("a deny rule in Windows-1252", () => {
       const readRules = yield* makeRulesReaderAlone
       const { errors } = yield* Effect.flip(readRules({ ...defaultSettings, authorization }))
       assert.deepStrictEqual(errors, [
-        `${file}:1: not in UTF-8. It is probably Windows-1252 (ANSI, Latin-1); save it as UTF-8. (authorization.sources)`
+        `${file}:1: not in UTF-8. The file may be in Windows-1252 (ANSI) or another code page. Save it as UTF-8. (authorization.sources)`
       ])
     }))
 })
@@ -113,13 +114,13 @@ describe("a file that is not text in UTF-8 is named", () => {
     ["UTF-16 without a byte-order mark", Buffer.from(ascii, "utf16le"), 1, /UTF-16 without a byte-order mark/],
     ["the same, big endian", Buffer.from(ascii, "utf16le").swap16(), 1, /UTF-16 without a byte-order mark/],
     ["the same, with an umlaut", Buffer.from("# Küche\n", "utf16le"), 1, /UTF-16 without a byte-order mark/],
-    ["half a UTF-16 character", utf16(ascii).subarray(0, -1), 1, /half a character/],
-    ["half a pair in UTF-16", utf16("a\uD800b"), 1, /damaged UTF-16/],
-    ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 1, /UTF-32/],
+    ["half a UTF-16 character", utf16(ascii).subarray(0, -1), 2, /not in UTF-8/],
+    ["half a pair in UTF-16", utf16("a\uD800b"), 1, /not in UTF-8/],
+    ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 1, /NUL character/],
     ["a NUL", Buffer.from("a = 1\nb\0 = 2"), 2, /NUL character/],
-    ["Windows-1251", Buffer.from([0x23, 0x0d, 0x0a, 0xca, 0xf3, 0xf5, 0xed, 0xff]), 2, /another script/],
-    ["DOS", Buffer.from([0x6b, 0x81, 0x63, 0x68, 0x65]), 1, /DOS or the old Mac/],
-    ["an office document", Buffer.from("PK\x03\x04..."), 1, /office document/],
+    ["Windows-1251", Buffer.from([0x23, 0x0d, 0x0a, 0xca, 0xf3, 0xf5, 0xed, 0xff]), 2, /another code page/],
+    ["DOS", Buffer.from([0x6b, 0x81, 0x63, 0x68, 0x65]), 1, /another code page/],
+    ["an office document", Buffer.from("PK\x03\x04\x14\x00"), 1, /not text/],
     ["RTF", Buffer.from("{\\rtf1 a = 1}"), 1, /RTF/]
   ])("%s", (_, bytes, line, message) => {
     const error = Result.getOrThrow(Result.flip(decodeText(bytes)))
@@ -127,6 +128,9 @@ describe("a file that is not text in UTF-8 is named", () => {
     assert.match(error.message, message)
   })
 })
+
+it("keeps a U+FFFD that a file in UTF-8 really contains", () =>
+  assert.strictEqual(Result.getOrThrow(decodeText(Buffer.from("# K\ufffdche\n"))), "# K\ufffdche\n"))
 
 describe("a certificate", () => {
   const block = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"

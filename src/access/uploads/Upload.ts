@@ -2,7 +2,7 @@
 // digest of the content, so a name means the same content on every node and for ever.
 import { Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
-import { decodeKey } from "../../base/platform/decodeText.ts"
+import { decodeKey } from "../../base/platform/decodePem.ts"
 import { signedFields } from "../../base/platform/der.ts"
 import { derOf, hasPrivateKey } from "../../base/platform/pem.ts"
 import { isUploadName, largestListBytes } from "../../config/guard/filesFolder.ts"

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs"
 import type { AccountRole } from "../../access/accounts/accountRoles.ts"
 import type { HttpHeaders } from "../../base/platform/httpHead.ts"
 import { isWithin, networksOf } from "../../base/platform/network.ts"
+import { decodeText } from "../../base/platform/decodeText.ts"
 import { errorCode, tryOr } from "../../base/std/errors.ts"
 import { grantLine, mayName, operator } from "../../config/grants.ts"
 import type { HttpListenerSettings } from "../../config/Settings.ts"
@@ -83,8 +84,9 @@ export const proxyLoginOf = (listener: HttpListenerSettings, table: string): Rea
 
 const namesIn = (file: string): { readonly names: ReadonlyArray<string>; readonly error?: string } => {
   try {
-    // `trim` also removes a byte-order mark and a carriage return.
-    return { names: file === "" ? [] : readFileSync(file, "utf8").split("\n").map((line) => line.trim()) }
+    const text = file === "" ? undefined : decodeText(readFileSync(file))
+    if (text?._tag === "Failure") return { names: [], error: `line ${text.failure.line}: ${text.failure.message}` }
+    return { names: text?.success.split("\n").map((line) => line.trim()) ?? [] }
   } catch (error) {
     return { names: [], error: errorCode(error) ?? "unknown error" }
   }

@@ -1,7 +1,8 @@
 // The account for the dashboard that `emqttd init` makes. It never gets the password of the MQTT user by itself.
-import { Clock, Effect } from "effect"
+import { Clock, Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
 import { accountNameError, accountPasswordError, hashAccountPassword } from "../../access/accounts/Account.ts"
+import { decodeText } from "../../base/platform/decodeText.ts"
 import { askPassword } from "../../base/terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { fileErrorReason } from "../../base/terminal/fileErrorReason.ts"
@@ -44,10 +45,13 @@ const askValidPassword = Effect.fnUntraced(function* (name: string) {
 
 const readPassword = Effect.fnUntraced(function* (file: string) {
   const text = yield* Effect.catch(
-    Effect.try(() => new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(file))),
+    Effect.try(() => decodeText(readFileSync(file))),
     ({ cause }) => badUsage(`--account-password-file: cannot read ${file}: ${fileErrorReason(cause)}`)
   )
-  const [password = ""] = text.split(/[\r\n]/)
+  if (Result.isFailure(text)) {
+    return yield* badUsage(`--account-password-file: ${file}:${text.failure.line}: ${text.failure.message}`)
+  }
+  const [password = ""] = text.success.split("\n")
   const error = accountPasswordError(password)
   return error === undefined ? password : yield* badUsage(`--account-password-file: ${error}`)
 })

@@ -4,7 +4,7 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Result, Schema } from "effect"
 import { setTimeout as delay } from "node:timers/promises"
-import { decodePem } from "../../../base/platform/decodeText.ts"
+import { decodePem } from "../../../base/platform/decodePem.ts"
 import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { dialRefusedCode } from "../../../base/platform/outbound/addressGuard.ts"
 import { boundedBody } from "../../../base/platform/outbound/boundedBody.ts"

@@ -1,7 +1,8 @@
 // `emqttd copy retained`: copies the retained messages of another broker to this node. Without --replace, this node
 // keeps the retained messages that it already has, because they are newer.
 import { Clock, Console, Effect, type Scope } from "effect"
-import { decodePem, decodeText } from "../../../base/platform/decodeText.ts"
+import { decodePem } from "../../../base/platform/decodePem.ts"
+import { decodeText } from "../../../base/platform/decodeText.ts"
 import { hostPort } from "../../../base/platform/Tcp.ts"
 import { probeSocket } from "../../../base/platform/unixSocket.ts"
 import { errorMessage } from "../../../base/std/errors.ts"

@@ -2,7 +2,7 @@
 // has an error. No message quotes a field of a device, because a password may have slipped into any column.
 import { Result } from "effect"
 import { gunzipSync } from "node:zlib"
-import { decodeText, decodeWindows1252 } from "../../../base/platform/decodeText.ts"
+import { decodeText } from "../../../base/platform/decodeText.ts"
 import { type CsvError, type CsvRow, damageOf, readCsv } from "../../../base/platform/readCsv.ts"
 import type { ColumnMapping, NewDevice } from "./api.ts"
 import { type Column, columns, maxColumns } from "./columns.ts"
@@ -71,8 +71,10 @@ export const readDevices = (
     }
   }
   const decoded = decodeText(bytes)
-  const text = Result.isSuccess(decoded) ? decoded.success : decodeWindows1252(bytes) ?? decoded.failure
-  if (typeof text !== "string") return text
+  if (Result.isFailure(decoded)) {
+    return { ...decoded.failure, message: `${decoded.failure.message} In Excel, choose the type "CSV UTF-8".` }
+  }
+  const text = decoded.success
   const header = findHeader(text, mapping)
   // One field takes some 100 bytes of memory, and can be as short as its separator.
   if (text.split("\n", 5 * maxRows + 1).length > 5 * maxRows) return tooMany
@@ -102,8 +104,6 @@ export const readDevices = (
   const unknown = guessed.filter(({ meaning }) => meaning === "ignore")
   const titles = table.length - others.length - 1
   const warnings = [
-    Result.isFailure(decoded) &&
-    `The file was read as Windows-1252. If letters look wrong, save it as "CSV UTF-8".`,
     titles > 0 && `The header is in line ${header.line}. The lines above it are ignored.`,
     guessed.some(({ heading, meaning }) => isSameHeading(heading, "name") && meaning === "display_name") &&
     `The column "Name" is taken as the display name, because another column has the logins.`,

@@ -2,7 +2,7 @@
 // client share one token, and one request for the next.
 import { Predicate, Result } from "effect"
 import { readFile } from "node:fs/promises"
-import { decodePem } from "../../../base/platform/decodeText.ts"
+import { decodePem } from "../../../base/platform/decodePem.ts"
 import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { dialRefusedCode } from "../../../base/platform/outbound/addressGuard.ts"
 import { boundedBody } from "../../../base/platform/outbound/boundedBody.ts"

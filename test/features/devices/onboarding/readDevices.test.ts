@@ -16,7 +16,6 @@ const forms: Record<string, string | Uint8Array> = {
   plain,
   "semicolons, a byte order mark and CRLF": "\ufeffName;PASSWORD;Tags\r\nküche;5€;a, b\r\n",
   "UTF-16 with tabs": Buffer.from("\ufeffname\tpassword\ttags\r\nküche\t5€\ta;b\r\n", "utf16le"),
-  "Windows-1252": Buffer.from("name;password;tags\nk\xfcche;5\x80;a,b", "latin1"),
   "sep=": "sep=;\nname;password;tags\nküche;5€;a,b\n",
   "a title and empty rows": "Devices, site A;;\n;;\nUser name;Password;Tag\n;;\nküche;5€;a,b\n;;\n",
   gzip: gzipSync(plain)
@@ -38,6 +37,9 @@ it("says what is wrong, and where", () => {
     ["name,password\na,b ", /^2: password begins or ends with a space/],
     ["name,password\na,b,c", /^2: field 3 has no column/],
     [Buffer.concat([Buffer.from("name\nü\n"), Buffer.from("gr\xfcn", "latin1")]), /^3: not in UTF-8/],
+    [Buffer.from("name;password\nk\xfcche;5\x80", "latin1"), /^2: not in UTF-8.*Windows-1252.*"CSV UTF-8"/],
+    ['name,password\n"a\nb",c\nd,e"f', /^4: field 2 has a quote/],
+    ['name,password\n"a""",c\n\nb, d', /,4: password begins or ends with a space/],
     [gzipSync(Buffer.alloc(5_000_000)), /more than 4 MiB/]
   ]
   for (const [file, message] of expected) assert.match(String(read(file)), message)

@@ -3,7 +3,7 @@
 // Invariant: a line whose protection would be lost becomes a refusal. Any other line is converted, or named in a warning.
 import { Effect, FileSystem, Result } from "effect"
 import { join } from "node:path"
-import { decodeText } from "../../../../base/platform/decodeText.ts"
+import { decodeLossily } from "../../../../base/platform/decodeText.ts"
 import type { Catalog } from "../../../../config/Catalog.ts"
 import { readTextFile, unreadableLine } from "../../../../config/readTextFile.ts"
 import { isTree, type Tree } from "../../../../config/SettingsSource.ts"
@@ -70,11 +70,7 @@ const shown = ({ location, text }: ForeignLine, why: string): string =>
   location === title ? why : `${location}: ${text}  (${why})`
 
 /** Mosquitto reads bytes, so a comment may have any encoding. Without its NULs, unmarked UTF-16 shows its options. */
-const decodeAny = (bytes: Uint8Array) =>
-  Result.succeed(Result.getOrElse(
-    decodeText(bytes),
-    () => new TextDecoder().decode(bytes).replaceAll("\0", "").replace(/\r\n?/g, "\n")
-  ))
+const decodeAny = (bytes: Uint8Array) => Result.succeed(decodeLossily(bytes).replaceAll("\0", ""))
 
 const readFolder = Effect.fnUntraced(function* (folder: string) {
   const names = yield* Effect.result((yield* FileSystem.FileSystem).readDirectory(folder))
