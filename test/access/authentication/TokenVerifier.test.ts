@@ -111,8 +111,11 @@ it("refuses the extension b64, which jose knows", async () => {
   expect((await judge(forge({ alg: "HS256", crit: ["b64"], b64: true }, good, secret))).reason).toContain("crit")
 })
 
-it("takes a key whose JWK has padded base64", async () => {
+it("takes a key whose JWK has a leading zero in its modulus", async () => {
   const { jwk } = pairs[0]
-  const padded = new KeySet([{ ...jwk, n: Buffer.from(jwk.n, "base64url").toString("base64") }])
+  const padded = new KeySet([{
+    ...jwk,
+    n: Buffer.concat([Buffer.of(0), Buffer.from(jwk.n, "base64url")]).toString("base64url")
+  }])
   expect((await judge(await sign(pairs[0], good), { keys: padded }))._tag).toBe("VerifiedToken")
 })
