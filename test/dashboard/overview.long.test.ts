@@ -15,6 +15,16 @@ quotas.queued_bytes = "100KiB"
 message_rules.all = { sql = 'SELECT * FROM "r"', sink = "log" }
 sinks.log = { type = "file", path = "all.jsonl" }`
 
+/** Runs in the page. Counts the runs of columns in which the canvas has the blue of a curve. */
+const stretchesOfFirstChart = () => {
+  const canvas = document.querySelector(".figure canvas")
+  if (canvas === null) return 0
+  const { data, width } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height)
+  const columns = Array(width).fill(" ")
+  for (let at = 0; at < data.length; at += 4) if (data[at + 2] - data[at] > 100) columns[at / 4 % width] = "x"
+  return columns.join("").match(/x+/g)?.length
+}
+
 describe.skipIf(chromiumMissing !== undefined)("the overview", patient, () => {
   let browser, node: FreshNode, ui
   const start = () => node.start(["--config", "emqttd.toml", ...node.portFlags])
@@ -39,13 +49,13 @@ describe.skipIf(chromiumMissing !== undefined)("the overview", patient, () => {
     await ui.press("Week")
     await ui.sees("averages of 30 min")
     await ui.sees(/peak 1,2\d\d/, chart("Clients connected"))
-    assert.lengthOf((await chart("Clients connected").locator(".stroke").getAttribute("d")).match(/M/g), 2)
-    assert.includeMembers(await chart("Queued data").locator("text").allTextContents(), [
-      "40 MiB",
-      "20 MiB",
-      "0",
-      "Wed"
-    ])
+    await ui.page.waitForFunction(`(${stretchesOfFirstChart})() === 2`)
+    const [first, other] = ["Clients connected", "Queued data"].map((title) => chart(title).locator(".u-over"))
+    await first.hover()
+    await other.locator(".u-cursor-x:not(.u-off)").waitFor()
+    await ui.sees(/\d:\d\d/, chart("Queued data").locator(".aside"))
+    await ui.page.mouse.move(0, 0)
+    await ui.sees(/peak 1,2\d\d/, chart("Clients connected"))
 
     const client = await connect({ clientId: "meter", clean: false })
     await client.subscribeAsync("q", { qos: 1 })

@@ -12,9 +12,10 @@ import { Card } from "../widgets/Card.tsx"
 import { curl } from "../widgets/Copy.tsx"
 import { Switch } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
+import { useUPlot } from "../widgets/plots.ts"
 import { Table } from "../widgets/Table.tsx"
 import { Paragraph, Time } from "../widgets/Text.tsx"
-import { LineChart, type Values } from "./LineChart.tsx"
+import { FigurePlot, type Values } from "./FigurePlot.tsx"
 import { overviewTexts as t } from "./texts.ts"
 
 interface Chart {
@@ -99,6 +100,7 @@ interface ChartsProps {
 }
 
 const Charts = ({ children, kind, name, present }: ChartsProps) => {
+  const library = useUPlot()
   const range = useShared(chosenRange)
   const pathOf = (range: CurveRange) => withQuery("load/curves", { kind, name, range })
   const { error, value: response } = useLive<CurvesResponse>(pathOf(range))
@@ -112,6 +114,7 @@ const Charts = ({ children, kind, name, present }: ChartsProps) => {
   const timeAt = (index: number) => until - (steps - index) * step_seconds * 1000
   const shownOf = (curve: CurveName) =>
     pointed === undefined ? present?.[curve] ?? latest?.[curve]?.at(-1) : valuesOf(curve)[pointed]
+  const hasDrops = (chart: Chart) => chart === dropped && valuesOf("dropped_per_second").some(Boolean)
   const asideOf = ({ lines }: Chart): string => {
     if (pointed !== undefined) return timeText(timeAt(pointed))
     const [{ name: curve } = { name: "clients" } as const] = lines
@@ -127,6 +130,7 @@ const Charts = ({ children, kind, name, present }: ChartsProps) => {
         <Switch options={ranges} chosen={range} choose={(next) => chosenRange.set(next)} />
       </header>
       {error !== undefined && <Alert of={error} />}
+      {library.error !== undefined && <Alert of={library.error} />}
       {missing.length > 0 && <Paragraph class="note warn" of={texts.page.missing(missing.map(({ node }) => node))} />}
       {kind !== "broker" && left_out > 0 && <p class="note warn">{t.leftOut(left_out)}</p>}
       <div class={kind === "broker" ? "figures" : "figures three"}>
@@ -146,15 +150,13 @@ const Charts = ({ children, kind, name, present }: ChartsProps) => {
                 </span>
               ))}
             </p>
-            {response === undefined ? <div class="axes" /> : (
-              <LineChart
+            {response === undefined || library.value === undefined ? <div class="axes" /> : (
+              <FigurePlot
+                library={library.value}
+                times={Array.from({ length: steps }, (_, index) => timeAt(index))}
                 lines={chart.lines.map((line) => valuesOf(line.name))}
+                colours={chart.lines.map((_, index) => index > 0 ? "good" : hasDrops(chart) ? "bad" : "accent")}
                 isBytes={chart.lines.some((line) => isBytes(line.name))}
-                // The response for the former range stays for a moment.
-                range={step_seconds <= 10 ? "hour" : step_seconds <= 300 ? "day" : "week"}
-                since={timeAt(0)}
-                until={until}
-                pointed={pointed}
                 onPoint={setPointed}
               />
             )}

@@ -7,6 +7,7 @@ import { Card } from "../../widgets/Card.tsx"
 import { Alert } from "../../widgets/notices.tsx"
 import { MissingNodes } from "../../widgets/Table.tsx"
 import { Name, Text, Time } from "../../widgets/Text.tsx"
+import { useUPlot } from "../../widgets/plots.ts"
 import {
   chart,
   type ChartedField,
@@ -22,7 +23,7 @@ import { KeepHistory, streamOf } from "../KeepHistory.tsx"
 import { askToExport } from "./askToExport.tsx"
 import { axesOf, type Axis, type Curve, type Point, valueAtTime } from "./Curve.ts"
 import { LiveCurve, StreamCurve } from "./CurveSource.tsx"
-import { Plot, useUPlot } from "./Plot.tsx"
+import { Plot } from "./Plot.tsx"
 import { defaultRange, isRange, offeredRanges, rangeOfSpan, type Span, spanOf } from "./ranges.ts"
 import { chartTexts } from "./texts.ts"
 

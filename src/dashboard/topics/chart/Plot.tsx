@@ -1,29 +1,12 @@
 // Draws curves with uPlot. The pointer and the arrow keys choose a time, and dragging chooses a range.
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks"
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks"
 import type uPlot from "uplot"
 import { valueText } from "../../format/numbers.ts"
-import { messageOf } from "../../state/api.ts"
-import type { Fetched } from "../../state/live.ts"
-import { useShared } from "../../state/Shared.ts"
-import { isDark } from "../../state/theme.ts"
 import { texts } from "../../texts.ts"
+import { endsOfLines, plotStyle, type UPlot, usePlot } from "../../widgets/plots.ts"
 import { type Axis, type Curve, runsOf } from "./Curve.ts"
 import { drawLanes, heightOfLanes, type Lane, lanesOf, levelText } from "./lanes.ts"
 import type { Span } from "./ranges.ts"
-
-type UPlot = typeof uPlot
-
-/** Loads uPlot when the first chart opens, so that the other views do without it. */
-export const useUPlot = (): Fetched<UPlot> => {
-  const [response, setResponse] = useState<Fetched<UPlot>>({})
-  useEffect(() => {
-    import(new URL("dashboard/uplot.js", location.href).href).then(
-      (module: { readonly default: UPlot }) => setResponse({ value: module.default }),
-      (error: unknown) => setResponse({ error: messageOf(error) })
-    )
-  }, [])
-  return response
-}
 
 interface Props {
   readonly library: UPlot
@@ -52,15 +35,11 @@ const movePointer = (plot: uPlot, event: KeyboardEvent): void => {
 
 export const Plot = (props: Props) => {
   const { axes, curves, library, span } = props
-  const container = useRef<HTMLDivElement>(null)
-  const plot = useRef<uPlot>(undefined)
   const lanes = useMemo(() => lanesOf(curves), [curves])
   const latest = useRef({ ...props, lanes })
   latest.current = { ...props, lanes }
 
-  useLayoutEffect(() => {
-    const element = container.current
-    if (element === null) return undefined
+  const { container, plot } = usePlot((element) => {
     element.style.setProperty("--lanes", `${heightOfLanes(lanes)}px`)
     const hooks: uPlot.Hooks.Arrays = {
       draw: [
@@ -78,16 +57,8 @@ export const Plot = (props: Props) => {
       }]
     }
     const options = plotOptions({ element, curves, axes, lanes, span: () => latest.current.span })
-    const made = plot.current = new library({ ...options, hooks }, plotData(library, curves), element)
-    const resizing = new ResizeObserver(() =>
-      made.setSize({ width: element.clientWidth, height: element.clientHeight })
-    )
-    resizing.observe(element)
-    return () => {
-      resizing.disconnect()
-      made.destroy()
-    }
-  }, [useShared(isDark), axes.join(), JSON.stringify(lanes.map(({ at, levels }) => [at, levels]))])
+    return new library({ ...options, hooks }, plotData(library, curves), element)
+  }, [axes.join(), JSON.stringify(lanes.map(({ at, levels }) => [at, levels]))])
 
   useLayoutEffect(() => plot.current?.setData(plotData(library, curves)), [curves, ...span])
 
@@ -107,15 +78,6 @@ export const Plot = (props: Props) => {
 // --- the options of uPlot --------------------------------------------------------------------------------------------
 // A line for the mean, a band from minimum to maximum, and axes in the page's colours. uPlot gets no text of clients.
 // It draws only numbers and times, on a canvas. An outage is a null, at which it breaks the line.
-
-const dates = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(undefined, options)
-const [seconds, minutes] = [dates({ timeStyle: "medium" }), dates({ timeStyle: "short" })]
-const days = dates({ month: "short", day: "numeric" })
-
-const timeLabel = (millis: number, step: number): string => {
-  const isMidnight = new Date(millis).setHours(0, 0, 0, 0) === millis
-  return (isMidnight ? days : step < 60_000 ? seconds : minutes).format(millis)
-}
 
 const topPadding = 8
 const timeAxisHeight = 30
@@ -153,16 +115,6 @@ const plotData = (library: UPlot, curves: ReadonlyArray<Curve>): uPlot.AlignedDa
     curves.map(() => [expandNulls, expandNulls, expandNulls, expandNulls])
   )
 
-/** The values at both ends of each line get a dot, so that a lone value is visible. */
-const endsOfLines: uPlot.Series.Points.Filter = (plot, series, showsAll) => {
-  if (showsAll) return null
-  const own = Array.from(plot.data[series] ?? [], (value, index) => ({ value, index })).filter(({ value }) =>
-    value !== undefined
-  )
-  const has = (at: number) => typeof own[at]?.value === "number"
-  return own.filter((_, at) => has(at) && !(has(at - 1) && has(at + 1))).map(({ index }) => index)
-}
-
 interface PlotSettings {
   /** The colours and the font come from the style of this element. */
   readonly element: HTMLElement
@@ -173,15 +125,12 @@ interface PlotSettings {
 }
 
 const plotOptions = ({ axes, curves, element, lanes, span }: PlotSettings): uPlot.Options => {
-  const style = getComputedStyle(element)
-  const colour = (name: string) => style.getPropertyValue(`--${name}`)
-  const grid = { stroke: colour("line"), width: 1 }
-  const labels = { stroke: colour("quiet"), font: `12px ${style.fontFamily}`, ticks: { show: false }, gap: 8 }
+  const { axis, colour, timeAxis } = plotStyle(element)
   const lanesHeight = heightOfLanes(lanes)
   const levels = lanes.flatMap((lane) => lane.levels.map(levelText))
 
   const numberAxis = (scale: Axis): uPlot.Axis => {
-    const [only, ...others] = axes.flatMap((axis, at) => axis === scale && curves[at]?.states === undefined ? [at] : [])
+    const [only, ...others] = axes.flatMap((side, at) => side === scale && curves[at]?.states === undefined ? [at] : [])
     const hasOwnColour = axes.includes("right") && others.length === 0
     const filter: uPlot.Axis.Filter = (plot, values) => {
       const { max = 0, min = 0 } = plot.scales[scale] ?? {}
@@ -189,11 +138,11 @@ const plotOptions = ({ axes, curves, element, lanes, span }: PlotSettings): uPlo
       return values.map((value) => value < lowest ? null : value)
     }
     return {
-      ...labels,
+      ...axis,
       ...(hasOwnColour && { stroke: colour(`curve-${only}`) }),
       scale,
       side: scale === "left" ? 3 : 1,
-      grid: { ...grid, show: scale === "left", filter },
+      grid: { ...axis.grid, show: scale === "left", filter },
       space: 30,
       filter,
       values: (_, values: ReadonlyArray<number | null>) =>
@@ -228,13 +177,7 @@ const plotOptions = ({ axes, curves, element, lanes, span }: PlotSettings): uPlo
       right: { range: withMargin(lanesHeight) }
     },
     axes: [
-      {
-        ...labels,
-        grid,
-        size: timeAxisHeight,
-        space: 88,
-        values: (_plot, times, _axis, _space, step) => times.map((time) => timeLabel(time, step))
-      },
+      { ...timeAxis, size: timeAxisHeight, space: 88 },
       numberAxis("left"),
       ...axes.includes("right") ? [numberAxis("right")] : []
     ],
