@@ -96,8 +96,7 @@ const rows: ReadonlyMap<string, string> = new Map(
 /**
  * Finds the line of each key, in block and in flow style. It runs before the parser and rejects texts that would take
  * the parser too long. For an invalid text it returns the lines found so far. Keys merged from anchors have no line.
- * The libraries `yaml` and `js-yaml` cannot do this job. They refuse or misread files that Effect's parser accepts,
- * such as those with `mountpoint: %u/` or `unix_mode: 0660`.
+ * docs/internals/dependencies.md compares it with the library `yaml`.
  */
 export const scanYaml = (text: string): YamlScan => {
   const scanner = new YamlScan(text)

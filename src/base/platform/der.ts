@@ -1,4 +1,4 @@
-// Reads DER, the binary form of certificates and revocation lists, without copying it.
+// Reads DER, the binary form of certificates and revocation lists, without copying it (ADR 0011).
 // No element ends after the bytes that contain it.
 
 export interface Element {
