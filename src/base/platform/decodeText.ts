@@ -12,9 +12,10 @@ export interface CharsetError {
 
 /**
  * The algorithm "decode" of the WHATWG Encoding Standard, which writes U+FFFD for invalid bytes. Use it only where
- * these can do no harm, as in comments. In the result every line ends in "\n".
+ * these can do no harm, as in comments. `nul` replaces each NUL. In the result every line ends in "\n".
  */
-export const decodeLossily = (bytes: Uint8Array): string => legacyHookDecode(bytes).replace(/\r\n?/g, "\n")
+export const decodeLossily = (bytes: Uint8Array, nul = "\0"): string =>
+  legacyHookDecode(bytes).replaceAll("\0", nul).replace(/\r\n?/g, "\n")
 
 const withNul = "a NUL character. The file is not text, or is UTF-16 without a byte-order mark. Save it as UTF-8."
 const withInvalidBytes = "not in UTF-8. The file may be in Windows-1252 (ANSI) or another code page. Save it as UTF-8."

@@ -70,7 +70,7 @@ const shown = ({ location, text }: ForeignLine, why: string): string =>
   location === title ? why : `${location}: ${text}  (${why})`
 
 /** Mosquitto reads bytes, so a comment may have any encoding. Without its NULs, unmarked UTF-16 shows its options. */
-const decodeAny = (bytes: Uint8Array) => Result.succeed(decodeLossily(bytes).replaceAll("\0", ""))
+const decodeAny = (bytes: Uint8Array) => Result.succeed(decodeLossily(bytes, ""))
 
 const readFolder = Effect.fnUntraced(function* (folder: string) {
   const names = yield* Effect.result((yield* FileSystem.FileSystem).readDirectory(folder))
