@@ -6,7 +6,7 @@ import { isOfClient, shownId, shownTenant } from "../config/sessionIds.ts"
 import { tenantNameOf } from "../config/tenantNames.ts"
 import { shown } from "../features/plugins/readOutcome.ts"
 import type { AlertRow } from "../metrics/AlertRow.ts"
-import type { EventFollower, EventFollowers, FollowedClientInfo } from "../metrics/EventFollower.ts"
+import type { FollowedClientInfo, Observer, Observers } from "../metrics/Observers.ts"
 import type { Calls } from "./Calls.ts"
 import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"
 
@@ -20,8 +20,8 @@ const clientOf = ({ clientId, remoteAddress, tenant, userName }: FollowedClientI
   address: withoutPort(remoteAddress)
 })
 
-export class ClientListeners implements EventFollower {
-  private readonly followers: EventFollowers
+export class ClientListeners implements Observer {
+  private readonly observers: Observers
   private readonly calls: Calls
   /** Each call of `on` has an entry of its own, even for the same function. */
   private readonly listeners: { readonly [Name in EventName]: Set<{ readonly listener: Listener<Name> }> } = {
@@ -32,8 +32,8 @@ export class ClientListeners implements EventFollower {
     alert: new Set()
   }
 
-  constructor(followers: EventFollowers, calls: Calls) {
-    this.followers = followers
+  constructor(observers: Observers, calls: Calls) {
+    this.observers = observers
     this.calls = calls
   }
 
@@ -76,14 +76,9 @@ export class ClientListeners implements EventFollower {
     this.emit("alert", { id, kind, subject, severity, message, advice, count, ...times })
   }
 
-  delivered(): void {}
-  acknowledged(): void {}
-  deliveryDropped(): void {}
-  withoutReceiver(): void {}
-
   private follow(): void {
     const { alert: _, ...ofClients } = this.listeners
-    this.followers.set(this, Object.values(ofClients).some(({ size }) => size > 0) ? this : null)
+    this.observers.set(this, Object.values(ofClients).some(({ size }) => size > 0) ? this : null)
   }
 
   private emit<Name extends EventName>(name: Name, event: BrokerEvents[Name]): void {

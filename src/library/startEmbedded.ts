@@ -64,7 +64,7 @@ export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
   }
   const { node, receipts } = started.value
   const publisher = new OwnPublisher(node)
-  const listeners = new ClientListeners(node.followers, calls)
+  const listeners = new ClientListeners(node.observers, calls)
   node.services.log.alerts.announced.listen(listeners.alertChanged)
 
   let isClosing = false

@@ -8,6 +8,7 @@ import { getOrInsert } from "../base/std/collections.ts"
 import { type ShareOwner, Shares } from "../base/std/Shares.ts"
 import { clientKeyOf, isOfClient, sessionIdOf, tenantOfSession } from "../config/sessionIds.ts"
 import type { Blame, RefusalCause } from "../mqtt/ReasonCode.ts"
+import { Observers } from "./Observers.ts"
 
 export const eventNames = [
   "connected",
@@ -233,20 +234,19 @@ class Subjects {
   }
 }
 
-/** Follows the events of clients as they come. A live trace implements it. `clientId` is a `clientKeyOf`. */
-export interface EventFollower {
-  onEvent(clientId: string, address: string, info: EventInfo): void
+declare module "./Observers.ts" {
+  interface ObservedEntry extends EventInfo {}
 }
 
 export class ClientEvents {
-  /** Null while nobody follows the events. */
-  follower: EventFollower | null = null
+  private readonly observers: Observers
   private readonly clients: Subjects
   private readonly addresses: Subjects
   private readonly clock: () => number
 
-  constructor(limits: HistoryLimits, clock: () => number) {
+  constructor(limits: HistoryLimits, clock: () => number, observers = new Observers()) {
     const { maxMemoryBytes } = limits
+    this.observers = observers
     this.clients = new Subjects({ ...limits, maxMemoryBytes: maxMemoryBytes * (1 - addressShare) })
     this.addresses = new Subjects({ ...limits, maxMemoryBytes: maxMemoryBytes * addressShare })
     this.clock = clock
@@ -255,14 +255,14 @@ export class ClientEvents {
   /** `times` is how often the event happened. Returns undefined if the settings keep no events. */
   record(sessionId: string, info: EventInfo, times = 1): RecordedEvent | undefined {
     const clientId = clientKeyOf(sessionId)
-    this.follower?.onEvent(clientId, "", info)
+    this.observers.clientEvent?.(clientId, "", info)
     return isOfClient(sessionId) ? this.clients.add(clientId, info, this.clock(), times) : undefined
   }
 
   /** Records an event of a socket that may have sent no client id. Then `clientId` is "". */
   recordByAddress(clientId: string, address: string, info: EventInfo): void {
     if (clientId !== "") return void this.record(sessionIdOf(clientId), info)
-    this.follower?.onEvent("", address, info)
+    this.observers.clientEvent?.("", address, info)
     this.addresses.add(address, info, this.clock(), 1)
   }
 
@@ -283,7 +283,7 @@ export class ClientEvents {
     by?: string
   ): RecordedEvent | undefined {
     const clientId = clientKeyOf(sessionId)
-    this.follower?.onEvent(clientId, "", { event: "messages_dropped", topic, reason, by })
+    this.observers.clientEvent?.(clientId, "", { event: "messages_dropped", topic, reason, by })
     if (!isOfClient(sessionId)) return undefined
     if (last?.isKept !== true || last.info.reason !== reason || last.info.by !== by) {
       return this.clients.add(clientId, { event: "messages_dropped", reason, by }, this.clock(), 1)
@@ -296,7 +296,7 @@ export class ClientEvents {
   /** Records that the broker has acknowledged and dropped a message. A trace also gets those that a bridge brought. */
   droppedFrom(publisher: string, topic: string, reason: string): void {
     const info = { event: "messages_dropped", reason, isPublisher: true } as const
-    this.follower?.onEvent(clientKeyOf(publisher), "", { ...info, topic })
+    this.observers.clientEvent?.(clientKeyOf(publisher), "", { ...info, topic })
     if (isOfClient(publisher)) this.clients.add(clientKeyOf(publisher), info, this.clock(), 1)
   }
 

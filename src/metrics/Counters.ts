@@ -2,8 +2,6 @@
 // the packet path. The names are those of the metrics, without the prefix `emqttd_`.
 import { getOrInsert, sum } from "../base/std/collections.ts"
 import { packetNames, PacketType } from "../mqtt/Packet.ts"
-import type { DeliveryTracker } from "./DeliveryTracker.ts"
-import type { EventFollower } from "./EventFollower.ts"
 import { Histogram } from "./Histogram.ts"
 import { PublishTimes } from "./PublishTimes.ts"
 
@@ -120,10 +118,6 @@ export class Counters {
 
   /** How long messages, commits and authenticators take. */
   readonly times = new Times()
-  /** Null: no message rule is about events. */
-  follower: EventFollower | null = null
-  /** Null in a build without receipts. */
-  tracker: DeliveryTracker | null = null
   /** Messages whose publisher has asked for a receipt. */
   receipts_total = 0
   /** Messages or receivers without the receipt that their publisher has asked for. */

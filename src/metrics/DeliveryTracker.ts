@@ -1,5 +1,5 @@
-// Follows each message that has a receipt, from its publisher to its receivers (features/receipts/). The code that
-// causes an event tells `counters.tracker`. A message without a receipt costs one comparison. A tracker never throws.
+// The events by which an observer (Observers.ts) follows each message that has a receipt, from its publisher to its
+// receivers. A message without a receipt costs one comparison.
 // Invariant: an event is told in the turn that records its change, so one batch of the store has both.
 import type { Message } from "../mqtt/Message.ts"
 
@@ -53,19 +53,15 @@ export interface DeliveryTracker {
   arrived(message: Message): void
 }
 
-export interface Tracked {
-  readonly tracker?: DeliveryTracker | null
-}
-
 /** The holder loses a message before it has queued it. */
 export const trackRefusal = (
-  { tracker }: Tracked,
+  observers: { readonly [Name in "note" | "queued"]: DeliveryTracker[Name] | null },
   holder: Holder,
   message: Message,
   via: Via,
   reason: LossReason
 ): void => {
   if (message.receiptId === undefined) return
-  tracker?.queued(holder, message, via, false)
-  tracker?.note(holder, message, via, reason)
+  observers.queued?.(holder, message, via, false)
+  observers.note?.(holder, message, via, reason)
 }

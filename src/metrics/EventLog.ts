@@ -9,6 +9,7 @@ import { type Alerting, isAlertKind } from "./AlertKind.ts"
 import { Alerts, thisNode } from "./Alerts.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
 import { Condition, type LogFields } from "./Condition.ts"
+import type { Observers } from "./Observers.ts"
 
 export type LogLevel = "debug" | "info" | "warning" | "error"
 type CondensedLevel = Exclude<LogLevel, "debug">
@@ -104,9 +105,10 @@ export class EventLog {
     clock: () => number,
     repeatMillis: number,
     level: LogLevel | "trace" = "trace",
-    history: HistoryLimits = historyDefaults
+    history: HistoryLimits = historyDefaults,
+    observers?: Observers
   ) {
-    this.history = new ClientEvents(history, clock)
+    this.history = new ClientEvents(history, clock, observers)
     this.alerts = new Alerts(clock)
     this.sink = (level, message, given) => {
       const text = typeof given["by"] === "string" ? this.explain.value?.(given["by"]) : undefined

@@ -5,19 +5,12 @@
 // thousands of samples a second on a busy broker, and hardly one an hour on a quiet one. The times begin when the
 // runtime hands over the received bytes. If the event loop was busy before that, the histogram of the event loop delay
 // shows it.
-import type { Message } from "../mqtt/Message.ts"
 import { Histogram } from "./Histogram.ts"
 
 export interface TurnSource {
   readonly now: number
   readonly turns: number
   enqueue(task: { run(): void }): void
-}
-
-/** Makes a trace of some messages (features/telemetry/MessageTracer.ts). */
-export interface PublishTracer {
-  /** The message was given to this number of sessions and other nodes. */
-  published(message: Message, receivers: number, scheduler: TurnSource): void
 }
 
 const pauseMillis = 10
@@ -27,8 +20,6 @@ export class PublishTimes {
   readonly delivered = new Histogram()
   /** From the arrival of a PUBLISH with QoS 1 or 2 to its PUBACK or PUBREC. */
   readonly acknowledged = new Histogram()
-  /** Null unless a collector of OpenTelemetry gets traces. */
-  tracer: PublishTracer | null = null
   /** The earliest time for the next sample, by the scheduler's clock. */
   dueAt = 0
   /**

@@ -60,7 +60,7 @@ describe("a trace over HTTP", () => {
     await client.publish("t", "x", { qos: 1 })
     await events.until(/on-b/)
     await events.close()
-    await until("the trace has ended on b", () => nodes[1]!.broker.services.arena.follower === null)
+    await until("the trace has ended on b", () => nodes[1]!.broker.observers.packetSent === null)
     assert.strictEqual((await open("/api/v1/trace")).status, 400)
     assert.strictEqual((await open("/api/v1/trace?topic=t&payload=text", "viewer")).status, 403)
   })

@@ -1,8 +1,10 @@
 // The options of a forwarder that runs without the other parts of its node.
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
+import { Observers } from "../../src/metrics/Observers.ts"
 
 export const forwarderStubs = (now: () => number) => ({
   now,
+  observers: new Observers(),
   clock: new HybridClock(now),
   names: { nameOf: () => "", numberOf: () => -1 },
   stores: { down: new Set(), full: new Map() },

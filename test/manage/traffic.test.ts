@@ -4,15 +4,16 @@ import { Curves } from "../../src/manage/overview/Curves.ts"
 import { LoadRecorder } from "../../src/manage/overview/LoadRecorder.ts"
 import { TrafficWatch } from "../../src/manage/topicTree/TrafficWatch.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
+import { Observers } from "../../src/metrics/Observers.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TimerWheel } from "../../src/base/otp/TimerWheel.ts"
 
 const setUp = (maxBytes = 1e6) => {
   const scheduler = { now: 1_000_000, refresh: () => scheduler.now, clock: { toSystemTime: (time) => time } }
   const wheel = new TimerWheel(100, 64, scheduler.now)
-  const services = { scheduler, wheel, counters: new Counters(), publish: { hooks: { counter: null } } }
+  const services = { scheduler, wheel, counters: new Counters(), observers: new Observers() }
   const publish = (topic: string, text = "") =>
-    services.publish.hooks.counter?.count(
+    services.observers.messageAccepted?.(
       Message.make({
         topic,
         payload: Buffer.from(text),

@@ -3,12 +3,12 @@ import { Effect } from "effect"
 import { Supervisor } from "../../base/otp/Supervisor.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
 import { LiveSettings } from "../../manage/config/LiveSettings.ts"
+import { Deciders } from "../../manage/feature/Deciders.ts"
 import type { Extensions } from "../../manage/feature/Extensions.ts"
 import type { HostProgram } from "../../manage/feature/HostProgram.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { AlertMonitor } from "../../manage/health/AlertMonitor.ts"
 import type { CoreParts } from "../../manage/server/NodeParts.ts"
-import { EventFollowers } from "../../metrics/EventFollower.ts"
 import { startAccess } from "../access/startAccess.ts"
 import { features } from "../features.ts"
 import { Shutdown } from "../Shutdown.ts"
@@ -50,7 +50,8 @@ export const makeCore = Effect.fnUntraced(function* (opened: Opened, extensions:
     program,
     builtIn: access.builtIn,
     stoppedAt: store.clock.stoppedAt,
-    followers: new EventFollowers(services.counters),
+    observers: services.observers,
+    deciders: new Deciders(services, ruleSessions, access.builtIn.logins),
     streams: shutdown.streams,
     supervise: (name) =>
       Effect.tap(

@@ -18,6 +18,7 @@ import { EventLog, type LogFields } from "../../metrics/EventLog.ts"
 import { defect as defectAlert } from "../../metrics/generalAlerts.ts"
 import { Ledger } from "../../metrics/ledger/Ledger.ts"
 import { logSink } from "../../metrics/logSink.ts"
+import { Observers } from "../../metrics/Observers.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { TopicTable } from "../../mqtt/TopicTable.ts"
 
@@ -27,7 +28,8 @@ export const makeFoundation = Effect.fnUntraced(function* (settings: Settings) {
   const clock = new SteadyClock()
   const sink = yield* logSink
   const { history, log: { level, repeatIntervalMillis } } = settings
-  const log = new EventLog(sink, clock.now, repeatIntervalMillis, level, history)
+  const observers = new Observers()
+  const log = new EventLog(sink, clock.now, repeatIntervalMillis, level, history, observers)
   yield* Effect.addFinalizer(() => Effect.sync(() => log.flush()))
   const counters = new Counters()
   const slowActors = new SlowActors(counters, log)
@@ -47,6 +49,7 @@ export const makeFoundation = Effect.fnUntraced(function* (settings: Settings) {
     log,
     sink,
     counters,
+    observers,
     ledger: new Ledger(settings),
     scheduler,
     slowActors,

@@ -218,8 +218,8 @@ const makeServices = (
   made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "groups" | "streams">,
   allSessions: Sessions["all"]
 ): ConnectionServices => {
-  const { counters, ledger, log, scheduler, settings, settings: { node, sys }, topics } = foundation
-  const direct = makePublish({ ...made, journal: store.journal, counters, log })
+  const { counters, ledger, log, observers, scheduler, settings, settings: { node, sys }, topics } = foundation
+  const direct = makePublish({ ...made, journal: store.journal, counters, log, observers })
   const delayed = new DelayedMessages({
     retainer: made.retainer,
     leaks: builtIn.leaks,
@@ -251,13 +251,14 @@ const makeServices = (
     isStillSuperuser: superuserCheck(authentication.inForce, builtIn.scram, () => builtIn.settings().auth_users.key),
     bans,
     scheduler,
-    arena: new Arena(new Output()),
+    arena: new Arena(new Output(), observers),
     topics,
     publishLimits: publishLimitsOf(settings),
     journal: store.journal,
     budget: store.budget,
     reads: store.reads,
     counters,
+    observers,
     ledger,
     nodeLimits,
     tallies: new SessionTallies(ledger, nodeLimits, allSessions),

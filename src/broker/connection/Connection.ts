@@ -11,6 +11,7 @@ import { invariant } from "../../base/std/invariant.ts"
 import { clientKeyOf, sessionIdOf, sessionIdOfClaim } from "../../config/sessionIds.ts"
 import type { LimitsSettings } from "../../config/Settings.ts"
 import { type Owner, ownerOf } from "../../metrics/ledger/Owner.ts"
+import type { FollowedClient } from "../../metrics/Observers.ts"
 import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { decodeControl } from "../../mqtt/decodeControl.ts"
 import { type Connack, pingresp } from "../../mqtt/encodeControl.ts"
@@ -21,7 +22,7 @@ import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
 import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
-import type { FollowedClient, Outlet } from "../session/outgoing/Outlet.ts"
+import type { Outlet } from "../session/outgoing/Outlet.ts"
 import { BridgeClientTranslation, type Translation } from "../session/Translation.ts"
 import { type ConnectingClient, resumeConnecting, validateFirstByte } from "./connect/checks.ts"
 import { ConnectAttempt } from "./connect/ConnectAttempt.ts"
@@ -342,7 +343,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   nextFrame(): boolean {
     while (!this.reader.next()) if (!this.takeChunk()) return false
     this.services.counters.packetReceived(this.reader.header >> 4)
-    this.services.arena.follower?.received(this, this.reader.buffer, this.reader.start, this.reader.end)
+    this.services.observers.packetReceived?.(this, this.reader.buffer, this.reader.start, this.reader.end)
     return true
   }
 

@@ -11,13 +11,14 @@ import { acceptedTopicAliases } from "../../config/sections/connection.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../../config/Settings.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { zonedSettings } from "../../config/zonedSettings.ts"
+import type { FollowedClient } from "../../metrics/Observers.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../mqtt/PublishDecoder.ts"
 import type { MqttRefusal } from "../../mqtt/ReasonCode.ts"
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import type { TopicRewriter } from "../publish/TopicRewriter.ts"
 import type { ClientConnection } from "../session/ClientConnection.ts"
-import { type Arena, type FollowedClient, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
+import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { SessionServices, SubscribingHook } from "../session/SessionServices.ts"
 import type { OwnerRates } from "./publish/PublishRate.ts"
@@ -82,8 +83,6 @@ export interface ClientHooks {
     | null
   /** Null: no plugin has this hook. */
   subscribing: SubscribingHook | null
-  /** The list of devices sets this at the start. */
-  observer?: ConnectionObserver
 }
 
 export type DeviceConnection =
@@ -93,10 +92,8 @@ export type DeviceConnection =
   >
   & { readonly socket?: { readonly peerCertificate?: { readonly expiresAt: number } | undefined } }
 
-/** Learns of each accepted connection, and of its end. `because` and `reason` are those of its `Ending`. */
-export interface ConnectionObserver {
-  connected(connection: DeviceConnection): void
-  disconnected(connection: DeviceConnection, because: string, reason: string | undefined): void
+declare module "../../metrics/Observers.ts" {
+  interface ObservedConnection extends DeviceConnection {}
 }
 
 /** A listener as its connections see it. */

@@ -5,7 +5,7 @@ import type { Subject } from "../../access/rules/Rule.ts"
 import { hasToken } from "../../access/tokens/hasToken.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import { sessionIdOfClaim, tenantOfSession } from "../../config/sessionIds.ts"
-import type { FollowedClientInfo } from "../../metrics/EventFollower.ts"
+import type { FollowedClientInfo } from "../../metrics/Observers.ts"
 import { setupProblem, strangersCauseIt } from "../../metrics/generalAlerts.ts"
 import { isTenant, type Owner, ownerOf } from "../../metrics/ledger/Owner.ts"
 import type { ProtocolError } from "../../mqtt/ProtocolError.ts"
@@ -104,11 +104,11 @@ const connected = (
   sessionPresent: boolean,
   { connect, expiryMillis, keepAliveSeconds }: Pick<ConnectAttempt, "connect" | "expiryMillis" | "keepAliveSeconds">
 ): void => {
-  const { counters, log, presence } = connection.services
+  const { counters, log, observers, presence } = connection.services
   counters.clients_connected_total++
   const { tenant } = connection.subject
   if (tenant !== undefined) connection.services.ledger.traffic.connected(tenant)
-  connection.services.clientHooks.observer?.connected(connection)
+  connection.services.observers.connectionAccepted?.(connection)
   log.history.record(connection.sessionId, {
     event: "connected",
     peer: connection.remoteAddress,
@@ -122,7 +122,7 @@ const connected = (
     return { client_id: sessionId, peer, version, session_present: sessionPresent }
   })
   const terms = { cleanStart: connect.cleanStart, keepAliveSeconds, expiryMillis }
-  counters.follower?.connected(followedClient(connection), { ...terms, connect, mountpoint: connection.mountpoint })
+  observers.connected?.(followedClient(connection), { ...terms, connect, mountpoint: connection.mountpoint })
   if (presence === null || (!presence.isWanted && connection.subject.tenant === undefined)) return
   presence.connected(presentClient(connection), terms)
 }
@@ -228,9 +228,9 @@ const youngMillis = 30_000
 
 /** Tells all followers at one moment, so that they all see the same order of connections. */
 const disconnected = (connection: Logged, { because, reason, reasonCode }: Ending, advice?: string): void => {
-  const { remoteAddress: peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
+  const { remoteAddress: peer, services: { counters, log, observers, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++
-  connection.services.clientHooks.observer?.disconnected(connection, because, reason)
+  connection.services.observers.connectionEnded?.(connection, because, reason)
   const info = { event: "disconnected", peer, address: connection.subject.address, reason, reasonCode, advice } as const
   const isConflict = because === "conflict" && connection.services.scheduler.now - connection.connectedAt < youngMillis
   log.history.record(sessionId, isConflict ? { ...info, isConflict } : info)
@@ -243,10 +243,10 @@ const disconnected = (connection: Logged, { because, reason, reasonCode }: Endin
       ...advice && { likely_cause: advice }
     }))
   }
-  counters.follower?.disconnected(followedClient(connection), because)
+  observers.disconnected?.(followedClient(connection), because)
   const isWanted = presence !== null && (presence.isWanted || connection.subject.tenant !== undefined)
   if (isWanted) presence.disconnected(presentClient(connection), because)
-  if (isWanted || counters.follower !== null) pendingEnds.add(sessionId)
+  if (isWanted || observers.disconnected !== null) pendingEnds.add(sessionId)
 }
 
 /** `wasIn`: the connection had a session. */

@@ -46,11 +46,6 @@ export interface MessageHooks {
   wants(topicName: TopicName): boolean
 }
 
-/** Sees each accepted message, for the topic tree or the watches. */
-export interface MessageCounter {
-  count(message: Message): void
-}
-
 /** Knows the names that the births of Sparkplug B have given (SparkplugBirths.ts). */
 export interface BirthKeeper {
   published(birth: Message): void
@@ -112,10 +107,6 @@ export interface Hooks {
   births: BirthKeeper | null
   /** Null: the node has no message rules. */
   preparer: MessagePreparer | null
-  /** Null: nobody looks at the topic tree. */
-  counter: MessageCounter | null
-  /** Null: no watch has topics. */
-  watched: MessageCounter | null
   /** Null in a build without receipts. */
   receipts: ReceiptHooks | null
   /** Null: no topic has a verified sender. */

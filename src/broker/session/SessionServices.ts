@@ -13,6 +13,7 @@ import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Ledger } from "../../metrics/ledger/Ledger.ts"
+import type { Observers } from "../../metrics/Observers.ts"
 import type { SubscriptionRequest } from "../../mqtt/Packet.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -62,6 +63,7 @@ export interface SessionServices {
   readonly reads: StoreReads
   readonly budget: SpaceBudget
   readonly counters: Counters
+  readonly observers: Observers
   readonly ledger: Ledger
   readonly nodeLimits: NodeLimits
   readonly tallies: SessionTallies

@@ -27,6 +27,7 @@ import {
 } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Placement } from "../../manage/cluster/Placement.ts"
+import { decider, type SetDecider } from "../../manage/feature/Deciders.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
@@ -57,6 +58,8 @@ interface BridgesParts extends Pick<ConnectionParts, "onState" | "run" | "servic
   readonly placement: Placement
   /** Returns the lasting and unique name of this cluster. It is called when a bridge connects. */
   readonly identity: () => string
+  readonly setNeedsMark: SetDecider<"needsMark">
+  readonly setWithholds: SetDecider<"withholds">
 }
 
 const noFilters = new Map<string, never>()
@@ -110,7 +113,16 @@ export class Bridges {
     const run: RunBeside = (effect, done) =>
       fork(Effect.result(effect).pipe(Effect.map(Result.merge), Effect.map(done), Effect.provide(NodeFileSystem.layer)))
     const placement = node.placement ?? onThisNode(services.settings.node.name)
-    return new Bridges({ ...node, services, sessions, supervisor: yield* supervise("bridges"), placement, run })
+    const deciders = { setNeedsMark: yield* decider("needsMark"), setWithholds: yield* decider("withholds") }
+    return new Bridges({
+      ...node,
+      ...deciders,
+      services,
+      sessions,
+      supervisor: yield* supervise("bridges"),
+      placement,
+      run
+    })
   })
 
   private constructor(parts: BridgesParts) {
@@ -168,8 +180,7 @@ export class Bridges {
   /** Another node may run these bridges. */
   private markForOtherNodes({ bridges }: Settings): void {
     const all = bridges.map(({ topics }) => new TopicMappings(topics))
-    const { marks } = this.parts.services.router
-    marks.concernsOthers = all.length < 2 ? null : (topic) => all.some((one) => one.toRemote(topic) !== undefined)
+    this.parts.setNeedsMark(all.length < 2 ? null : (topic) => all.some((one) => one.toRemote(topic) !== undefined))
   }
 
   /** Starts the bridges that belong to this node, and ends the others. */
@@ -266,7 +277,7 @@ export class Bridges {
   }
 
   private watchLoops(bridge: string): LoopWatch {
-    const { services: { log, router }, sessions } = this.parts
+    const { services: { log }, sessions, setWithholds } = this.parts
     return new LoopWatch({
       isBridge: (publisher) => {
         if (isOfAnyBridge(publisher)) return true
@@ -274,7 +285,7 @@ export class Bridges {
         return session?.client?.subject.isBridge === true || session?.isForBridge === true
       },
       onLoop: ({ entry: { direction, filter }, publisher, topic }) => {
-        router.withholds = this.withholds
+        setWithholds(this.withholds)
         log.warning("bridge: messages go round, so the broker drops the copies of one publisher", {
           bridge,
           topic,

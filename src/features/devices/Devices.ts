@@ -10,7 +10,7 @@ import { withoutPort } from "../../base/platform/hostPort.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { SetOnce, Signal } from "../../base/std/hooks.ts"
 import { Shares } from "../../base/std/Shares.ts"
-import type { ConnectionObserver, DeviceConnection } from "../../broker/connection/ConnectionServices.ts"
+import type { DeviceConnection } from "../../broker/connection/ConnectionServices.ts"
 import { ownMemory } from "../../broker/session/memoryGuard.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
@@ -121,7 +121,7 @@ const selectorOf = (watch: WatchSettings) => {
 
 const isTenant = (owner: string): boolean => owner.includes("@")
 
-export class Devices implements ConnectionObserver {
+export class Devices {
   readonly labels: NamedRecords<DeviceLabel>
   readonly logins = new DeviceLogins()
   readonly watcher = new SetOnce<DeviceWatcher>()

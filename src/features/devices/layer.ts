@@ -3,6 +3,7 @@ import { Context, Effect, Latch, Layer } from "effect"
 import { inSlices } from "../../base/otp/inSlices.ts"
 import { KnownDevices } from "../../manage/clients/KnownDevices.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
+import { observe } from "../../manage/feature/observe.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { recordState, watchedTopicsKind, watchStateKind } from "../../store/StoredState.ts"
 import { deviceLabelKind } from "./DeviceLabel.ts"
@@ -17,7 +18,10 @@ const sweepCode = Effect.promise(() => import("./removal/sweepDevices.ts"))
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts("builtIn", "engine", "live", "losses", "services", "sessions", "stoppedAt")
   const devices = new Devices(node, node.builtIn.records.of(deviceLabelKind))
-  node.services.clientHooks.observer = devices
+  yield* observe({
+    connectionAccepted: (connection) => devices.connected(connection),
+    connectionEnded: (connection, because, reason) => devices.disconnected(connection, because, reason)
+  })
   devices.maintenance.set((clientId) => maintenanceSince(node, clientId))
   const stored = new StoredDevices(devices, node.services, node, node.stoppedAt)
   yield* stored.state.restore

@@ -15,7 +15,9 @@ import type { RuleSession, RuleSessions } from "../../broker/session/rules/RuleS
 import { entriesOf, pathsOf, revealed } from "../../config/guard/tablesOf.ts"
 import { ruleZone } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { decide, decider, type SetDecider } from "../../manage/feature/Deciders.ts"
 import { failIfAny } from "../../manage/feature/Extension.ts"
+import { observerPlace, type SetObserver } from "../../manage/feature/observe.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -44,11 +46,13 @@ import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import type { Template } from "./template.ts"
 
-interface MessageRulesParts extends Parts<"followers" | "services" | "sessions"> {
+interface MessageRulesParts extends Parts<"services" | "sessions"> {
   readonly ruleSessions: RuleSessions
   readonly notifier: () => Notifier | undefined
   readonly supervisor: Supervisor
   readonly run: RunWrite
+  readonly setObserver: SetObserver
+  readonly setRulesSplit: SetDecider<"areRulesSplit">
 }
 
 /** One rule with the parts that bring its results to the sink. */
@@ -132,10 +136,10 @@ export class MessageRules {
   private events: RuleEvents | null = null
 
   static readonly prepare = Effect.fnUntraced(function* (
-    node: Parts<"engine" | "followers" | "ruleSessions" | "services" | "sessions" | "supervise">,
+    node: Parts<"engine" | "ruleSessions" | "services" | "sessions" | "supervise">,
     notifier: () => Notifier | undefined
   ) {
-    const { engine, followers, ruleSessions, services, sessions, supervise } = node
+    const { engine, ruleSessions, services, sessions, supervise } = node
     const deadLetters = new DeadLetters(services.journal)
     yield* eachRecord(engine, deadLetterKind, ({ key, value }) => {
       if (!deadLetters.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
@@ -145,8 +149,11 @@ export class MessageRules {
     const run: RunWrite = (write, done) =>
       fork(Effect.match(Effect.andThen(Effect.yieldNow, write), { onFailure: done, onSuccess: done }))
     const supervisor = yield* supervise("message rules")
-    const parts = { services, sessions, followers, ruleSessions, notifier, supervisor, run }
+    const [setObserver, setRulesSplit] = [yield* observerPlace, yield* decider("areRulesSplit")]
+    const parts = { services, sessions, ruleSessions, notifier, supervisor, run, setObserver, setRulesSplit }
     const made = new MessageRules(parts, deadLetters)
+    yield* decide("preparer", made.runner)
+    yield* decide("ruleResults", (session, message) => made.runner.resultsOf(session, message))
     yield* Effect.addFinalizer(() => Effect.forEach([...made.active.values()], (active) => made.end(active)))
     return made
   })
@@ -158,7 +165,6 @@ export class MessageRules {
     this.deadLetters = deadLetters
     this.statuses = new RuleStatuses(ruleSessions, this.deadLetters, services.zoneDrops)
     this.runner = new RuleRunner(services, (session) => this.ruleOf(session))
-    services.publish.hooks.preparer = this.runner
     const publish = (message: Message, source: Source) => {
       this.runner.hops = this.hops.get(message) ?? 0
       try {
@@ -172,7 +178,6 @@ export class MessageRules {
       { ...brokerSource, ackMode: AckMode.ReasonCode },
       publishCapacity
     )
-    ruleSessions.resultsOf.set((session, message) => this.runner.resultsOf(session, message))
     services.log.alerts.announced.listen((row) => this.events?.alertChanged(row))
   }
 
@@ -185,7 +190,7 @@ export class MessageRules {
 
   /** Events cost nothing while no rule selects them. */
   private followEvents(): void {
-    const { followers, services: { scheduler, settings }, sessions } = this.parts
+    const { services: { scheduler, settings }, sessions, setObserver, setRulesSplit } = this.parts
     const byEvent = new Map<EventName, Array<Active>>()
     for (const active of this.active.values()) {
       if (!active.rule.settings.enabled || active.error !== undefined) continue
@@ -196,7 +201,7 @@ export class MessageRules {
     }
     const namesOf = (event: EventName) => new Set(byEvent.get(event)?.map(({ rule }) => rule.settings.name))
     const [starts, ends] = [namesOf("client_connected"), namesOf("client_disconnected")]
-    this.parts.services.pendingEnds.areRulesSplit = starts.size > 0 && ends.size > 0 && !isDeepStrictEqual(starts, ends)
+    setRulesSplit(starts.size > 0 && ends.size > 0 && !isDeepStrictEqual(starts, ends))
     this.events = byEvent.size === 0 ? null : new RuleEvents({
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,
@@ -220,7 +225,7 @@ export class MessageRules {
         }
       }
     })
-    followers.set(this, this.events)
+    setObserver(this.events)
   }
 
   /** True if the subject of an alert is a message rule that selects alarms. Such an alert could cause a loop. */

@@ -4,7 +4,7 @@ import { withoutPort } from "../../base/platform/hostPort.ts"
 import { isOfClient, kindOf, sessionIdOf, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { alarmOf } from "../../metrics/alarmOf.ts"
 import type { AlertRow } from "../../metrics/AlertRow.ts"
-import type { EventFollower, FollowedClientInfo } from "../../metrics/EventFollower.ts"
+import type { ConnectTerms, FollowedClientInfo, Observer } from "../../metrics/Observers.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { connectFields } from "./MessageColumns.ts"
 import type { RuleRunner } from "./RuleRunner.ts"
@@ -21,7 +21,7 @@ export interface RuleEventsParts {
   readonly tell: (event: EventName, columns: Columns, json: JsonMemo) => void
 }
 
-export class RuleEvents implements EventFollower {
+export class RuleEvents implements Observer {
   private readonly parts: RuleEventsParts
 
   constructor(parts: RuleEventsParts) {
@@ -79,7 +79,7 @@ export class RuleEvents implements EventFollower {
     tell(event, columnsOf({ ...common, ...alarmOf(row), ...end }), new JsonMemo())
   }
 
-  connected(client: FollowedClientInfo, terms: Parameters<EventFollower["connected"]>[1]): void {
+  connected(client: FollowedClientInfo, terms: ConnectTerms): void {
     this.tell("client_connected", sessionIdOf(client.clientId, client.tenant), () => ({
       ...infoOf(client),
       is_bridge: terms.connect.bridge,

@@ -213,9 +213,9 @@ class ResultReader extends SessionClient {
     for (const { message, packetIdentifier } of arrived) {
       const tracked = message.receiptId === undefined ? undefined : message
       const done = (outcome: ResultOutcome) => {
-        const { services: { counters }, session } = this
+        const { services: { observers }, session } = this
         if (tracked !== undefined && session instanceof RuleSession) {
-          counters.tracker?.note(session, tracked, anyFilter, outcome)
+          observers.note?.(session, tracked, anyFilter, outcome)
         }
         session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
       }

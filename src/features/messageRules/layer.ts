@@ -12,7 +12,6 @@ export const layer = Layer.effect(MessageRulesService)(Effect.gen(function* () {
   const node = yield* parts(
     "engine",
     "extensions",
-    "followers",
     "monitor",
     "ruleSessions",
     "services",

@@ -14,6 +14,7 @@ import { AckMode, brokerSource } from "../../broker/publish/Source.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { tenantNameOf } from "../../config/tenantNames.ts"
+import { decider, type SetDecider } from "../../manage/feature/Deciders.ts"
 import { type ExtensionFailed, failIfAny } from "../../manage/feature/Extension.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -55,6 +56,7 @@ const programsName = "(onMessage)"
 
 export class Plugins {
   private readonly services: ConnectionServices
+  private readonly set: { readonly [Name in "connecting" | "messages" | "subscribing"]: SetDecider<Name> }
   /** Each version of a plugin has a scope within this one. */
   private readonly scope: Scope.Scope
   private readonly states: PluginStates
@@ -74,14 +76,20 @@ export class Plugins {
   /** `ofProgram` is a function of the program around the library. */
   static readonly prepare = Effect.fnUntraced(
     function* (host: Parts<"engine" | "overload" | "services">, ofProgram?: PluginHost) {
-      const plugins = new Plugins(host, yield* Effect.scope)
+      const deciders = {
+        connecting: yield* decider("connecting"),
+        messages: yield* decider("messages"),
+        subscribing: yield* decider("subscribing")
+      }
+      const plugins = new Plugins(host, deciders, yield* Effect.scope)
       if (ofProgram !== undefined) yield* plugins.addOfProgram(ofProgram)
       yield* plugins.states.restore(host.engine)
       return plugins
     }
   )
 
-  private constructor({ overload, services }: Parts<"overload" | "services">, scope: Scope.Scope) {
+  private constructor({ overload, services }: Parts<"overload" | "services">, set: Plugins["set"], scope: Scope.Scope) {
+    this.set = set
     this.services = services
     this.scope = scope
     const { journal, log, scheduler, settings, topics } = services
@@ -285,17 +293,19 @@ export class Plugins {
   }
 
   private arrange(): void {
-    const { clientHooks, log, publish } = this.services
+    const { log } = this.services
     const ofFiles = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
     const active = [...this.ofProgram, ...ofFiles]
     this.pipeline.use(active, this.settings.plugins.batchSize)
-    publish.hooks.messages = this.pipeline.isWanted ? this.pipeline : null
+    this.set.messages(this.pipeline.isWanted ? this.pipeline : null)
     const connecting = active.filter((plugin) => plugin.has("onConnect"))
     const subscribing = active.filter((plugin) => plugin.has("onSubscribe"))
-    clientHooks.connecting = connecting.length === 0 ? null : (client, done) => this.askInTurn(connecting, client, done)
-    clientHooks.subscribing = subscribing.length === 0
-      ? null
-      : (client, subscriptions, done) => askForAll(subscribing, client, subscriptions, done, log)
+    this.set.connecting(connecting.length === 0 ? null : (client, done) => this.askInTurn(connecting, client, done))
+    this.set.subscribing(
+      subscribing.length === 0
+        ? null
+        : (client, subscriptions, done) => askForAll(subscribing, client, subscriptions, done, log)
+    )
   }
 
   private askInTurn(

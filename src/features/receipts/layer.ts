@@ -1,7 +1,9 @@
 // Restores the receipts of a node, and follows their messages. It runs before the sessions are restored, because these
 // may end at once.
 import { Context, Effect, Layer } from "effect"
+import { decide } from "../../manage/feature/Deciders.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
+import { observe } from "../../manage/feature/observe.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { gauge } from "../../metrics/Family.ts"
 import { receiptKind, recordState } from "../../store/StoredState.ts"
@@ -14,7 +16,7 @@ import { Tracker } from "./Tracker.ts"
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts("builtIn", "currentSettings", "engine", "losses", "services", "sessions")
-  const { counters, publish: { hooks }, scheduler } = node.services
+  const { scheduler } = node.services
   const receipts = new Receipts(node)
   const tracker = new Tracker(receipts, node)
   const publishers = new Publishers(receipts, node)
@@ -25,8 +27,8 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     receipts.enter(receipt)
     tracker.restored(receipt)
   }
-  counters.tracker = tracker
-  hooks.receipts = publishers
+  yield* observe(tracker)
+  yield* decide("receipts", publishers)
   yield* addHooks({
     apply: (_, change) => Effect.sync(() => void (change !== undefined && receipts.lookAgain(scheduler.now))),
     onReady: () =>

@@ -1,6 +1,7 @@
 // Starts single sign-on. From then on the node accepts the logins and the tokens of the provider, and grants leases.
 import { Effect, Layer } from "effect"
 import { invariant } from "../../base/std/invariant.ts"
+import { decide } from "../../manage/feature/Deciders.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { recheckLease } from "./askForLease.ts"
 import { PersonLogins } from "./PersonLogins.ts"
@@ -21,7 +22,7 @@ export const layer = Layer.effect(
     const sso = { people, client: ssoClientOf(node) }
     const accessTokens = yield* startAccessTokens(node)
     clusteredNode?.requests.serve(recheckLease, (request) => people.leases.respond(request))
-    builtIn.logins.provider.set({
+    yield* decide("loginProvider", {
       accessTokens,
       holderOf: (secret) => people.holderOf(secret, builtIn.tenants.wereUsed),
       end: (secret) => people.end(secret),

@@ -5,7 +5,8 @@
 import { Context, Exit, Option, Tracer } from "effect"
 import { shownId, shownTenant } from "../../config/sessionIds.ts"
 import type { Counters } from "../../metrics/Counters.ts"
-import type { PublishTracer, TurnSource } from "../../metrics/PublishTimes.ts"
+import type { Observer } from "../../metrics/Observers.ts"
+import type { TurnSource } from "../../metrics/PublishTimes.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 
@@ -23,7 +24,7 @@ export const parseTraceParent = (text: string): ParentSpan | undefined => {
   return { traceId, spanId, sampled: (Number.parseInt(flags, 16) & 1) === 1 }
 }
 
-export class MessageTracer implements PublishTracer {
+export class MessageTracer implements Observer {
   private readonly tracer: Tracer.Tracer
   private readonly settings: OpenTelemetrySettings["traces"]
   private readonly counters: Counters

@@ -7,6 +7,8 @@ import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability
 import packageJson from "../../../package.json" with { type: "json" }
 import { isNearby } from "../../base/platform/addresses.ts"
 import { fetchTrusting, type Trusting } from "../../base/platform/outbound/fetchTrusting.ts"
+import { observe } from "../../manage/feature/observe.ts"
+import type { Part } from "../../manage/feature/parts.ts"
 import { telemetryFailing } from "../../manage/node/alerts.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -20,7 +22,7 @@ import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
   broker: Parts<"recorders" | "services">,
   settings: OpenTelemetrySettings
-): Effect.fn.Return<void, never, Scope.Scope> {
+): Effect.fn.Return<void, never, Part<"observers"> | Scope.Scope> {
   const { counters, log, settings: { node } } = broker.services
   const resource = { serviceVersion: packageJson.version, attributes: { "service.instance.id": node.name } }
   const { metrics } = broker.recorders
@@ -51,8 +53,7 @@ export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
     ])
   ))
   if (!settings.traces.isOn) return
-  counters.times.publish.tracer = new MessageTracer(Context.get(context, Tracer.Tracer), settings.traces, counters)
-  yield* Effect.addFinalizer(() => Effect.sync(() => void (counters.times.publish.tracer = null)))
+  yield* observe(new MessageTracer(Context.get(context, Tracer.Tracer), settings.traces, counters))
 })
 
 /**

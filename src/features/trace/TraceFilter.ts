@@ -2,8 +2,8 @@
 // of topics has to check the messages of all clients.
 import { Buffer } from "node:buffer"
 import { isWithin, networkOf, type Networks } from "../../base/platform/network.ts"
-import type { FollowedClient } from "../../broker/session/outgoing/Outlet.ts"
 import { shownId, shownTenant } from "../../config/sessionIds.ts"
+import type { FollowedClient } from "../../metrics/Observers.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 
 export const traceSubjects = ["client", "topic", "address"] as const

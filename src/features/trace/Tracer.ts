@@ -9,11 +9,12 @@ import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import { withoutPort } from "../../base/platform/hostPort.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import { admitsPrincipal, type LimitedPrincipal } from "../../broker/http/principalLimits.ts"
-import type { Arena, FollowedClient, PacketFollower } from "../../broker/session/outgoing/Outlet.ts"
 import { clientKeyOf, sessionIdOfClaim, shownId, shownTenant } from "../../config/sessionIds.ts"
-import type { ClientEvents, EventFollower, EventInfo } from "../../metrics/ClientEvents.ts"
+import type { SetObserver } from "../../manage/feature/observe.ts"
+import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import { describeEvent } from "../../metrics/describeEvent.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
+import type { FollowedClient, Observer } from "../../metrics/Observers.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { type Described, describePacket, type Fields } from "./describePacket.ts"
 import type { PayloadForm } from "./PayloadForm.ts"
@@ -28,8 +29,7 @@ const takeMillis = 100
 const quietMillis = 15_000
 
 export interface TracerParts {
-  readonly arena: Arena
-  readonly history: ClientEvents
+  readonly setObserver: SetObserver
   readonly ruleTexts: RuleTexts
   readonly wheel: TimerWheel<Timed>
   readonly scheduler: Scheduler
@@ -115,7 +115,7 @@ class Trace implements Timed {
 /** One event of an event stream. JSON has no line ends, so it fits into one line. */
 const eventOf = (line: TraceLine): string => `event: ${line.kind}\ndata: ${JSON.stringify(line)}\n\n`
 
-export class Tracer implements PacketFollower, EventFollower {
+export class Tracer implements Observer {
   private traces: ReadonlyArray<Trace> = []
   /** This number changes with the set of traces. A client stores it if no trace follows that client. */
   private serial = 0
@@ -143,17 +143,16 @@ export class Tracer implements PacketFollower, EventFollower {
   }
 
   private use(traces: ReadonlyArray<Trace>): void {
-    const { arena, history } = this.parts
     this.traces = traces
     this.serial++
-    arena.follower = history.follower = traces.length === 0 ? null : this
+    this.parts.setObserver(traces.length === 0 ? null : this)
   }
 
-  received(client: FollowedClient, buffer: Buffer, start: number, end: number): void {
+  packetReceived(client: FollowedClient, buffer: Buffer, start: number, end: number): void {
     if (client.unfollowed !== this.serial) this.look(client, buffer, start, end, false)
   }
 
-  sent(client: FollowedClient, buffer: Buffer, start: number, end: number): void {
+  packetSent(client: FollowedClient, buffer: Buffer, start: number, end: number): void {
     if (client.unfollowed !== this.serial) this.look(client, buffer, start, end, true)
   }
 
@@ -189,7 +188,7 @@ export class Tracer implements PacketFollower, EventFollower {
     if (!mayFollow) client.unfollowed = this.serial
   }
 
-  onEvent(clientId: string, address: string, info: EventInfo): void {
+  clientEvent(clientId: string, address: string, info: EventInfo): void {
     for (const { filter, knownIds, now, queue } of this.traces) {
       const { event, peer = "", topic } = info
       const follows = filter.subject === "topic"

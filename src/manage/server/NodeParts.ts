@@ -31,8 +31,8 @@ import type { Sessions } from "../../broker/session/Sessions.ts"
 import type { Sys } from "../../broker/sys/Sys.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
-import type { EventFollowers } from "../../metrics/EventFollower.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import type { Observers } from "../../metrics/Observers.ts"
 import type { Engine } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { Losses } from "../../store/Losses.ts"
@@ -105,8 +105,8 @@ export interface CoreParts extends StoreParts {
   /** When the last run ended, by the broker's clock. */
   readonly stoppedAt: number
   readonly live: LiveSettings
-  /** The parts that follow the events of clients and messages. */
-  readonly followers: EventFollowers
+  /** For the code that causes an event. An extension gets the events with `observe`. */
+  readonly observers: Observers
   /** Adds a supervisor with this name to the broker's tree. */
   readonly supervise: (name: string) => Effect.Effect<Supervisor, never, Scope.Scope>
   /** Lists at most `limit` children of each supervisor below the root. */

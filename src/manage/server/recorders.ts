@@ -1,6 +1,5 @@
 // The parts of the management API that have to watch the node from its start. All others wait for the first request.
 import { clientKeyOf, sessionIdOfClaim } from "../../config/sessionIds.ts"
-import { ClientEvents } from "../../metrics/ClientEvents.ts"
 import { ClientTroubles } from "../clients/ClientTroubles.ts"
 import { KnownDevices } from "../clients/KnownDevices.ts"
 import { processMetrics } from "../metrics/processMetrics.ts"
@@ -26,26 +25,23 @@ type Needs = Parts<
 
 export const makeRecorders = (node: Needs): Recorders => {
   const devices = node.extensions.get(KnownDevices)
-  const { log, scheduler, settings } = node.services
+  const { log, observers, scheduler } = node.services
   const { authentication, tenants } = node.services
   authentication.guard?.hasComeFrom.set((clientId, address, userName) => {
     const tenant = tenants.keyOf(tenants.claimedBy(userName) ?? "")
     return devices?.hasComeFrom(clientKeyOf(sessionIdOfClaim(clientId, tenant)), address, userName) === true
   })
   const troubles = new ClientTroubles(log.history, node.sessions, devices)
-  // A history can have only one follower. So traces follow a second history, which keeps no events.
-  const traced = new ClientEvents({ ...settings.history, clients: 0 }, scheduler.clock.now)
-  log.history.follower = {
-    onEvent: (clientId, address, info) => {
+  observers.set(troubles, {
+    clientEvent: (clientId, address, info) => {
       troubles.onEvent(clientId, address, info, scheduler.now)
       if (info.event === "refused") devices?.onRefused(clientId, info)
-      traced.follower?.onEvent(clientId, address, info)
     }
-  }
+  })
   const startedAt = scheduler.refresh()
   const curves = new Curves(scheduler.clock, log)
   const load = new LoadRecorder(node.services, curves, () => readFigures(node))
-  return { startedAt, curves, load, troubles, traced, metrics: processMetrics(node) }
+  return { startedAt, curves, load, troubles, metrics: processMetrics(node) }
 }
 
 interface Recorders {
@@ -53,7 +49,6 @@ interface Recorders {
   readonly curves: Curves
   readonly load: LoadRecorder
   readonly troubles: ClientTroubles
-  readonly traced: ClientEvents
   readonly metrics: ReturnType<typeof processMetrics>
 }
 

@@ -3,7 +3,6 @@
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import type { ShareOwner } from "../../base/std/Shares.ts"
-import type { MessageCounter } from "../../broker/publish/MessageHooks.ts"
 import { longestName, maxLevels, shortValueBytes } from "../../broker/stream/KeptTopics.ts"
 import { commonLevel, tenantOfLevel, TreeMemory } from "../../broker/stream/TreeMemory.ts"
 import { shownTenant } from "../../config/sessionIds.ts"
@@ -89,7 +88,7 @@ const bytesOfPublisher = (clientId: string): number => publisherBytes + 2 * clie
 /** Values that are longer than `shortValueBytes` may take a quarter of the memory. Smaller tenants may exceed that. */
 const extraBytes = (sample: Sample | undefined): number => Math.max(0, (sample?.start.length ?? 0) - shortValueBytes)
 
-export class Traffic implements MessageCounter {
+export class Traffic {
   readonly root = new TopicNode("", undefined)
   readonly topics = new Map<string, TopicNode>()
   readonly publishers = new Map<string, Publisher>()

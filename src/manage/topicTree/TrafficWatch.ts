@@ -15,10 +15,12 @@ const renewMillis = 10 * 60_000
 /** The cost of adding a topic (otp/inSlices.ts). */
 const costOfName = 5
 
-type Services = Pick<ConnectionServices, "publish" | "removals" | "scheduler" | "topics" | "wheel">
+type Services = Pick<ConnectionServices, "observers" | "removals" | "scheduler" | "topics" | "wheel">
 
 export class TrafficWatch {
   private traffic: Traffic | undefined
+  /** It is `traffic` while that counts messages. */
+  private counting: Traffic | undefined
   private madeAt = 0
   private askedAt = 0
   private countsSince = 0
@@ -33,12 +35,12 @@ export class TrafficWatch {
 
   /** Undefined while no messages are counted. */
   get current(): Traffic | undefined {
-    return this.services.publish.hooks.counter === null ? undefined : this.traffic
+    return this.counting
   }
 
   /** Starts to count, or goes on with it. */
   look(): Traffic {
-    const { publish: { hooks }, scheduler } = this.services
+    const { scheduler } = this.services
     const now = this.askedAt = scheduler.refresh()
     if (this.traffic === undefined) this.schedule()
     if (this.traffic === undefined || (this.traffic.memory.isFull && now - this.madeAt > renewMillis)) {
@@ -46,8 +48,8 @@ export class TrafficWatch {
       else this.traffic = new Traffic(scheduler, this.maxBytes())
       this.madeAt = now
     }
-    if (hooks.counter !== this.traffic) this.countsSince = now
-    hooks.counter = this.traffic
+    if (this.counting !== this.traffic) this.countsSince = now
+    this.countIn(this.traffic)
     this.traffic.memory.maxBytes = this.maxBytes()
     this.traffic.settle()
     return this.traffic
@@ -56,10 +58,10 @@ export class TrafficWatch {
   /** Begins anew, without the topics and values so far. */
   forget(): void {
     if (this.traffic === undefined) return
-    const { publish: { hooks }, scheduler } = this.services
+    const { scheduler } = this.services
     this.traffic = new Traffic(scheduler, this.maxBytes())
     this.countsSince = this.madeAt = scheduler.now
-    if (hooks.counter !== null) hooks.counter = this.traffic
+    if (this.counting !== undefined) this.countIn(this.traffic)
   }
 
   /** Adds the topics in the router's cache. The router has seen them while counting was off. */
@@ -81,12 +83,18 @@ export class TrafficWatch {
   }
 
   onTimer(): void {
-    const { publish: { hooks }, scheduler: { now } } = this.services
+    const { now } = this.services.scheduler
     this.traffic?.settle()
     this.traffic?.closeUnwanted()
-    if (now - this.askedAt > countMillis) hooks.counter = null
+    if (now - this.askedAt > countMillis) this.countIn(undefined)
     if (now - this.askedAt > keepMillis) this.traffic = undefined
     else this.schedule()
+  }
+
+  private countIn(traffic: Traffic | undefined): void {
+    if (traffic === this.counting) return
+    this.counting = traffic
+    this.services.observers.set(this, traffic ? { messageAccepted: (message) => traffic.count(message) } : null)
   }
 
   private schedule(): void {

@@ -6,6 +6,7 @@ import type { LimitsSettings, Settings } from "../../../src/config/Settings.ts"
 import { Incoming } from "../../../src/broker/connection/publish/Incoming.ts"
 import { Ledger } from "../../../src/metrics/ledger/Ledger.ts"
 import { ClientEvents } from "../../../src/metrics/ClientEvents.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import { FrameReader } from "../../../src/mqtt/FrameReader.ts"
 import { Output } from "../../../src/mqtt/Output.ts"
 import type { ProtocolVersion } from "../../../src/mqtt/Packet.ts"
@@ -72,6 +73,7 @@ const setUp = (options: Options = {}) => {
     settings: { ...defaultSettings, ...settings },
     publishLimits: { maximumTopicAlias: 0, maximumTopicLevels: 10 },
     ledger: new Ledger(),
+    observers: new Observers(),
     scheduler: { now: 1_000 },
     wheel: { schedule: () => ({ active: true }), cancel: () => {} },
     log: {

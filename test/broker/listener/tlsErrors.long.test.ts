@@ -157,14 +157,11 @@ const start = async (context: TestContext, settings: Partial<ListenerSettings> =
   const inner = await startInnerBrokerWithoutStore((all) => ({ ...all, listeners }))
   context.onTestFinished(() => inner.stop())
   const refusal = new Promise<string>((resolve) => {
-    const { history } = inner.broker.services.log
-    const { follower } = history
-    history.follower = {
-      onEvent: (clientId, address, info) => {
-        follower?.onEvent(clientId, address, info)
+    inner.broker.observers.set(context, {
+      clientEvent: (_, address, info) => {
         if (info.event === "refused") resolve(`${address} ${describeEvent(info)}`)
       }
-    }
+    })
   })
   return { inner, refusal, port: inner.broker.addresses[0]?.port ?? 0 }
 }

@@ -3,6 +3,7 @@
 import { awaited } from "../../../src/access/rules/AskedRules.ts"
 import type { Decision } from "../../../src/access/rules/Rule.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import type { Message } from "../../../src/mqtt/Message.ts"
 import { makePublish } from "../../../src/broker/publish/publish.ts"
 import { AckMode, type Source } from "../../../src/broker/publish/Source.ts"
@@ -153,6 +154,7 @@ export const fakePublish = (
     retainer,
     journal: journal as never,
     counters,
+    observers: new Observers(),
     log: { about: (_, __, message) => log.push(message) }
   })
   return { publish, steps, journal, counters, log, on, retainer, router }

@@ -1,6 +1,7 @@
 // A session that comes from another node, while messages for it come here as well.
 import { assert, describe, it } from "@effect/vitest"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 import { TopicTable } from "../../../src/mqtt/TopicTable.ts"
 import { noRemoteRoutes } from "../../../src/broker/router/RemoteRoutes.ts"
@@ -44,6 +45,7 @@ const setUp = () => {
   const journal = { barrier: () => 0 }
   const move = new MovedMessages(session, {
     counters: new Counters(),
+    observers: new Observers(),
     journal,
     router: { remote },
     settings: { node: { name: "this" } },

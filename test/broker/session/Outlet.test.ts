@@ -1,6 +1,7 @@
 // What leaves, in which order, in how many writes; with a socket that records.
 import { assert, describe, it } from "@effect/vitest"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import { Output } from "../../../src/mqtt/Output.ts"
 import { Scheduler } from "../../../src/base/otp/Scheduler.ts"
 import { Arena, Outlet } from "../../../src/broker/session/outgoing/Outlet.ts"
@@ -18,7 +19,7 @@ class RecordingSocket {
 const setUp = (highWatermark = 1_000_000) => {
   const socket = new RecordingSocket()
   const scheduler = new Scheduler(() => 1_000)
-  const arena = new Arena(new Output(256))
+  const arena = new Arena(new Output(256), new Observers())
   const counters = new Counters()
   const outlet = new Outlet(socket, scheduler, arena, counters, highWatermark)
   /** The end of the turn: flushes have run. */
@@ -78,7 +79,7 @@ describe("Outlet", () => {
     const socketA = new RecordingSocket()
     const socketB = new RecordingSocket()
     const scheduler = new Scheduler(() => 1_000)
-    const arena = new Arena(new Output(256))
+    const arena = new Arena(new Output(256), new Observers())
     const counters = new Counters()
     const a = new Outlet(socketA, scheduler, arena, counters, 1_000)
     const b = new Outlet(socketB, scheduler, arena, counters, 1_000)

@@ -2,6 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 import { TopicTable } from "../../../src/mqtt/TopicTable.ts"
 import { ReadAuthorizer } from "../../../src/broker/session/access/ReadAuthorizer.ts"
@@ -41,7 +42,13 @@ describe("messages of a client whose subscriptions are wider than Mosquitto's ac
     const connection = {
       mountpoint: "",
       subject,
-      services: { clientHooks: { subscribing: null }, rules, counters: new Counters(), groups: { passOn: () => false } }
+      services: {
+        clientHooks: { subscribing: null },
+        rules,
+        counters: new Counters(),
+        observers: new Observers(),
+        groups: { passOn: () => false }
+      }
     } as unknown as ClientConnection
     const subscriptions = new CountedSubscriptions({ owner: "", chargeSubscriptions() {}, chargeReaders() {} })
     for (let n = 0; n < 20_000; n++) {

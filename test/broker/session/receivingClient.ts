@@ -6,6 +6,7 @@ import type { Settings } from "../../../src/config/Settings.ts"
 import { Ledger } from "../../../src/metrics/ledger/Ledger.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 import { Output } from "../../../src/mqtt/Output.ts"
 import { noMaximumPacketSize, PacketType, type QoS } from "../../../src/mqtt/Packet.ts"
@@ -37,6 +38,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
   const memory = new QueuedMemory(Infinity)
   const services = {
     counters,
+    observers: new Observers(),
     memory,
     budget: { limitBytes: Infinity, usedBytes: 0 },
     ledger: new Ledger(),
@@ -52,7 +54,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
   }
   const subscriber = { clientId: "c", owner: "user c" as const, connected: true, deliver: () => {}, wake: () => {} }
   const outgoing = new Outgoing(services as never, subscriber)
-  const arena = new Arena(new Output(4_096))
+  const arena = new Arena(new Output(4_096), services.observers)
   let outlet: Outlet | undefined
   let packets: Array<Packet> = []
 
@@ -85,6 +87,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
 
   return {
     counters,
+    observers: new Observers(),
     memory,
     outgoing,
     connect,

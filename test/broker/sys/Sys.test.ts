@@ -12,6 +12,7 @@ import { makePublish } from "../../../src/broker/publish/publish.ts"
 import { Retainer } from "../../../src/broker/retain/Retainer.ts"
 import { noRemoteRoutes } from "../../../src/broker/router/RemoteRoutes.ts"
 import { Router } from "../../../src/broker/router/Router.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import { Journal } from "../../../src/store/Journal.ts"
 import { ClientPresence } from "../../../src/broker/sys/clientPresence.ts"
 import type { Gauges } from "../../../src/broker/sys/Report.ts"
@@ -44,7 +45,7 @@ const started = (settings: Partial<SysSettings> = {}, options: Partial<SysOption
     const counters = new Counters()
     const journal = new Journal({ scheduler, counters, enabled: false })
     const log = new EventLog(() => {}, () => now, 0)
-    const publish = makePublish({ router, retainer, journal, counters, log })
+    const publish = makePublish({ router, retainer, journal, counters, log, observers: new Observers() })
     const gauges: { -readonly [Name in keyof Gauges]: number } = {
       clients: 0,
       sessions: 0,

@@ -27,10 +27,10 @@ const publish = (payload: ReadonlyArray<number>) =>
 describe("a message with thousands of results", () => {
   it("leaves turns for other clients before it is delivered", () =>
     withRule(async (at) => {
-      const { publish: { hooks }, scheduler } = at.broker.services
+      const { observers, scheduler } = at.broker.services
       const client = await at.connect(5)
       let deliveredIn = 0
-      hooks.counter = { count: () => void (deliveredIn = scheduler.turns) }
+      observers.set(client, { messageAccepted: () => void (deliveredIn = scheduler.turns) })
       const sentIn = scheduler.turns
       await client.publish("t", JSON.stringify(numbers(0, 10_000)), { qos: 1 })
       assert.isAbove(deliveredIn - sentIn, 100)

@@ -48,7 +48,7 @@ const follow = async (query: string) => {
   return until
 }
 
-const isFollowing = () => broker.broker.services.arena.follower !== null
+const isFollowing = () => broker.broker.observers.packetSent !== null
 
 describe("a live trace", () => {
   it("of a client shows its packets in order, from CONNECT on, and nothing of other clients", async () => {

@@ -479,12 +479,12 @@ export class Incoming implements PublishHandler, RateOwner {
     if (result === later) return later
     if (result.denied !== undefined) this.deny(message, result.denied)
     else {
-      const { arrivedAt, origin: { tenant }, services: { scheduler }, times } = this
+      const { arrivedAt, origin: { tenant }, services: { observers, scheduler }, times } = this
       if (tenant !== undefined && result.reasonCode < 0x80) {
         this.services.ledger.traffic.received(tenant, message.payloadLength, unmountedSize(this.mountpoint, message))
       }
       if (arrivedAt !== 0) times.published(arrivedAt, scheduler)
-      if (times.tracer !== null) times.tracer.published(message, result.receivers, scheduler)
+      observers.published?.(message, result.receivers, scheduler)
     }
     return result
   }

@@ -85,10 +85,10 @@ export class ReadAuthorizer {
   refuses(message: Message, qos: number, route: Route, mayPassOn = true): boolean {
     if (this.allows(message, qos)) return false
     const { topic } = message
-    const { services, services: { counters, drops, groups, log }, sessionId } = this.connection
+    const { services, services: { counters, drops, groups, log, observers }, sessionId } = this.connection
     countDrop(drops, "denied")
     const isPassedOn = mayPassOn && groups.passOn(message, route.topicFilter)
-    if (!isPassedOn) counters.tracker?.note(this.session, message, route, "denied")
+    if (!isPassedOn) observers.note?.(this.session, message, route, "denied")
     if (this.checksAll) counters.deliveries_filtered_total++
     else if (!isPassedOn) {
       counters.deliveries_dropped_denied_total++

@@ -412,16 +412,16 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const { subscriber } = member
     const isLent = isSession(subscriber) && subscriber.durable === null && record !== null &&
       qosFor(member, message) > 0
-    const { tracker } = this.services.counters
+    const { observers } = this.services
     subQueue.removeFirst(isLent)
     this.givenAt = this.services.scheduler.now
     if (this.successor?.route === member && this.successor.takesAll && isSession(subscriber)) {
       const kept = subscriber.durable?.deliver(message, member, member.retainAsPublished && message.retain)
-      tracker?.queued(subscriber, message, member, isLent || Boolean(kept))
+      observers.queued?.(subscriber, message, member, isLent || Boolean(kept))
       subscriber.outgoing.takeOver(message, member, isLent ? record : kept ?? null)
       subscriber.wake()
     } else if (isLent) {
-      tracker?.queued(subscriber, message, member, true)
+      observers.queued?.(subscriber, message, member, true)
       subscriber.inbox.addMessage(message, member, record)
       subscriber.wake()
     } else subscriber.deliver(message, member)
@@ -584,7 +584,7 @@ class Refusals implements Keeper {
   }
 
   add(message: Message, search: Search): void {
-    const { key, members, others, services: { counters, log } } = this.queue
+    const { key, members, others, services: { counters, log, observers } } = this.queue
     if (search === "over") return this.park(message)
     this.areRecent = true
     const connected = members.list.filter(({ subscriber }) => subscriber.connected)
@@ -599,7 +599,7 @@ class Refusals implements Keeper {
     // The session drops it and reports why [MQTT5-3.1.2-25].
     if (reader !== undefined) return reader.subscriber.deliver(message, reader.route)
     const fields = { topic_filter: key, topic: message.topic }
-    trackRefusal(counters, this.queue.subQueues.main, message, this.queue.route, "denied")
+    trackRefusal(observers, this.queue.subQueues.main, message, this.queue.route, "denied")
     log.about(key, "info", "message dropped: no member of the shared group may read it", fields, operatorForbids)
   }
 

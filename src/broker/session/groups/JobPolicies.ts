@@ -288,10 +288,10 @@ export class JobPolicies implements Jobs {
 
   /** Returns false if the group has to keep the job. */
   private giveUp({ entry: { route }, key, message, policy }: Job, clientId: string, canKeep: boolean): boolean {
-    const { counters, log } = this.services
+    const { counters, log, observers } = this.services
     const obstacle = publishDeadLetter(this.services, key, policy, message)
     if (route !== null && (obstacle === undefined || !canKeep)) {
-      counters.tracker?.note(route.subscriber, message, route, obstacle === undefined ? "dead_letter" : "session_ended")
+      observers.note?.(route.subscriber, message, route, obstacle === undefined ? "dead_letter" : "session_ended")
     }
     const outcome = obstacle === undefined
       ? "it is a dead letter now"

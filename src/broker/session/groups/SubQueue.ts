@@ -184,7 +184,7 @@ export class SubQueue implements Subscriber, Waiter {
     this.endsStored = state !== null && (this.hasStored || (isStored && message.qos > 0))
     if (this.endsStored) this.save()
     const record = this.endsStored ? state?.deliver(message, route, message.retain) ?? null : null
-    this.services.counters.tracker?.queued(this, message, route, record !== null)
+    this.services.observers.queued?.(this, message, route, record !== null)
     const qos0Before = outgoing.queue.qos0Size
     if (isNew) outgoing.deliver(message, route, record)
     else outgoing.takeOver(message, route, record)
@@ -262,7 +262,7 @@ export class SubQueue implements Subscriber, Waiter {
 
   end(): void {
     this.isOver = true
-    this.services.counters.tracker?.ended(this, "session_ended")
+    this.services.observers.ended?.(this, "session_ended")
     // The store must get no later change of these deliveries.
     for (const loan of this.loans) loan.done = true
     const bytes = storedSizeOf(this.outgoing)

@@ -396,8 +396,8 @@ export class MovedMessages {
 
   /** The session does not take these rows, and their former session ends. */
   trackDiscarded(rows: ReadonlyArray<StoredDelivery>, reason: LossReason): void {
-    const { services: { counters, topics }, session } = this
-    for (const row of rows) trackRefusal(counters, session, messageOf(row.stored, topics), row, reason)
+    const { services: { observers, topics }, session } = this
+    for (const row of rows) trackRefusal(observers, session, messageOf(row.stored, topics), row, reason)
   }
 
   private leavePagesOnDisk(): void {
@@ -511,10 +511,10 @@ export class MovedMessages {
   }
 
   private removeFromInbox(hasCome: (message: Message, route: Route) => boolean): void {
-    const { services: { counters }, session } = this
+    const { services: { observers }, session } = this
     session.inbox.placeBehind(session.durable, (message, route) => {
       const isCopy = hasCome(message, route)
-      if (isCopy) counters.tracker?.note(session, message, route, "moved")
+      if (isCopy) observers.note?.(session, message, route, "moved")
       return isCopy
     })
   }
@@ -601,13 +601,13 @@ export class MovedMessages {
   /** An open exchange keeps its packet identifier, because the client knows it. */
   private take(row: StoredDelivery): void {
     const { durable, outgoing } = this.session
-    const { counters, journal, topics } = this.services
+    const { journal, observers, topics } = this.services
     const message = messageOf(row.stored, topics)
     const route = Route.stored(this.session, row)
     const record = durable?.deliver(message, route, row.retain) ?? null
     setMessageId(message, row.stored.id)
     if (row.state !== DeliveryState.AwaitingPubcomp) {
-      counters.tracker?.queued(this.session, message, row, record !== null)
+      observers.queued?.(this.session, message, row, record !== null)
     }
     if (row.state === DeliveryState.Queued) return outgoing.takeOver(message, route, record)
     if (record !== null) journal.exchange(record, row.state, row.packetIdentifier)

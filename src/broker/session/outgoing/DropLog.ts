@@ -33,7 +33,7 @@ export const countSent = (outlet: Outlet, { topicName }: Message, qos: number): 
   else counters.messages_sent_qos2_total++
 }
 
-type Services = DropServices & Pick<SessionServices, "counters" | "drops" | "router">
+type Services = DropServices & Pick<SessionServices, "counters" | "drops" | "observers" | "router">
 
 export class DropLog {
   private readonly services: Services
@@ -57,7 +57,7 @@ export class DropLog {
   /** Tells the receipt of the message, if it has one. */
   track(message: Message, via: Via, event: DeliveryEvent, reasonCode?: number): void {
     if (message.receiptId === undefined) return
-    this.services.counters.tracker?.note(this.receiver, message, via, event, reasonCode)
+    this.services.observers.note?.(this.receiver, message, via, event, reasonCode)
   }
 
   /** Such a message was counted when it became excess. */
@@ -73,7 +73,7 @@ export class DropLog {
   private record(message: Message, reason: string, limit?: string): void {
     const { topic, topicName } = message
     if (topicName.isSystem) return
-    this.services.counters.follower?.deliveryDropped(this.clientId, message, reason)
+    this.services.observers.deliveryDropped?.(this.clientId, message, reason)
     this.lastDropped = this.services.log.history.dropped(this.lastDropped, this.clientId, topic, reason, limit)
   }
 

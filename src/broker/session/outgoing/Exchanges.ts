@@ -236,11 +236,11 @@ export class Exchanges {
 
   private tellAcknowledged(entry: InflightEntry): void {
     const { message } = entry
-    const { counters: { follower } } = this.services
+    const { acknowledged } = this.services.observers
     // The reader of a message rule frees each result in this way, whatever its sink has said.
     if (this.connection?.takeMessage === undefined) this.track(entry, "acknowledged")
-    if (follower !== null && message !== null && this.connection !== null) {
-      follower.acknowledged(this.connection.sessionId, message)
+    if (acknowledged !== null && message !== null && this.connection !== null) {
+      acknowledged(this.connection.sessionId, message)
     }
   }
 

@@ -546,7 +546,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   private trackExcess(row: StoredDelivery): void {
     const { drops, services, session } = this
-    const isFollowed = services.counters.tracker?.follows(session) === true
+    const isFollowed = services.observers.follows?.(session) === true
     const message = isFollowed ? storedMessage(row, session.clientId, services) : undefined
     if (message !== undefined) drops.trackExcess(message, row)
   }

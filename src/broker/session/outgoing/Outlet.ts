@@ -3,9 +3,9 @@
 // which they were appended, and nothing leaves after `close`.
 import type { Scheduler, Task } from "../../../base/otp/Scheduler.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
+import type { FollowedClient, Observers } from "../../../metrics/Observers.ts"
 import type { Frame } from "../../../mqtt/Message.ts"
 import type { Output } from "../../../mqtt/Output.ts"
-import type { ProtocolVersion } from "../../../mqtt/Packet.ts"
 import { largePacket } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
 
@@ -30,12 +30,13 @@ const defaultHighWatermark = 1024 * 1024
  */
 export class Arena {
   readonly output: Output
-  /** A live trace. Null: nobody looks at the packets of clients. */
-  follower: PacketFollower | null = null
+  /** The outlets find them here, because an outlet has no room for another field. */
+  readonly observers: Observers
   private users = 0
 
-  constructor(output: Output) {
+  constructor(output: Output, observers: Observers) {
     this.output = output
+    this.observers = observers
   }
 
   acquire(): void {
@@ -122,7 +123,8 @@ export class Outlet implements Task {
    */
   append(buffer: Buffer, start: number, end: number): void {
     if (this.closed) return
-    if (this.arena.follower !== null && this.client !== null) this.arena.follower.sent(this.client, buffer, start, end)
+    const { packetSent } = this.arena.observers
+    if (packetSent !== null && this.client !== null) packetSent(this.client, buffer, start, end)
     if (this.buffer === buffer && this.end === start) {
       this.end = end
     } else {
@@ -209,29 +211,4 @@ export class Outlet implements Task {
     this.earlier = null
     return this.socket.write(joined, from, position)
   }
-}
-
-/** A connected client as a trace sees it. */
-export interface FollowedClient {
-  /** "" until CONNECT was read. It has the tenant once authentication has named one. */
-  readonly sessionId: string
-  readonly remoteAddress: string
-  readonly version: ProtocolVersion
-  readonly mountpoint: string
-  /** False until CONNACK has been written. Until then the client id may change. */
-  readonly accepting: boolean
-  /** If no trace follows this client, this is the serial number of the traces that were checked. 0: not checked yet. */
-  unfollowed: number
-  /** Returns the topic of an alias. `isSent` selects the broker's aliases instead of the client's. */
-  topicOfAlias(alias: number, isSent: boolean): string | undefined
-}
-
-/**
- * The interface through which a live trace (trace/) sees the packets of clients. `Arena.follower` has the trace. It is
- * null while nobody traces, so packets cost one comparison then. Both functions get one whole packet,
- * buffer[start..end), and read it at once.
- */
-export interface PacketFollower {
-  received(client: FollowedClient, buffer: Buffer, start: number, end: number): void
-  sent(client: FollowedClient, buffer: Buffer, start: number, end: number): void
 }

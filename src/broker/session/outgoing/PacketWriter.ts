@@ -36,10 +36,10 @@ export const wouldCutOff = (connection: ClientConnection, message: Message, rout
   !hasControl(route.topicFilter)
 
 export class PacketWriter {
-  private readonly services: Pick<SessionServices, "counters" | "ledger" | "scheduler">
+  private readonly services: Pick<SessionServices, "counters" | "ledger" | "observers" | "scheduler">
   readonly drops: DropLog
 
-  constructor(services: Pick<SessionServices, "counters" | "ledger" | "scheduler">, drops: DropLog) {
+  constructor(services: Pick<SessionServices, "counters" | "ledger" | "observers" | "scheduler">, drops: DropLog) {
     this.services = services
     this.drops = drops
   }
@@ -54,9 +54,9 @@ export class PacketWriter {
       const frame = message.frame(connection.version)
       if (frame.end - frame.start <= connection.maximumPacketSize) {
         connection.outlet.append(frame.buffer, frame.start, frame.end)
-        const { counters } = this.services
+        const { observers } = this.services
         countSent(connection.outlet, message, 0)
-        if (counters.follower !== null) counters.follower.delivered(connection.sessionId, message)
+        observers.delivered?.(connection.sessionId, message)
         return this.drops.track(message, route, "sent")
       }
     }
@@ -92,7 +92,7 @@ export class PacketWriter {
       return true
     }
     const { aliases, outlet, translation, version } = connection
-    const { counters, scheduler } = this.services
+    const { observers, scheduler } = this.services
     const message = translation === undefined ? whole : translation.toClient(whole)
     if (message === undefined) {
       this.drops.track(whole, route, "filtered")
@@ -128,7 +128,7 @@ export class PacketWriter {
     // Each client of a tenant has a translation.
     const tenant = translation === undefined ? undefined : connection.subject.tenant
     if (tenant !== undefined && !hop.dup) this.services.ledger.traffic.sent(tenant, message.payloadLength, end - start)
-    if (counters.follower !== null && !hop.dup) counters.follower.delivered(connection.sessionId, whole)
+    if (observers.delivered !== null && !hop.dup) observers.delivered(connection.sessionId, whole)
     return true
   }
 

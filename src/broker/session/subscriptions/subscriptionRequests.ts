@@ -129,11 +129,11 @@ const record = (
   topicFilters: ReadonlyArray<string>
 ): void => {
   if (topicFilters.length === 0) return
-  const { follower } = services.counters
-  if (follower !== null) {
+  const { subscribed, unsubscribed } = services.observers
+  if (subscribed !== null || unsubscribed !== null) {
     for (const topicFilter of topicFilters) {
-      if (event === "unsubscribed") follower.unsubscribed(clientId, topicFilter)
-      else follower.subscribed(clientId, topicFilter, subscriptions?.get(topicFilter)?.qos ?? 0)
+      if (event === "unsubscribed") unsubscribed?.(clientId, topicFilter)
+      else subscribed?.(clientId, topicFilter, subscriptions?.get(topicFilter)?.qos ?? 0)
     }
   }
   const mountpoint = (requester instanceof AdministratorRequest ? client : requester)?.mountpoint ?? ""

@@ -3,7 +3,6 @@
 // Invariant: a retained message or a node's own conclusion never outranks a later message on another node.
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
-import type { MessageCounter } from "../../../broker/publish/MessageHooks.ts"
 import { isOfClient, isReservedClientId } from "../../../config/sessionIds.ts"
 import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -37,7 +36,7 @@ const wentOffline = ({ drops = 0, drops_since = 0, gateway, offline_at }: Report
   return { cause, drops: series.drops, drops_since: series.drops_since, offline_at: now }
 }
 
-export class Sensors implements MessageCounter, Reports {
+export class Sensors implements Reports {
   private readonly topics: WatchedTopics
   private readonly node: Needs
   /** By name: since when this node misses the node of a gateway. */

@@ -7,7 +7,6 @@ import type { Work } from "../../../base/otp/inSlices.ts"
 import { sameMillis } from "../../../base/otp/SteadyClock.ts"
 import { BoundedMap } from "../../../base/std/BoundedMap.ts"
 import { sumOf } from "../../../base/std/collections.ts"
-import type { MessageCounter } from "../../../broker/publish/MessageHooks.ts"
 import type { Retainer } from "../../../broker/retain/Retainer.ts"
 import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -68,7 +67,7 @@ const replaces = (known: WatchedTopic, event: TopicEvent, at: number, detail: De
   return event !== "retained" && at > known.at + (event === known.event ? sameMillis : 0)
 }
 
-export class WatchedTopics implements MessageCounter {
+export class WatchedTopics {
   readonly all = new Map<string, WatchedTopic>()
   watches: ReadonlyArray<TopicWatch> = []
   /** What has changed since the last write: only times, or the topics too. */

@@ -115,7 +115,6 @@ export class Watcher implements DeviceWatcher {
     this.topics.configure(watches)
     this.devices.configure(watches)
     this.sensors.configure(watches)
-    this.node.services.publish.hooks.watched = this.topics.watches.length > 0 ? this.sensors : null
     this.needsSeed = this.sharesAll = true
     this.steps = 0
   }

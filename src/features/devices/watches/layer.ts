@@ -3,6 +3,7 @@ import { Context, Effect, Layer } from "effect"
 import { tenantMountpoint } from "../../../config/tenantNames.ts"
 import { WatchedDevices } from "../../../manage/clients/KnownDevices.ts"
 import { addHooks } from "../../../manage/feature/Extension.ts"
+import { observerPlace } from "../../../manage/feature/observe.ts"
 import { parts } from "../../../manage/feature/parts.ts"
 import { storeTrouble } from "../../../store/alerts.ts"
 import { devicesOn } from "../DevicesService.ts"
@@ -30,8 +31,14 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   devicesOn(node).watcher.set(watcher)
   node.monitor.add({ node, watcher }, checks)
   node.monitor.add(watcher, gatewayChecks)
+  const setObserver = yield* observerPlace
+  const { sensors, topics } = watcher
   yield* addHooks({
-    apply: ({ watches }) => Effect.sync(() => watcher.configure(watches)),
+    apply: ({ watches }) =>
+      Effect.sync(() => {
+        watcher.configure(watches)
+        setObserver(topics.watches.length > 0 ? { messageAccepted: (message) => sensors.count(message) } : null)
+      }),
     sweep: ({ deletes, target: { tenants: { recent } } }) =>
       !deletes || recent.size === 0 ? Effect.void : Effect.asVoid(
         watcher.forgetTopics(topicSelector(Array.from(recent, (name) => `${tenantMountpoint(name)}#`)))

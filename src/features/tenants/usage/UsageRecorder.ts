@@ -3,6 +3,7 @@
 import { Effect, FiberSet } from "effect"
 import { getOrInsert, increment } from "../../../base/std/collections.ts"
 import type { TenantKey } from "../../../config/tenantNames.ts"
+import { decide } from "../../../manage/feature/Deciders.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { Family } from "../../../metrics/Family.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
@@ -21,7 +22,7 @@ const saveMillis = 55_000
 const tenantsPerMillisecond = 10
 
 export const recordUsage = Effect.fnUntraced(function* (node: Needs, usageLog: UsageLog) {
-  const { journal, ledger, log, scheduler } = node.services
+  const { journal, log, scheduler } = node.services
   const warn = ({ message: reason }: { readonly message: string }) =>
     Effect.sync(() => log.warning("store: the usage of tenants cannot be read", { reason }, upkeepFailed))
   const store = yield* Effect.catch(usageLog.storeId, (failure) => Effect.as(warn(failure), randomId()))
@@ -50,7 +51,7 @@ export const recordUsage = Effect.fnUntraced(function* (node: Needs, usageLog: U
     usageLog.save()
     return false
   })
-  ledger.traffic.recorder.set(recorder)
+  yield* decide("tenantUsage", recorder)
   return recorder
 })
 

@@ -23,6 +23,7 @@ import { addressLimit } from "../../../../src/broker/listener/alerts.ts"
 import { clientIdTaken } from "../../../../src/broker/session/alerts.ts"
 import { settingsWarning } from "../../../../src/manage/config/alerts.ts"
 import { deviceListFull } from "../../../../src/features/devices/alerts.ts"
+import { contextOfParts } from "../../../../src/manage/feature/parts.ts"
 import { telemetryFailing } from "../../../../src/manage/node/alerts.ts"
 import {
   clientLimit,
@@ -239,7 +240,9 @@ export const causes: ReadonlyArray<Cause> = [{
     const scope = Scope.makeUnsafe()
     const end = () => Effect.runPromise(Scope.close(scope, Exit.void))
     onTestFinished(end)
-    if (settings !== undefined) await Effect.runPromise(Scope.provide(exportTelemetry(broker, settings), scope))
+    if (settings !== undefined) {
+      await Effect.runPromiseWith(contextOfParts(broker))(Scope.provide(exportTelemetry(broker, settings), scope))
+    }
     return { subject: "metrics", message: /^The export to 127\.0\.0\.1:\d+ fails: .*400/, end }
   }
 }]

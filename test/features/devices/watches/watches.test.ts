@@ -168,7 +168,7 @@ describe("one node", () => {
     await node.crash()
     expect(await counts(node)).toEqual(["z 1/2"])
     await adminCall(node, "PATCH", "/api/v1/config", { unset: ["watches.z"] })
-    expect([await late(node), node.broker.services.publish.hooks.watched]).toEqual([[], null])
+    expect([await late(node), node.broker.observers.messageAccepted]).toEqual([[], null])
   })
 
   it("forgets a topic whose retained message is deleted", async () => {
