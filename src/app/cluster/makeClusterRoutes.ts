@@ -38,7 +38,7 @@ const behindText =
   "This member has returned with another store, and with a clock before its former start. Sessions may skip its new messages as duplicates."
 
 export interface ClusterRoutesNeeds
-  extends Pick<SessionServices, "settings" | "scheduler" | "counters" | "log" | "journal" | "topics"> {
+  extends Pick<SessionServices, "settings" | "scheduler" | "counters" | "observers" | "log" | "journal" | "topics"> {
   /** The core needs the routes, so it is made after them. It exists before the first link is up. */
   readonly core: () => Core
 }
@@ -49,7 +49,7 @@ export interface ClusterRoutesNeeds
 const aroundMessageBytes = 200 * 1024
 
 export const makeClusterRoutes = (
-  { core, counters, journal, log, scheduler, settings, topics }: ClusterRoutesNeeds,
+  { core, counters, journal, log, observers, scheduler, settings, topics }: ClusterRoutesNeeds,
   { cluster, links, membership, requests, tokens }: Pick<
     PreparedNode,
     "cluster" | "links" | "membership" | "requests" | "tokens"
@@ -78,6 +78,7 @@ export const makeClusterRoutes = (
       maxMessageBytes: maxFrameBytes - aroundMessageBytes
     },
     counts: counters,
+    observers,
     isRemoved: (message) => core().services.removals.covers(message),
     isUnsettled: () => core().services.cluster.reconciler?.isUnsettled === true,
     ...lossReports({ counters, log, settings }, () => routes)

@@ -143,11 +143,11 @@ const sharedOptions = ({ context, core, reconciler }: OwnershipNeeds) => ({
 })
 
 const makeGossip = (needs: OwnershipNeeds, takeover: Takeover): GossipOwnership => {
-  const { counters, presence, tenants } = needs.core.services
+  const { observers, presence, tenants } = needs.core.services
   return new GossipOwnership(takeover, {
     ...sharedOptions(needs),
     gaps: needs.clusteredNode.routes.parts.gaps,
-    reportsEnds: () => (presence !== null && (presence.isWanted || tenants.size > 0)) || counters.follower !== null
+    reportsEnds: () => (presence !== null && (presence.isWanted || tenants.size > 0)) || observers.disconnected !== null
   })
 }
 

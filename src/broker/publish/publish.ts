@@ -9,6 +9,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { quotaAlertOr } from "../../metrics/ledger/limitAlertOf.ts"
 import { messageOwner, noOwner, type Owner, shownOwner } from "../../metrics/ledger/Owner.ts"
+import type { Observers } from "../../metrics/Observers.ts"
 import type { Message, Recorded } from "../../mqtt/Message.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -32,7 +33,7 @@ export interface Publish {
    * plugins, if they have seen the message already. A delayed message is only checked now, and then `keep` takes it.
    */
   (message: Message, source: Source, hookResult?: HookResult, keep?: () => PublishResult): PublishResult
-  /** The plugins and the topic tree put their hooks here. */
+  /** The steps that other parts add. Features add theirs with `decider`. */
   readonly hooks: Hooks
 }
 
@@ -97,11 +98,12 @@ export interface PublishParts {
     "announce" | "changes" | "batch" | "hurryRetained" | "takesDeletions" | "takesMessages" | "withoutQuota"
   >
   readonly counters: Counters
+  readonly observers: Pick<Observers, "messageAccepted" | "withoutReceiver">
   readonly log: Pick<EventLog, "about">
 }
 
 export const makePublish = (parts: PublishParts): Publish => {
-  const { counters, journal, retainer, router } = parts
+  const { counters, journal, observers, retainer, router } = parts
   const otherNodes = router.remote === noRemoteRoutes ? null : router.remote
   const result = {
     reasonCode: 0,
@@ -115,10 +117,8 @@ export const makePublish = (parts: PublishParts): Publish => {
   const hooks: Hooks = {
     gate: null,
     messages: null,
-    counter: null,
     preparer: null,
     births: null,
-    watched: null,
     receipts: null,
     sender: null
   }
@@ -188,8 +188,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     }
 
     if (message.receiptId !== undefined) receipts?.begin(message)
-    if (hooks.counter !== null) hooks.counter.count(message)
-    if (hooks.watched !== null) hooks.watched.count(message)
+    observers.messageAccepted?.(message)
     if (message.topicName.isBirth) hooks.births?.published(message)
     // The retainer knows the retained ones.
     if (message.topicName.hasControl && !message.retain) {
@@ -223,7 +222,7 @@ export const makePublish = (parts: PublishParts): Publish => {
 
     if (receivers === 0 && !message.topicName.isSystem) {
       counters.messages_no_subscribers_total++
-      if (counters.follower !== null) counters.follower.withoutReceiver(message)
+      observers.withoutReceiver?.(message)
     }
     result.reasonCode = receivers === 0 ? ReasonCode.NoMatchingSubscribers : ReasonCode.Success
     result.receivers = receivers

@@ -267,7 +267,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     // The router does not know yet that the session has ended.
     if (this.isFinished) {
       this.services.counters.deliveries_dropped_session_ended_total++
-      return trackRefusal(this.services.counters, this, message, route, "session_ended")
+      return trackRefusal(this.services.observers, this, message, route, "session_ended")
     }
     // A message of a shared group is always accepted, because no other member gets it. Other messages may have reached
     // the session on its new node.
@@ -283,7 +283,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (record && this.connection !== null && message.qos === 1 && message.mark === undefined && this.isOfClient) {
       this.services.journal.expectPuback(record)
     }
-    if (message.receiptId !== undefined) this.services.counters.tracker?.queued(this, message, route, Boolean(record))
+    if (message.receiptId !== undefined) this.services.observers.queued?.(this, message, route, Boolean(record))
     inbox.addMessage(message, route, record)
     if (waiting === 0) this.wake()
   }
@@ -295,7 +295,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
    * Returns false if the message is dropped.
    */
   private makesRoom(message: Message, route: Route, waiting: number): boolean {
-    const { counters, log, memory, settings: { queue, session: { mailboxCapacity } } } = this.services
+    const { counters, log, memory, observers, settings: { queue, session: { mailboxCapacity } } } = this.services
     const isHolding = this.movedMessages?.holdsInbox === true || this.awaitsConnack
     // The ledger does not see the inbox. So it gets as many messages of this size as would fit into the ledger.
     const held = queue.capacity || Math.min(burstCapacity, memory.limit / costOf(sizeOf(message), 1))
@@ -309,7 +309,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
       reportDrops(this.services, this, { kind: queueFull, qos, reason: dropReasons.mailbox_full })
     }
     countDrop(this.services.drops, "mailbox_full")
-    trackRefusal(counters, this, message, route, "mailbox_full")
+    trackRefusal(observers, this, message, route, "mailbox_full")
     const limit = isHolding ? "queue.capacity" : "session.mailbox_capacity"
     log.warning("mailbox of a session full: message dropped", {
       client_id: this.clientId,
@@ -799,7 +799,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   /** Ends the session without its will and without giving messages back. Returns the batch of its end. */
   discard(): number {
     this.lastWill = null
-    this.services.counters.tracker?.ended(this, "moved")
+    this.services.observers.ended?.(this, "moved")
     const bytes = storedSizeOf(this.storedLoad)
     this.lazyOutgoing?.release()
     this.lazyOutgoing = null
@@ -855,7 +855,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   private dropMessages(): void {
     this.durable?.leave()
     if (this.durable !== null) this.services.budget.willFree(storedSizeOf(this.storedLoad))
-    this.services.counters.tracker?.ended(this, "session_ended")
+    this.services.observers.ended?.(this, "session_ended")
     countDropped(this, this.pending, () => this.countPromised())
     setStored(this, 0)
     // Without a store of its own, the session may have records of the queue of a shared group.

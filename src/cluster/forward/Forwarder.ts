@@ -9,6 +9,7 @@ import type { Buffer } from "node:buffer"
 import { sumOf } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { type Forward, type MessageId, noSlack } from "../../broker/router/RemoteRoutes.ts"
+import type { Observers } from "../../metrics/Observers.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
@@ -45,6 +46,7 @@ export interface ForwardContext {
 export interface ForwarderNeeds extends ForwardContext {
   readonly limits: StreamLimits
   readonly counts: ForwardCounts
+  readonly observers: Observers
   /** Stamps the messages that wait for an absent node. */
   readonly clock: HybridClock
   /** True for the message of a removed tenant, as from the outbox of a node that was away. It is not delivered. */
@@ -187,6 +189,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
         onSecured: () => this.stampDue = true,
         names,
         stores,
+        observers: this.options.observers,
         onDropped,
         onLoss,
         onRoom,

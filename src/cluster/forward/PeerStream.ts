@@ -6,7 +6,8 @@ import { Buffer } from "node:buffer"
 import { invariant } from "../../base/std/invariant.ts"
 import { firstIndex } from "../../base/std/SortedMap.ts"
 import { Forward, noSlack, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
-import type { LossReason, Tracked } from "../../metrics/DeliveryTracker.ts"
+import type { LossReason } from "../../metrics/DeliveryTracker.ts"
+import type { Observers } from "../../metrics/Observers.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
@@ -36,7 +37,7 @@ export interface StreamLimits extends OutboxLimits {
   readonly maxMessageBytes: number
 }
 
-export interface StreamCounts extends BestEffortCounts, Tracked {
+export interface StreamCounts extends BestEffortCounts {
   forward_resent_total: number
   forward_stored_total: number
   forward_dropped_full_total: number
@@ -71,6 +72,7 @@ export interface StreamOwner extends OutboxOwner {
   readonly onDropped: OnDropped
   readonly names: NodeNames
   readonly stores: PeerStores
+  readonly observers: Observers
 }
 
 const pageBytes = 256 * 1024
@@ -300,7 +302,7 @@ export class PeerStream {
     if (!message.topicName.isSystem) this.owner.onDropped(this.peer, drop, messages)
     // A copy for a gap is not the only way to its sessions.
     if (target.routes || isForGroups(target)) {
-      this.counts.tracker?.forwarded(message, this.peer, target.groups, lossReasons[drop])
+      this.owner.observers.forwarded?.(message, this.peer, target.groups, lossReasons[drop])
     }
   }
 

@@ -403,7 +403,7 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
     const { forwarder, result } = this
     const { level, message, target } = peerMessage
     const stream = this.streams[node] ?? this.stream(node)
-    if (message.receiptId !== undefined) this.options.counts.tracker?.forwarded(message, stream.peer, target.groups)
+    if (message.receiptId !== undefined) this.options.observers.forwarded?.(message, stream.peer, target.groups)
     if (message.qos === 0 || level === RouteLevel.QoS0) {
       forwarder.bestEffort(stream, message, target)
       return true
@@ -422,7 +422,7 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
     const { forwarder } = this
     const target = { routes: false, groups: [key], hops }
     const stream = this.stream(node)
-    this.options.counts.tracker?.forwarded(message, stream.peer, target.groups)
+    this.options.observers.forwarded?.(message, stream.peer, target.groups)
     if (message.qos === 0) {
       forwarder.bestEffort(stream, message, target)
       return null
@@ -462,7 +462,7 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
       this.spreading = true
       try {
         this.router.publishHere(message, true)
-        if (message.receiptId !== undefined) this.options.counts.tracker?.arrived(message)
+        if (message.receiptId !== undefined) this.options.observers.arrived?.(message)
         if (message.recorded !== undefined) setMessageId(message, this.idOf(message))
       } finally {
         this.spreading = false
