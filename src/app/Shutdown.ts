@@ -44,9 +44,9 @@ export class Shutdown {
       const { shutdownDelayMillis, shutdownTimeoutMillis } = services.settings.node
       this.isAnnounced = true
       if (listeners !== undefined) yield* Effect.sleep(shutdownDelayMillis)
-      yield* extensions.stopPublishing
+      // The channels of alerts still send this report.
       reportUnstored(services, this.sessions.all())
-      yield* extensions.run(({ flush }) => flush)
+      yield* extensions.beforeStop
       this.hasBegun = true
       for (const hooks of extensions.hooks) hooks.onStop?.()
       this.onBegin.emit()

@@ -1,6 +1,6 @@
 // Tells the host program's listeners about alerts and the events of clients. Bridges and message rules are no clients.
 // The listeners run after the turn of the broker, in the order of the events. A broker without listeners has
-// no follower, so its events cost nothing.
+// no observer, so its events cost nothing.
 import { withoutPort } from "../base/platform/hostPort.ts"
 import { isOfClient, shownId, shownTenant } from "../config/sessionIds.ts"
 import { tenantNameOf } from "../config/tenantNames.ts"

@@ -7,18 +7,18 @@ import { refuse, type Refused } from "./errors.ts"
 import type { Scope } from "./Scope.ts"
 import type { Parts } from "./server/NodeParts.ts"
 
-const rulesFor = ({ services }: Parts<"services">, { isConfined, tenant }: Scope) =>
-  services.rules.authorization.bindingRulesFor(isConfined ? tenant : undefined)
+const rulesFor = ({ rules }: Parts<"rules">, { isConfined, tenant }: Scope) =>
+  rules.authorization.bindingRulesFor(isConfined ? tenant : undefined)
 
 /** Returns a test for topics and filters with their mount point. */
-export const reservedTopics = (node: Parts<"services">, scope: Scope, action: Action): (topic: string) => boolean => {
+export const reservedTopics = (node: Parts<"rules">, scope: Scope, action: Action): (topic: string) => boolean => {
   const rules = rulesFor(node, scope)
   return (topic) => rules.length > 0 && bindingDenial(rules, action, scope.shownTopic(topic)) !== undefined
 }
 
 /** Takes a topic or a filter as the request has it. */
 export const requireUnreserved = (
-  node: Parts<"services">,
+  node: Parts<"rules">,
   scope: Scope,
   action: Action,
   shown: string

@@ -29,7 +29,10 @@ import type { NodeParts } from "../../manage/server/NodeParts.ts"
 import type { Alerting } from "../../metrics/AlertKind.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 
-type CheckedBroker = Pick<NodeParts, "builtIn" | "listeners" | "services" | "sessions">
+type CheckedBroker = Pick<
+  NodeParts,
+  "builtIn" | "delayed" | "leaks" | "listeners" | "removals" | "scheduler" | "services" | "sessions"
+>
 
 const atATime = 256
 const userDeleted = "its user was deleted"

@@ -1,6 +1,8 @@
 // The second step of a start: makes access control, the core, and the parts that the first extensions get.
-import { Effect } from "effect"
+import { Effect, Struct } from "effect"
 import { Supervisor } from "../../base/otp/Supervisor.ts"
+import { zonedConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import { Zone } from "../../broker/consumer/Zone.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
 import { LiveSettings } from "../../manage/config/LiveSettings.ts"
 import { Deciders } from "../../manage/feature/Deciders.ts"
@@ -8,7 +10,7 @@ import type { Extensions } from "../../manage/feature/Extensions.ts"
 import type { HostProgram } from "../../manage/feature/HostProgram.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { AlertMonitor } from "../../manage/health/AlertMonitor.ts"
-import type { CoreParts } from "../../manage/server/NodeParts.ts"
+import { brokerParts, type CoreParts } from "../../manage/server/NodeParts.ts"
 import { startAccess } from "../access/startAccess.ts"
 import { features } from "../features.ts"
 import { Shutdown } from "../Shutdown.ts"
@@ -40,7 +42,9 @@ export const makeCore = Effect.fnUntraced(function* (opened: Opened, extensions:
   const shutdown = new Shutdown(core, extensions)
   const unmonitored: Omit<CoreParts, "monitor"> = {
     ...opened.node,
+    ...Struct.pick(services, brokerParts),
     services,
+    zoneOf: (settings, name) => new Zone(zonedConnectionServices(services, settings, name)),
     sessions,
     ruleSessions,
     overload,
@@ -52,7 +56,7 @@ export const makeCore = Effect.fnUntraced(function* (opened: Opened, extensions:
     stoppedAt: store.clock.stoppedAt,
     observers: services.observers,
     deciders: new Deciders(services, ruleSessions, access.builtIn.logins),
-    streams: shutdown.streams,
+    eventStreams: shutdown.streams,
     supervise: (name) =>
       Effect.tap(
         Supervisor.make({ name, intensity: crashes, onCrash }),

@@ -21,7 +21,6 @@ import { makeRecorders } from "../../manage/server/recorders.ts"
 import { RequestLimits } from "../../manage/server/RequestLimits.ts"
 import { AuditLog } from "../../manage/support/AuditLog.ts"
 import { TrafficWatch } from "../../manage/topicTree/TrafficWatch.ts"
-import type { Counters } from "../../metrics/Counters.ts"
 import { clientLookUps } from "../access/clientLookUps.ts"
 import { clientRecheck, countRevoked, recheckClients } from "../access/recheckClients.ts"
 import type { Joined } from "./joinCluster.ts"
@@ -29,7 +28,6 @@ import { makeListeners } from "./makeListeners.ts"
 import { withNodeName } from "./openNode.ts"
 
 export interface RunningNode extends NodeParts, Pick<SettingsHost, "change" | "countRevoked" | "reload"> {
-  readonly counters: Counters
   /** The listeners that are open. */
   readonly addresses: ReturnType<Listeners["list"]>
   readonly connections: number
@@ -66,7 +64,6 @@ export const makeRunningNode = Effect.fnUntraced(
       auditLog: new AuditLog(node),
       trafficWatch: new TrafficWatch(services, () => live.current.http.topicTreeMemory),
       recorders: makeRecorders(node),
-      counters: services.counters,
       run,
       shutdown: shutdown.run(clusteredNode),
       loginLink: Effect.suspend(() => makeLoginLink(broker)),
@@ -89,8 +86,8 @@ export const makeRunningNode = Effect.fnUntraced(
 
 /** Adds the listeners, and the ways to change the settings of connected clients. */
 const withListeners = ({ access, http, node }: Joined, listeners: Listeners) => {
-  const { builtIn, live, services, sessions } = node
-  const clients = { builtIn, listeners, services, sessions }
+  const { live, services } = node
+  const clients = withParts(node, { listeners })
   return withParts(node, {
     listeners,
     get httpAddresses() {

@@ -230,11 +230,10 @@ const makeServices = (
     log
   }, settings.delayed)
   const rewriter = new TopicRewriter({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
-  const { publish } = rewriter
   const nodeLimits = nodeLimitsOf(settings)
   return {
     ...made,
-    publish,
+    publish: rewriter.publish,
     rewriter,
     delayed,
     zone: "",
@@ -275,7 +274,7 @@ const makeServices = (
     presence: sys.presence
       ? new ClientPresence({
         router: made.router,
-        publish,
+        publish: rewriter.publish,
         scheduler,
         counters,
         prefix: nodePrefix(node.name),

@@ -226,7 +226,7 @@ const goneEarly = "the client or the network closed the connection before the br
 /** A client in a bad network needs longer to notice that its connection is dead, and to replace it. In ms. */
 const youngMillis = 30_000
 
-/** Tells all followers at one moment, so that they all see the same order of connections. */
+/** Tells all observers at one moment, so that they all see the same order of connections. */
 const disconnected = (connection: Logged, { because, reason, reasonCode }: Ending, advice?: string): void => {
   const { remoteAddress: peer, services: { counters, log, observers, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++

@@ -12,7 +12,7 @@ import {
   type Subscribe,
   type SubscriptionRequest
 } from "../../mqtt/Packet.ts"
-import { type ConnectionServices, outletFor } from "../connection/ConnectionServices.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { permitted, RuleAsking } from "../connection/RuleAsking.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import type { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
@@ -20,9 +20,10 @@ import type { Outlet, OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { Session } from "../session/Session.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { Translation } from "../session/Translation.ts"
+import type { Zone } from "./Zone.ts"
 
 export interface ConsumerParts {
-  readonly services: ConnectionServices
+  readonly zone: Zone
   readonly sessions: Sessions
   /** The id of the session. No client id leads to it (config/sessionIds.ts). */
   readonly clientId: string
@@ -80,9 +81,9 @@ export abstract class SessionClient extends Actor implements ClientConnection {
   private asked: ReadonlyArray<SubscriptionRequest> = []
 
   constructor(name: string, outlet: Outlet, parts: ConsumerParts) {
-    super(name, parts.services.scheduler)
+    super(name, parts.zone.services.scheduler)
     this.parts = parts
-    this.services = parts.services
+    this.services = parts.zone.services
     this.subject = subjectOf(parts)
     this.outlet = outlet
   }
@@ -254,7 +255,7 @@ class SessionOpener extends SessionClient {
   private readonly done: OnOpened
 
   constructor(parts: ConsumerParts, done: OnOpened) {
-    super(`opening ${parts.clientId}`, outletFor(nowhere, parts.services), parts)
+    super(`opening ${parts.clientId}`, parts.zone.outlet(nowhere), parts)
     this.done = done
     this.openSession()
   }

@@ -22,8 +22,8 @@ const maxRemembered = 10_000
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const { requests } = yield* ownCluster
-  const { alertKinds, services } = yield* parts("alertKinds", "services")
-  const { journal, log, log: { alerts }, scheduler: { clock }, settings: { node: { name } } } = services
+  const node = yield* parts("alertKinds", "currentSettings", "journal", "log", "scheduler")
+  const { alertKinds, currentSettings: { node: { name } }, journal, log, log: { alerts }, scheduler: { clock } } = node
   /** The counts of the alerts that have arrived, so that a repeated request adds only the difference. */
   const arrived = new BoundedMap<string, number>(maxRemembered, { unshared: "only a member that leaves adds entries" })
   requests.serve(alertRecords, ({ move, records }) => {

@@ -30,14 +30,24 @@ import type { Acknowledgement, AlertsApi, NewSilence } from "./api.ts"
 import { combinedActive, maxListed } from "./combineAlerts.ts"
 
 type Needs = Parts<
-  "alertKinds" | "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "monitor" | "services"
+  | "alertKinds"
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "extensions"
+  | "journal"
+  | "log"
+  | "monitor"
+  | "scheduler"
 >
 
 export const handlers: Handlers<typeof AlertsApi, Needs> = (node) => ({
   active: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
     yield* node.monitor.look
-    const alerts = rowsIn(node, scope, node.services.log.alerts.active)
+    const alerts = rowsIn(node, scope, node.log.alerts.active)
     return combinedActive([{ health: healthOf(alerts), total: alerts.length, alerts }])
   }),
   history: Effect.fnUntraced(function* ({ query: { kind, subject, ...query } }) {
@@ -45,7 +55,7 @@ export const handlers: Handlers<typeof AlertsApi, Needs> = (node) => ({
     yield* checkCursor(query)
     const limit = Math.min(withinLimit(query.limit, 100), maxListed)
     const { next, rows, total } = atOnce(makePage({ ...query, limit, order: "desc" }, {
-      entries: rowsIn(node, scope, node.services.log.alerts.ended),
+      entries: rowsIn(node, scope, node.log.alerts.ended),
       nameOf: (row) => row.id,
       searchedOf: (row) => row.subject,
       keyOf: (row) => row.ended_at ?? 0,
@@ -55,7 +65,7 @@ export const handlers: Handlers<typeof AlertsApi, Needs> = (node) => ({
     return { total, next, limit, alerts: rows }
   }),
   clearHistory: Effect.fnUntraced(function* () {
-    const { alerts, alerts: { ended } } = node.services.log
+    const { alerts, alerts: { ended } } = node.log
     for (const alert of ended) alerts.remove(alert)
     yield* ended.length === 0
       ? changedNothing
@@ -102,7 +112,7 @@ const invalid = (message: string) => new Invalid({ message })
 
 /** A stored alert may have a kind that this build does not declare. */
 const checkKind = (
-  { alertKinds, services: { log } }: Parts<"alertKinds" | "services">,
+  { alertKinds, log }: Parts<"alertKinds" | "log">,
   name: string | null | undefined
 ) =>
   typeof name !== "string" || alertKinds.has(name) || log.alerts.active.some(({ kind }) => kind.name === name)
@@ -114,7 +124,7 @@ const acknowledge = Effect.fnUntraced(function* (node: Needs, { alerts: named, a
     return yield* invalid("give exactly one of alerts, kind and all")
   }
   yield* checkKind(node, kind)
-  const { alerts } = node.services.log
+  const { alerts } = node.log
   const by = yield* Author
   const waiting = () => alerts.active.filter(isLoss)
   const seen = new Map(named?.map(({ count, id }) => [id, count]))

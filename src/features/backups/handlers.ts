@@ -22,7 +22,17 @@ import { manifestOf, withoutSecretFiles } from "./Manifest.ts"
 import { seriesOf } from "./schedule/BackupCatalog.ts"
 import { redactionOf } from "./Redaction.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "engine" | "nodeSettings" | "recordKinds" | "services">
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "clusteredNode"
+  | "currentSettings"
+  | "engine"
+  | "log"
+  | "nodeSettings"
+  | "recordKinds"
+  | "scheduler"
+>
 
 export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
   const own = new MemberBackup(node)
@@ -44,7 +54,7 @@ export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
       if (member === nodes.self) {
         const piece = yield* own.read(id, position)
         if (position > 0 || piece.size === null) return piece
-        const { clock } = node.services.scheduler
+        const { clock } = node.scheduler
         const { base } = node.nodeSettings.inForce
         const manifest = yield* Effect.try({
           try: () => manifestOf(base, clock.toSystemTime(clock.now()), seriesOf(base.settings.node.dataDir)),
@@ -177,7 +187,7 @@ class MemberBackup {
   }
 
   private begin(id: string, hasSecrets: boolean): Effect.Effect<void, Refused> {
-    const { settings } = this.node.services
+    const { currentSettings: settings } = this.node
     const { node, store } = settings
     if (this.node.engine === undefined) return refuse("it keeps its data only in memory")
     if (store.engine === "postgres") return refuse("its store is in PostgreSQL; use pg_dump")
@@ -199,7 +209,7 @@ class MemberBackup {
     if (id !== this.id || this.copy === undefined) return new NotFound({ message: "there is no such backup" })
     clearTimeout(this.idle)
     this.idle = setTimeout(() => {
-      this.node.services.log.warning("cluster: backup given up, because nobody asks for it", {}, callerIsTold)
+      this.node.log.warning("cluster: backup given up, because nobody asks for it", {}, callerIsTold)
       this.end()
     }, idleMillis)
     this.idle.unref()
@@ -213,7 +223,7 @@ class MemberBackup {
   }
 
   private describe(): StepTaken {
-    const { clusteredNode, services: { settings: { node: { worker } } } } = this.node
+    const { clusteredNode, currentSettings: { node: { worker } } } = this.node
     const member = nodeName(this.node)
     // After its start, a member knows absent members only from its store.
     const others = new Set([

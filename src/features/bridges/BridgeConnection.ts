@@ -18,6 +18,7 @@ import { brokerSource } from "../../broker/publish/Source.ts"
 import type { Session } from "../../broker/session/Session.ts"
 import { bridgeClientId } from "../../config/sessionIds.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { PacketType, type QoS } from "../../mqtt/Packet.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -26,7 +27,7 @@ import type { BridgeState, ConnectionStatus } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { BridgeTranslation } from "./BridgeTranslation.ts"
 import { type RemoteAccess, remoteAccess } from "./remoteAccess.ts"
-import { RemoteConnection, type RemoteEnding, type RemoteOwner } from "./RemoteConnection.ts"
+import { RemoteConnection, type RemoteEnding, type RemoteOwner, type RemoteParts } from "./RemoteConnection.ts"
 import { loginOf, protocolsFor, RemoteCapabilities, sendsRetain, statusPayload } from "./remoteLogin.ts"
 import type { RemoteFilters } from "./RemoteSubscriptions.ts"
 import type { BridgeSettings } from "./settings/bridges.ts"
@@ -46,6 +47,7 @@ export type OnState = (remoteClientId: string, isConnected: boolean | undefined)
 type BarredState = Exclude<BridgeState, "connected" | "waiting">
 
 export interface ConnectionParts extends ConsumerParts {
+  readonly core: RemoteParts["core"] & Parts<"journal" | "topics">
   readonly settings: BridgeSettings
   readonly remoteClientId: string
   /** Returns the name of this broker in marks. */
@@ -136,9 +138,13 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private readonly refusedTopics = new Set<string>()
 
   constructor(parts: ConnectionParts) {
-    super(`bridge ${parts.settings.name}`, parts.services.scheduler)
+    super(`bridge ${parts.settings.name}`, parts.core.scheduler)
     this.parts = parts
-    this.statusQueue = new PublishQueue(parts.services, brokerSource, maxWaitingStatuses)
+    this.statusQueue = new PublishQueue(
+      { ...parts.core, publish: parts.zone.publish },
+      brokerSource,
+      maxWaitingStatuses
+    )
     this.since = this.scheduler.refresh()
     this.protocols = protocolsFor(parts.settings)
     this.barred = { state: "stopped", reason: "it was not started yet" }
@@ -225,7 +231,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       return this.setTimer(now + lookMillis)
     }
     // A new connection would push out that of a node which has taken the bridge over.
-    if (this.parts.services.journal.lacksLease) return this.parts.services.journal.wait(this)
+    if (this.parts.core.journal.lacksLease) return this.parts.core.journal.wait(this)
     this.attempt()
   }
 
@@ -286,8 +292,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   private setTimer(deadline: number): void {
-    if (this.timer !== undefined) this.parts.services.wheel.cancel(this.timer)
-    this.timer = this.parts.services.wheel.schedule(deadline, this)
+    if (this.timer !== undefined) this.parts.core.wheel.cancel(this.timer)
+    this.timer = this.parts.core.wheel.schedule(deadline, this)
   }
 
   private enter(state: BridgeState, reason: string): void {
@@ -356,7 +362,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   private connectionParts(access: RemoteAccess) {
     const { identity, loops, mappings, remoteClientId, settings, tally, ...consumer } = this.parts
-    const { scheduler, settings: { connection }, topics } = consumer.services
+    const { core: { scheduler, topics }, zone: { settings: { connection } } } = consumer
     const { capabilities } = this
     const limits = remoteLimits(settings.peer)
     const login = capabilities.fitted(
@@ -413,7 +419,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.isAskedAgain = false
     if (this.protocolIndex === 0) this.accepted.add(this.addressInUse)
     this.enter("connected", "")
-    this.parts.services.log.info("bridge connected", {
+    this.parts.core.log.info("bridge connected", {
       bridge: this.parts.settings.name,
       address: shownAddress(this.addressInUse),
       version: connection.version === 5 ? "5" : "3.1.1"
@@ -454,7 +460,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   private failed(reason: string): void {
     const { settings, tally } = this.parts
-    const { log, scheduler } = this.parts.services
+    const { log, scheduler } = this.parts.core
     this.cancelAttempt = null
     this.failure = reason
     this.failedAt = scheduler.refresh()
@@ -516,6 +522,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.stopAttempt()
     this.connection?.disconnect("the bridge ends")
     this.tell(undefined)
-    if (this.timer !== undefined) this.parts.services.wheel.cancel(this.timer)
+    if (this.timer !== undefined) this.parts.core.wheel.cancel(this.timer)
   }
 }

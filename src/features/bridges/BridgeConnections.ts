@@ -3,7 +3,7 @@
 // messages of a publisher keep their order. So surplus connections end when their queues are empty, and new ones begin
 // after the earlier messages are sent.
 import { Effect } from "effect"
-import { type ConsumerParts, openSession } from "../../broker/consumer/SessionClient.ts"
+import { openSession } from "../../broker/consumer/SessionClient.ts"
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { BridgeSpread } from "../../broker/session/bridges/BridgeSpread.ts"
 import { bridgeClientId, bridgeZone } from "../../config/sessionIds.ts"
@@ -23,8 +23,10 @@ export interface Bar {
   readonly reason: string
 }
 
-export const logNoSession = ({ clientId, services: { log } }: ConsumerParts, reason: string): void =>
-  log.warning("bridge: no session yet", { client_id: clientId, reason }, bridgeDown)
+export const logNoSession = (
+  { clientId, core: { log } }: Pick<ConnectionParts, "clientId" | "core">,
+  reason: string
+): void => log.warning("bridge: no session yet", { client_id: clientId, reason }, bridgeDown)
 
 export class BridgeConnections {
   readonly all: Array<BridgeConnection> = []

@@ -6,13 +6,10 @@ import { isDeepStrictEqual } from "node:util"
 import { Actor } from "../../base/otp/Actor.ts"
 import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
-import {
-  type ConnectionServices,
-  publishLimitsOf,
-  zonedConnectionServices
-} from "../../broker/connection/ConnectionServices.ts"
+import { publishLimitsOf } from "../../broker/connection/ConnectionServices.ts"
 import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
 import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
+import type { Zone } from "../../broker/consumer/Zone.ts"
 import type { HookResult } from "../../broker/publish/MessageHooks.ts"
 import { later, type PublishResult } from "../../broker/publish/publish.ts"
 import type { Source } from "../../broker/publish/Source.ts"
@@ -54,7 +51,8 @@ const onThisNode = (node: string): Placement => {
   }
 }
 
-interface BridgesParts extends Pick<ConnectionParts, "onState" | "run" | "services" | "sessions" | "supervisor"> {
+interface BridgesParts extends Pick<ConnectionParts, "onState" | "run" | "sessions" | "supervisor"> {
+  readonly core: ConnectionParts["core"] & Parts<"currentSettings" | "zoneDrops" | "zoneOf">
   readonly placement: Placement
   /** Returns the lasting and unique name of this cluster. It is called when a bridge connects. */
   readonly identity: () => string
@@ -65,14 +63,14 @@ interface BridgesParts extends Pick<ConnectionParts, "onState" | "run" | "servic
 const noFilters = new Map<string, never>()
 
 /** Counts the messages of the remote broker that `publish` drops. Incoming counts those that the access rules deny. */
-const countingDrops = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
+const countingDrops = (zone: Zone, { journal }: Parts<"journal">, tally: BridgeTally): Zone => {
   const publish = (message: Message, source: Source, hookResult?: HookResult): PublishResult => {
-    const result = services.publish(message, source, hookResult)
+    const result = zone.publish(message, source, hookResult)
     const { denied, isRepeated, reasonCode } = result
     if (isRepeated) tally.count("duplicate")
     if (reasonCode < 0x80 || result === later || denied !== undefined) return result
     // While the store takes nothing, the remote broker keeps its messages.
-    if (reasonCode === ReasonCode.QuotaExceeded && !services.journal.takesMessages) return result
+    if (reasonCode === ReasonCode.QuotaExceeded && !journal.takesMessages) return result
     tally.drop(
       "refused",
       message,
@@ -80,7 +78,7 @@ const countingDrops = (services: ConnectionServices, tally: BridgeTally): Connec
     )
     return result
   }
-  return { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) }
+  return zone.with({ publish: Object.assign(publish, { hooks: zone.publish.hooks }) })
 }
 
 /**
@@ -106,18 +104,19 @@ export class Bridges {
 
   /** `placement` is undefined if the node is in no cluster. */
   static readonly prepare = Effect.fnUntraced(function* (
-    { services, sessions, supervise }: Parts<"services" | "sessions" | "supervise">,
+    core: BridgesParts["core"] & Parts<"sessions" | "supervise">,
     node: Pick<BridgesParts, "identity" | "onState"> & { readonly placement: Placement | undefined }
   ) {
     const fork = Effect.runForkWith(yield* Effect.context<never>())
     const run: RunBeside = (effect, done) =>
       fork(Effect.result(effect).pipe(Effect.map(Result.merge), Effect.map(done), Effect.provide(NodeFileSystem.layer)))
-    const placement = node.placement ?? onThisNode(services.settings.node.name)
+    const { sessions, supervise } = core
+    const placement = node.placement ?? onThisNode(core.currentSettings.node.name)
     const deciders = { setNeedsMark: yield* decider("needsMark"), setWithholds: yield* decider("withholds") }
     return new Bridges({
       ...node,
       ...deciders,
-      services,
+      core,
       sessions,
       supervisor: yield* supervise("bridges"),
       placement,
@@ -127,10 +126,10 @@ export class Bridges {
 
   private constructor(parts: BridgesParts) {
     this.parts = parts
-    this.settings = parts.services.settings
+    this.settings = parts.core.currentSettings
     parts.placement.follow(this.placeAgain)
     parts.sessions.bridges.follow(this.placeAgain)
-    const start = new BridgeWatch(parts.services, (now) => {
+    const start = new BridgeWatch(parts.core, (now) => {
       for (const bridge of this.byName.values()) bridge.measure(now)
       this.retireLate()
     })
@@ -185,7 +184,7 @@ export class Bridges {
 
   /** Starts the bridges that belong to this node, and ends the others. */
   private place(): void {
-    const { placement, services, sessions } = this.parts
+    const { placement, core, sessions } = this.parts
     const { identity } = this
     if (identity !== undefined && sessions.bridges.identity?.name !== identity) {
       this.identity = undefined
@@ -196,7 +195,7 @@ export class Bridges {
     for (const [name, bridge] of this.byName) {
       const node = placement.nodeOf(name)
       if (node !== undefined && bridge.node !== node) {
-        services.log.info("bridge: a node runs it", { bridge: name, node })
+        core.log.info("bridge: a node runs it", { bridge: name, node })
       }
       bridge.node = node
       bridge.ordered = sessions.bridges.orderOf(name)
@@ -217,7 +216,7 @@ export class Bridges {
 
   private add(one: BridgeSettings): Effect.Effect<void> {
     return Effect.callback((resume) => {
-      const { placement, run, services: { log, zoneDrops }, sessions, supervisor } = this.parts
+      const { placement, run, core: { log, zoneDrops }, sessions, supervisor } = this.parts
       const { name } = one
       const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
       const partsOf = (index: number) => this.partsOf(bridge, index)
@@ -244,7 +243,7 @@ export class Bridges {
    * their queued messages for some days, in case the bridge comes back.
    */
   private retire(name: string): void {
-    const { placement, services, sessions, supervisor } = this.parts
+    const { placement, core, sessions, supervisor } = this.parts
     if (placement.nodeOf(name) !== undefined) return
     let messages = 0
     for (let index = 0; index < maxBridgeConnections; index++) {
@@ -252,14 +251,14 @@ export class Bridges {
       const session = sessions.get(clientId)
       if (session === undefined || session.expiryMillis <= retired.expiryMillis) continue
       messages += session.pending
-      const zoned = zonedConnectionServices(services, this.settings, bridgeZone(name))
-      const parts = { ...retired, services: zoned, sessions, clientId }
+      const zone = core.zoneOf(this.settings, bridgeZone(name))
+      const parts = { ...retired, core, zone, sessions, clientId }
       openSession(parts, supervisor, (failure) => failure === undefined || logNoSession(parts, failure))
     }
     sessions.bridges.order(name, undefined)
     const kept = formatDuration(retired.expiryMillis)
     if (messages > 0) {
-      services.log.warning("bridge: not in the settings any more", { bridge: name, messages, kept }, abandonedQueue)
+      core.log.warning("bridge: not in the settings any more", { bridge: name, messages, kept }, abandonedQueue)
     }
   }
 
@@ -277,7 +276,7 @@ export class Bridges {
   }
 
   private watchLoops(bridge: string): LoopWatch {
-    const { services: { log }, sessions, setWithholds } = this.parts
+    const { core: { log }, sessions, setWithholds } = this.parts
     return new LoopWatch({
       isBridge: (publisher) => {
         if (isOfAnyBridge(publisher)) return true
@@ -301,7 +300,7 @@ export class Bridges {
 
   /** For `Router.withholds`. */
   private readonly withholds = (message: Message, subscriber: string): boolean => {
-    const { log, scheduler } = this.parts.services
+    const { log, scheduler } = this.parts.core
     if (!isOfAnyBridge(message.publisher)) return false
     for (const [name, { loops, tally }] of this.byName) {
       if (!isOfBridge(message.publisher, name) || !loops.withholds(message, subscriber, scheduler.now)) continue
@@ -313,11 +312,12 @@ export class Bridges {
   }
 
   private partsOf({ loops, settings: one, tally }: Bridge, index: number): ConnectionParts {
-    const { identity, onState, run, services, sessions, supervisor } = this.parts
+    const { identity, onState, run, core, sessions, supervisor } = this.parts
     const mappings = new TopicMappings(one.topics, remoteLimits(one.peer), publishLimitsOf(this.settings))
     const clientIdAtRemote = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
     return {
-      services: countingDrops(zonedConnectionServices(services, this.settings, bridgeZone(one.name)), tally),
+      core,
+      zone: countingDrops(core.zoneOf(this.settings, bridgeZone(one.name)), core, tally),
       sessions,
       clientId: bridgeClientId(one.name, index),
       userName: one.user,
@@ -350,7 +350,7 @@ class BridgeWatch extends Actor implements Timed {
   private readonly look: (now: number) => void
   private timer: Timer<Timed> | undefined
 
-  constructor({ scheduler, wheel }: ConnectionServices, look: (now: number) => void) {
+  constructor({ scheduler, wheel }: Parts<"scheduler" | "wheel">, look: (now: number) => void) {
     super("bridge watch", scheduler)
     this.wheel = wheel
     this.look = look

@@ -2,8 +2,8 @@
 // bytes a second. Above that, the session keeps its messages as if the socket were full (backpressure). The remote
 // broker never gets more than its rate, measured over a tenth of a second. After a large packet, the pause is its size
 // divided by the byte rate.
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import { type Arena, Outlet, type OutletSocket } from "../../broker/session/outgoing/Outlet.ts"
+import { Outlet, type OutletSocket } from "../../broker/session/outgoing/Outlet.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import type { RemoteLimits } from "./settings/remoteLimits.ts"
 
@@ -24,12 +24,12 @@ export class PacedOutlet extends Outlet {
    */
   constructor(
     socket: OutletSocket,
-    { counters, memory, scheduler, settings }: ConnectionServices,
-    arena: Arena,
+    { arena, counters, memory, scheduler }: Parts<"arena" | "counters" | "memory" | "scheduler">,
+    highWatermark: number,
     { maxByteRate, maxPublishRate }: RemoteLimits,
     pausing: (until: number) => void
   ) {
-    super(socket, scheduler, arena, counters, settings.connection.writeHighWatermarkBytes, memory)
+    super(socket, scheduler, arena, counters, highWatermark, memory)
     this.perSlice = Math.max(1, Math.floor(maxPublishRate * sliceMillis / 1000))
     this.bytesPerMilli = maxByteRate / 1000
     this.left = this.perSlice

@@ -12,14 +12,14 @@ import {
   schemeAdvice
 } from "../../base/platform/outbound/otherProtocol.ts"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
-import { outletFor } from "../../broker/connection/ConnectionServices.ts"
-import { Incoming, type Publisher } from "../../broker/connection/publish/Incoming.ts"
+import type { Incoming, Publisher } from "../../broker/connection/publish/Incoming.ts"
 import type { OtherResult } from "../../broker/connection/RuleAsking.ts"
 import { takeFrames } from "../../broker/connection/takeFrames.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../../broker/consumer/SessionClient.ts"
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { InflightEntry } from "../../broker/session/outgoing/InflightWindow.ts"
 import { OutgoingAliases } from "../../broker/session/outgoing/OutgoingAliases.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts"
@@ -36,7 +36,8 @@ import { connectPacket, statusPacket } from "./remoteLogin.ts"
 import { RemoteSubscriptions, type WantedSubscriptions } from "./RemoteSubscriptions.ts"
 import type { RemoteLimits } from "./settings/remoteLimits.ts"
 
-export interface RemoteParts extends ConsumerParts, Omit<InputParts, "services">, WantedSubscriptions {
+export interface RemoteParts extends ConsumerParts, InputParts, WantedSubscriptions {
+  readonly core: Parts<"arena" | "counters" | "log" | "memory" | "scheduler" | "wheel">
   readonly translation: BridgeTranslation
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
@@ -98,20 +99,21 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private readonly subscriptions: RemoteSubscriptions
 
   constructor(socket: TcpSocket, parts: RemoteParts, owner: RemoteOwner) {
-    const { remoteLimits, services: all } = parts
+    const { core, remoteLimits, zone } = parts
     const paced = remoteLimits.maxPublishRate === Infinity
       ? undefined
-      : new PacedOutlet(socket, all, all.arena, remoteLimits, (until) => this.pauseUntil(until))
-    super("bridge connection", paced ?? outletFor(socket, all), parts)
+      : new PacedOutlet(socket, core, zone.settings.connection.writeHighWatermarkBytes, remoteLimits, (until) =>
+        this.pauseUntil(until))
+    super("bridge connection", paced ?? zone.outlet(socket), parts)
     this.paced = paced
-    const { login, services } = this.parts = parts
+    const { login } = this.parts = parts
     this.socket = socket
     this.owner = owner
     this.version = login.version
     this.subscriptions = new RemoteSubscriptions(parts, login.version)
     this.translation = parts.translation
     this.input = new RemoteInput(socket, parts)
-    this.begunAt = services.scheduler.refresh()
+    this.begunAt = core.scheduler.refresh()
     this.outlet.appendBytes(connectPacket(login))
     this.setTimer(this.begunAt + parts.connectTimeoutMillis)
   }
@@ -221,7 +223,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   /** A refusal would make the remote broker drop its message. The connection stays, so that our queue can shrink. */
   private defer(): void {
     this.isDeferring = true
-    this.services.log.warning("bridge: the store takes no messages, so those of the remote broker wait there", {
+    this.parts.core.log.warning("bridge: the store takes no messages, so those of the remote broker wait there", {
       client_id: this.clientId
     }, raisedBeside)
   }
@@ -270,11 +272,12 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     // The translation checks the topics, and a remote broker that is too fast has to wait. So no message ends the
     // connection.
     const publishLimits = { maximumTopicAlias: this.parts.login.topicAliasMaximum, maximumTopicLevels: Infinity }
-    const limits = { ...this.services.settings.limits, whenExceeded: "slow" } as const
+    const { zone } = this.parts
+    const limits = { ...zone.settings.limits, whenExceeded: "slow" } as const
     // Mosquitto 2.0.11 exceeds Receive Maximum when it resumes a session, and would do so on each new connection.
-    const { connection, session: { maxAwaitingPubrel } } = this.services.settings
-    const settings = { ...this.services.settings, connection: { ...connection, receiveMaximum: maxAwaitingPubrel } }
-    return this.incoming = new Incoming({ ...this.services, publishLimits, settings }, session, this, limits)
+    const { connection, session: { maxAwaitingPubrel } } = zone.settings
+    const settings = { ...zone.settings, connection: { ...connection, receiveMaximum: maxAwaitingPubrel } }
+    return this.incoming = zone.with({ publishLimits, settings }).incoming(session, this, limits)
   }
 
   /** Part of `FrameSource`. */
@@ -343,7 +346,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     // [MQTT5-3.2.2-5] A new session uses the packet identifiers of the old one again, and these are not duplicates.
     if (!connack.sessionPresent) this.present?.awaitingPubrel.clear()
     translation.limitTo(connack)
-    this.aliases = OutgoingAliases.within(connack.topicAliasMaximum, this.services.settings.connection)
+    this.aliases = OutgoingAliases.within(connack.topicAliasMaximum, this.parts.zone.settings.connection)
     this.keepAliveSeconds = connack.serverKeepAlive ?? login.keepAliveSeconds
     this.pingMillis = this.keepAliveSeconds === 0 ? Infinity : this.keepAliveSeconds * 500
     this.phase = Phase.Opening
@@ -351,9 +354,9 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   }
 
   protected ready(refused: ReadonlyArray<RefusedFilter>): void {
-    const { clientId, parts: { services } } = this
+    const { clientId, parts: { core } } = this
     for (const { reasonCode, topicFilter } of refused) {
-      services.log.warning("bridge: this broker refuses a topic", {
+      core.log.warning("bridge: this broker refuses a topic", {
         client_id: clientId,
         topic_filter: topicFilter,
         reason: reasonName(reasonCode)
@@ -409,15 +412,15 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       const fields = { client_id: this.clientId, topic_filter: topicFilter, reason }
       if (reasonCode < 0x80) {
         this.parts.tally.warnOnce("bridge: the remote broker grants a subscription with a lower QoS", fields)
-      } else this.services.log.warning("bridge: the remote broker refuses a subscription", fields, bridgeLimited)
+      } else this.parts.core.log.warning("bridge: the remote broker refuses a subscription", fields, bridgeLimited)
     }
   }
 
   // --- time --------------------------------------------------------------------------------------------------------
 
   private setTimer(deadline: number): void {
-    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
-    this.timer = this.services.wheel.schedule(deadline, this)
+    if (this.timer !== undefined) this.parts.core.wheel.cancel(this.timer)
+    this.timer = this.parts.core.wheel.schedule(deadline, this)
   }
 
   private pauseUntil(time: number): void {
@@ -512,7 +515,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     this.phase = Phase.Closed
     super.closed()
     this.incoming?.close()
-    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+    if (this.timer !== undefined) this.parts.core.wheel.cancel(this.timer)
     if (!this.socketGone) this.socket.destroy()
     if (!crashed) return
     this.owner.connectionEnded(this, {

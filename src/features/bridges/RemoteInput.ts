@@ -3,8 +3,9 @@
 import { Buffer } from "node:buffer"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { invariant } from "../../base/std/invariant.ts"
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { ChunkMailbox } from "../../broker/connection/takeFrames.ts"
+import type { Zone } from "../../broker/consumer/Zone.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { FrameReader, headerLength, measure } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
@@ -14,7 +15,8 @@ import type { BridgeTally } from "./BridgeTally.ts"
 import type { RemoteCapabilities, RemoteLogin } from "./remoteLogin.ts"
 
 export interface InputParts {
-  readonly services: Pick<ConnectionServices, "counters" | "settings">
+  readonly core: Parts<"counters">
+  readonly zone: Zone
   readonly login: RemoteLogin
   readonly tally: BridgeTally
   readonly capabilities: RemoteCapabilities
@@ -29,9 +31,9 @@ export class RemoteInput {
   private readonly packets: OversizedPackets
 
   constructor(socket: TcpSocket, parts: InputParts) {
-    const { login: { maximumPacketSize, version }, services } = this.parts = parts
+    const { login: { maximumPacketSize, version }, zone } = this.parts = parts
     this.reader = new FrameReader(maximumPacketSize)
-    this.chunks = new ChunkMailbox(socket, services.settings.connection.mailboxBytes)
+    this.chunks = new ChunkMailbox(socket, zone.settings.connection.mailboxBytes)
     this.packets = new OversizedPackets({
       maximumPacketSize,
       version,
@@ -48,14 +50,14 @@ export class RemoteInput {
       if (chunk === undefined) return false
       reader.push(chunk)
     }
-    this.parts.services.counters.packetReceived(reader.header >> 4)
+    this.parts.core.counters.packetReceived(reader.header >> 4)
     return true
   }
 
   private takeChunk(): Buffer | undefined {
     const chunk = this.chunks.take()
     if (chunk === undefined) this.chunks.workedOff()
-    else this.parts.services.counters.bytes_received_total += chunk.length
+    else this.parts.core.counters.bytes_received_total += chunk.length
     return chunk
   }
 

@@ -18,7 +18,15 @@ import { bridgeDefaults, bridgeTopicDefaults } from "./settings/bridges.ts"
 import { addressOfNode, withMadeBridges } from "./settings/madeBridges.ts"
 
 type Needs = Parts<
-  "auditLog" | "catchUp" | "clusteredNode" | "currentSettings" | "extensions" | "services" | "sessions"
+  | "auditLog"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "extensions"
+  | "journal"
+  | "log"
+  | "scheduler"
+  | "sessions"
 >
 
 export const handlers: Handlers<typeof BridgesApi, Needs> = (node) => ({
@@ -40,11 +48,9 @@ export const handlers: Handlers<typeof BridgesApi, Needs> = (node) => ({
 
 const noBridge = (name: string): string => `there is no bridge ${name}`
 
-const listBridges = Effect.fnUntraced(function* ({ extensions, services }: Parts<"extensions" | "services">) {
+const listBridges = Effect.fnUntraced(function* ({ extensions, scheduler }: Parts<"extensions" | "scheduler">) {
   yield* extensions.get(BridgesService)?.readWaiting ?? Effect.void
-  return (extensions.get(BridgesService)?.list() ?? []).map((bridge) =>
-    rowOf(bridge, services.scheduler.clock.toSystemTime)
-  )
+  return (extensions.get(BridgesService)?.list() ?? []).map((bridge) => rowOf(bridge, scheduler.clock.toSystemTime))
 })
 
 const order = Effect.fnUntraced(function* (node: Needs, name: string, ordered: "started" | "stopped") {

@@ -8,7 +8,25 @@ import { checks } from "./checks.ts"
 import { bridgeFamilies, bridgeSample } from "./metrics.ts"
 
 export const layer = Layer.effect(BridgesService)(Effect.gen(function* () {
-  const node = yield* parts("identity", "monitor", "placement", "services", "sessions", "supervise", "sys")
+  const node = yield* parts(
+    "arena",
+    "counters",
+    "currentSettings",
+    "identity",
+    "journal",
+    "log",
+    "memory",
+    "monitor",
+    "placement",
+    "scheduler",
+    "sessions",
+    "supervise",
+    "sys",
+    "topics",
+    "wheel",
+    "zoneDrops",
+    "zoneOf"
+  )
   const bridges = yield* Bridges.prepare(node, {
     identity: node.identity,
     placement: node.placement?.("bridges"),

@@ -31,7 +31,19 @@ import { storeUploads } from "./inUse.ts"
 import { joinCas } from "./joinCas.ts"
 
 type Needs = Parts<
-  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services" | "sessions"
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "delayed"
+  | "journal"
+  | "leaks"
+  | "listeners"
+  | "log"
+  | "removals"
+  | "scheduler"
+  | "sessions"
 >
 
 type CaHandlers = Pick<
@@ -136,7 +148,7 @@ export const caHandlers = (node: Needs): CaHandlers => {
       const stolen = leaked && purpose === "client"
         ? former.map(({ x509 }) => credentialOfCa(certificateId(x509.raw)))
         : []
-      for (const credential of stolen) node.services.leaks.put(node.services.leaks.nextMarker(credential, now))
+      for (const credential of stolen) node.leaks.put(node.leaks.nextMarker(credential, now))
       if (leaked) deleteKeys(former)
       const changed = yield* commit(leaked ? "CA replaced and distrusted" : "CA rotation begun", purpose, former)
       return stolen.length === 0 ? changed : { ...changed, stopped: yield* stopOnAllNodes(node, stolen) }
@@ -197,8 +209,8 @@ const usersOf = (cas: ReadonlyArray<Ca>): ReadonlyArray<string> => {
   ]
 }
 
-const requireClock = ({ services }: Parts<"services">) =>
-  services.scheduler.clock.isSystemSet ? Effect.void : Effect.fail(refuse("the system clock is not set. Set the clock"))
+const requireClock = ({ scheduler }: Parts<"scheduler">) =>
+  scheduler.clock.isSystemSet ? Effect.void : Effect.fail(refuse("the system clock is not set. Set the clock"))
 
 /** Each node signs the certificates of its listeners itself, which takes a moment. */
 const confirmation = { attempts: 20, pauseMillis: 150 }

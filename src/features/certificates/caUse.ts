@@ -16,7 +16,7 @@ import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { atMost } from "../../manage/server/pageResponse.ts"
 import type { Ca, CaList } from "./caApi.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "listeners" | "services">
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "listeners" | "scheduler">
 
 export const isOld = ({ state }: Pick<Ca, "state">): boolean => state === "retired" || state === "distrusted"
 
@@ -32,7 +32,7 @@ export const needsSuccessor = ({ builtIn }: Parts<"builtIn">, one: ClientCertifi
 
 /** A listener reports a file that cannot be read, so that listener is left out here. */
 export const usesOf = Effect.fnUntraced(function* (node: Needs) {
-  const { builtIn: { uploads }, currentSettings, services } = node
+  const { builtIn: { uploads }, currentSettings, scheduler } = node
   const [cas, rotations] = [listCas(uploads.all()), rotationsIn(uploads.all())]
   const [listeners] = yield* Effect.partition(
     encryptedListeners(currentSettings),
@@ -52,7 +52,7 @@ export const usesOf = Effect.fnUntraced(function* (node: Needs) {
           )
         // A certificate has whole seconds.
         const signedAt = (issuedOf({ name: "", text: certificate })?.from ?? 0) + backdatedMillis + 1_000
-        return { table, used, signer, former, since: services.scheduler.clock.fromSystemTime(signedAt) }
+        return { table, used, signer, former, since: scheduler.clock.fromSystemTime(signedAt) }
       })
   )
   const issuerAmongCas = issuersAmong(cas)
@@ -111,7 +111,7 @@ export const casOfMembers = Effect.fnUntraced(function* (node: Needs) {
   const { missing, responses } = yield* Effect.promise(() =>
     askMembers<CaList>(others, names, "/api/v1/certificates/cas")
   )
-  const own = { node: node.services.settings.node.name, cas: yield* casOfNode(node) }
+  const own = { node: node.currentSettings.node.name, cas: yield* casOfNode(node) }
   return { lists: [own, ...responses.map(({ node, response: { cas } }) => ({ node, cas }))] as const, missing }
 })
 

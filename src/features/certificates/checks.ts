@@ -24,7 +24,9 @@ import type { Finding } from "../../metrics/Alerts.ts"
 import { ownCaChecks } from "./ownCaChecks.ts"
 import type { AcmeStatus, RenewalStatus } from "./renewal/RenewalStatus.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "httpAddresses" | "listeners" | "services">
+type Needs = Parts<
+  "builtIn" | "clusteredNode" | "currentSettings" | "httpAddresses" | "listeners" | "log" | "scheduler"
+>
 
 interface LastProbe {
   settings?: Settings
@@ -58,7 +60,7 @@ const ofTls = (last: LastProbe): AlertCheck<Needs> => ({
   probe: Effect.fnUntraced(function* (node) {
     if (last.settings !== node.currentSettings) last.files = outboundFiles(last.settings = node.currentSettings)
     if (last.files.length > 0) last.outbound ??= new (yield* examinationCode).OutboundInForce()
-    if (last.outbound !== undefined) yield* last.outbound.refresh(last.files, node.services.log)
+    if (last.outbound !== undefined) yield* last.outbound.refresh(last.files, node.log)
     last.examined = allExamined(node, last)
     // An alert shows the last message for its subject.
     return last.examined.flatMap(({ findings }) => findings.toReversed())
@@ -67,7 +69,7 @@ const ofTls = (last: LastProbe): AlertCheck<Needs> => ({
   })
 })
 
-function* ofAcme(node: Parts<"services">, status: AcmeStatus | undefined): Iterable<Finding> {
+function* ofAcme(node: Parts<"currentSettings" | "scheduler">, status: AcmeStatus | undefined): Iterable<Finding> {
   if (status === undefined) return
   const kind = renewalFailing
   const { failure, renewsAt } = status
@@ -86,11 +88,11 @@ function* ofAcme(node: Parts<"services">, status: AcmeStatus | undefined): Itera
     kind,
     subject: "acme",
     message: `The ${what} has failed: ${reason} (next attempt in ${seconds} s)`,
-    since: since ? node.services.scheduler.clock.fromSystemTime(since) : undefined
+    since: since ? node.scheduler.clock.fromSystemTime(since) : undefined
   }
 }
 
-const ofRenewals = (renewal: RenewalStatus["Service"]): AlertCheck<Parts<"services">> => ({
+const ofRenewals = (renewal: RenewalStatus["Service"]): AlertCheck<Parts<"currentSettings" | "scheduler">> => ({
   kinds: [renewalFailing],
   *find(node) {
     yield* ofAcme(node, renewal.acmeStatus())

@@ -24,7 +24,20 @@ import type { CertificatesApi, ClientCertificatesPage, ClientSelection, ListedCl
 import { isOld, issuersAmong, needsSuccessor } from "./caUse.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "services" | "sessions">
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "delayed"
+  | "journal"
+  | "leaks"
+  | "log"
+  | "removals"
+  | "scheduler"
+  | "sessions"
+>
 
 type ClientHandlers = Pick<
   ReturnType<Handlers<typeof CertificatesApi, unknown>>,
@@ -77,7 +90,7 @@ export const clientHandlers = (node: Needs): ClientHandlers => {
       if (!isSerial(serial)) {
         return yield* new Invalid({ message: "serial: expected 01 and 32 hexadecimal digits in upper case" })
       }
-      if (!node.services.scheduler.clock.isSystemSet) {
+      if (!node.scheduler.clock.isSystemSet) {
         return yield* refuse(
           "the system clock is not set, so the certificate would have expired already. Set the clock"
         )
@@ -89,7 +102,7 @@ export const clientHandlers = (node: Needs): ClientHandlers => {
       const now = yield* Clock.currentTimeMillis
       // Nothing waits from here to `put`, so two requests cannot make two CAs or pass the limit.
       if (records.isFull) {
-        node.services.log.warning(
+        node.log.warning(
           "client certificate refused: a limit was reached",
           { limit: maxClientCertificates },
           harmlessLimit

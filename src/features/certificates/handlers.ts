@@ -18,7 +18,19 @@ import { clientHandlers } from "./clientHandlers.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
 
 type Needs = Parts<
-  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "services" | "sessions"
+  | "auditLog"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "delayed"
+  | "journal"
+  | "leaks"
+  | "listeners"
+  | "log"
+  | "removals"
+  | "scheduler"
+  | "sessions"
 >
 
 const casInUse = Effect.fnUntraced(function* (node: Parts<"builtIn" | "currentSettings">) {

@@ -12,16 +12,20 @@ import { startRenewal } from "./renewal/startRenewal.ts"
 
 export const layer = Layer.effect(RenewalStatus)(Effect.gen(function* () {
   const node = yield* parts(
+    "budget",
     "builtIn",
     "catchUp",
     "clusteredNode",
+    "counters",
     "currentSettings",
     "httpAddresses",
+    "journal",
     "listeners",
     "live",
+    "log",
     "monitor",
     "reloadCertificates",
-    "services"
+    "scheduler"
   )
   const renewal = yield* startRenewal(node)
   node.monitor.add(node, makeChecks(renewal))

@@ -17,7 +17,7 @@ const certificateDays = 30
 /** A certificate that has not connected for this long has no device any more. */
 const goneDays = 90
 
-const nowOf = ({ services: { scheduler: { clock } } }: Parts<"services">): number => clock.toSystemTime(clock.now())
+const nowOf = ({ scheduler: { clock } }: Parts<"scheduler">): number => clock.toSystemTime(clock.now())
 
 const expiryText = (at: number, now: number): string =>
   at > now ? `It expires within ${counted(Math.ceil((at - now) / dayMillis), "day")}.` : "It has expired."
@@ -25,7 +25,7 @@ const expiryText = (at: number, now: number): string =>
 const read = new WeakMap<Upload, ReadonlyArray<Pick<OwnCa, "id" | "side"> & { readonly at: number }>>()
 
 /** A distrusted CA has no upload with its key, so its alert ends. */
-const ofCas: AlertCheck<Parts<"builtIn" | "services">> = {
+const ofCas: AlertCheck<Parts<"builtIn" | "scheduler">> = {
   kinds: [ownCaExpiring],
   *find(node) {
     const now = nowOf(node)
@@ -43,7 +43,7 @@ const ofCas: AlertCheck<Parts<"builtIn" | "services">> = {
 }
 
 /** An expired certificate cannot connect any more. So its alert lasts until it is replaced or revoked. */
-const ofClientCertificates: AlertCheck<Parts<"builtIn" | "listeners" | "services">> = {
+const ofClientCertificates: AlertCheck<Parts<"builtIn" | "listeners" | "scheduler">> = {
   kinds: [clientCertificateExpiring],
   *scan(node) {
     const { clientCertificates: records } = node.builtIn
@@ -80,7 +80,7 @@ const ofClientCertificates: AlertCheck<Parts<"builtIn" | "listeners" | "services
   }
 }
 
-export const ownCaChecks: ReadonlyArray<AlertCheck<Parts<"builtIn" | "listeners" | "services">>> = [
+export const ownCaChecks: ReadonlyArray<AlertCheck<Parts<"builtIn" | "listeners" | "scheduler">>> = [
   ofCas,
   ofClientCertificates
 ]

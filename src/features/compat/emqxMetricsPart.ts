@@ -68,7 +68,7 @@ export const emqxMetricsPart = ({ node, readMetrics, settings }: SiteHost): Site
  * are the metrics of this node. A node that does not respond is left out.
  */
 const clusterMetrics = async (
-  node: Parts<"clusteredNode" | "services">,
+  node: Parts<"clusteredNode" | "currentSettings">,
   own: ReadonlyArray<Family>
 ): Promise<ReadonlyMap<string, ReadonlyArray<Family>>> => {
   const nodes = node.clusteredNode?.otherNodes

@@ -4,12 +4,12 @@
 // Invariant: a node drops an entry only after another node has taken it in.
 import { Effect } from "effect"
 import { TokenBucket } from "../../base/std/TokenBucket.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import type { BusPart, Peer } from "../../cluster/Bus.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import type { Device } from "./Device.ts"
@@ -76,23 +76,23 @@ class Outstanding {
   }
 }
 
-type Services = Pick<SessionServices, "journal" | "scheduler" | "settings">
+type Needs = Parts<"journal" | "scheduler" | "currentSettings">
 
 export class DeviceSync implements BusPart, DevicePeers, HandOver {
   private readonly peers = new Map<string, Outstanding>()
   private readonly node: PreparedNode
   private readonly devices: Devices
-  private readonly services: Services
+  private readonly core: Needs
   /** A token is a millisecond of `roundMillis`. So a node that has been quiet asks at once. */
   private readonly rounds: TokenBucket
   private readonly timeout: { readonly limitMillis: number }
 
   /** Call this before the first link is up. */
-  constructor(node: PreparedNode, devices: Devices, services: Services) {
+  constructor(node: PreparedNode, devices: Devices, core: Needs) {
     this.node = node
     this.devices = devices
-    this.services = services
-    const { journal, scheduler, settings } = services
+    this.core = core
+    const { currentSettings: settings, journal, scheduler } = core
     this.rounds = new TokenBucket(1_000, 2 * longestRoundMillis, scheduler.now)
     this.timeout = { limitMillis: findRequest.limitMillis * slowdownOf(settings) }
     node.requests.serve(findRequest, ({ dismissed, ids, refused }) => {
@@ -141,7 +141,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
   }
 
   tick(): void {
-    const { now } = this.services.scheduler
+    const { now } = this.core.scheduler
     let isRound: boolean | undefined
     for (const [name, peer] of this.peers) {
       if (peer.isEmpty || peer.isBusy || now < peer.retryAt) continue
@@ -185,7 +185,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
       if (error === "unsupported" && this.peers.get(name) === peer) this.peers.delete(name)
       if (error === undefined) continue
       peer.ids.push(...ids)
-      peer.retryAt = this.services.scheduler.now + retryMillis
+      peer.retryAt = this.core.scheduler.now + retryMillis
       break
     } while (peer.fillsRequest)
     peer.isBusy = false
@@ -250,7 +250,7 @@ export class DeviceSync implements BusPart, DevicePeers, HandOver {
 
   private get clocks() {
     // oxlint-disable-next-line no-restricted-properties -- Only the system clocks of two nodes can be compared.
-    return { now: this.services.scheduler.clock.now(), systemNow: Date.now() }
+    return { now: this.core.scheduler.clock.now(), systemNow: Date.now() }
   }
 }
 

@@ -13,10 +13,10 @@ import { Shares } from "../../base/std/Shares.ts"
 import type { DeviceConnection } from "../../broker/connection/ConnectionServices.ts"
 import { ownMemory } from "../../broker/session/memoryGuard.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { clientKeyOf, isAssignedClientId, sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { qualifiedUserName, shortUserName, tenantNameOf } from "../../config/tenantNames.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import type { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { deviceListFull } from "./alerts.ts"
@@ -88,9 +88,8 @@ export interface DevicePeers {
   dismiss(clientId: string): void
 }
 
-interface DevicesNode {
+interface DevicesNode extends Parts<"counters" | "journal" | "log" | "scheduler" | "tenants"> {
   readonly builtIn: { readonly users: Pick<UserDatabase, "find"> }
-  readonly services: SessionServices
   readonly sessions: Sessions
   readonly live: { readonly current: Settings }
 }
@@ -217,7 +216,7 @@ export class Devices {
   }
 
   factsOf(device: Device): DeviceFacts {
-    const { clock, now } = this.node.services.scheduler
+    const { clock, now } = this.node.scheduler
     const facts = device.facts(now, clock.toSystemTime(now))
     const watcher = this.watcher.value
     return Object.assign(facts, {
@@ -277,7 +276,7 @@ export class Devices {
       this.peers.value?.announce(clientId)
     }
     this.changedForGood.emit(clientId)
-    return this.node.services.journal.barrier()
+    return this.node.journal.barrier()
   }
 
   /** Removes the device from this node, also if it is still connected. Its label stays. Returns false if it is unknown. */
@@ -420,7 +419,7 @@ export class Devices {
   }
 
   private get now(): number {
-    return this.node.services.scheduler.now
+    return this.node.scheduler.now
   }
 
   private get limit(): number {
@@ -491,7 +490,7 @@ export class Devices {
   /** The key of the label that belongs to a user name, which may be a mere claim. */
   private labelOfUser(userName: string): string | undefined {
     if (userName === "" || this.labels.size === 0) return undefined
-    const { builtIn, services: { tenants } } = this.node
+    const { builtIn, tenants } = this.node
     const user = builtIn.users.find(userName)
     const tenant = user === undefined ? tenants.keyOf(tenants.claimedBy(userName) ?? "") : user.tenant
     const keys = [user?.clientId ?? "", shortUserName(userName, tenant)].map((name) => keyIn(name, tenant))
@@ -536,7 +535,7 @@ export class Devices {
       return timeline
     }
     const short = condensed(timeline)
-    if (short !== timeline) this.node.services.counters.device_timelines_condensed_total++
+    if (short !== timeline) this.node.counters.device_timelines_condensed_total++
     return short
   }
 
@@ -600,12 +599,12 @@ export class Devices {
       }
     }
     if (ids.length === 0) this.newcomers.delete(owner)
-    this.node.services.counters.devices_displaced_total += before - this.entries.size
+    this.node.counters.devices_displaced_total += before - this.entries.size
     return this.entries.size < before
   }
 
   private reportFull(clientId: string, { address, user_name }: DeviceRecord): void {
-    const { counters, log } = this.node.services
+    const { counters, log } = this.node
     counters.devices_not_listed_total++
     const fields = { limit: "devices.max_devices", client_id: clientId, user_name: user_name || undefined, address }
     log.warning("device not remembered: the list or the share of its owner is full", fields, deviceListFull)

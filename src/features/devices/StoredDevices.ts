@@ -4,7 +4,7 @@
 import { Effect, FiberSet, type Scope } from "effect"
 import { inSlices, type Work } from "../../base/otp/inSlices.ts"
 import { errorMessage } from "../../base/std/errors.ts"
-import type { SessionServices } from "../../broker/session/SessionServices.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { deviceRecordKind, loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
@@ -21,12 +21,12 @@ const recordsAtStop = 10_000
 
 const crashReason = "the broker stopped unexpectedly"
 
-type Services = Pick<SessionServices, "journal" | "log" | "scheduler">
+type Needs = Parts<"journal" | "log" | "scheduler">
 
 export class StoredDevices {
   readonly state: StoredState
   private readonly devices: Devices
-  private readonly services: Services
+  private readonly core: Needs
   private readonly unsaved = new Set<string>()
   /** A record is deleted one round later, so that the node to which its device has moved writes first. */
   private gone = new Set<string>()
@@ -37,10 +37,10 @@ export class StoredDevices {
   private isStopping = false
 
   /** `stoppedAt` is the last time at which the former process is known to have run. */
-  constructor(devices: Devices, services: Services, store: RecordSource, stoppedAt: number) {
+  constructor(devices: Devices, core: Needs, store: RecordSource, stoppedAt: number) {
     this.devices = devices
-    this.services = services
-    this.roundAt = services.scheduler.clock.now()
+    this.core = core
+    this.roundAt = core.scheduler.clock.now()
     this.dueAt = this.roundAt + saveMillis
     const restore = loader(decodeRecord, ({ clientId, record, wasOnline }) => {
       if (!wasOnline) return devices.restore(clientId, record)
@@ -52,17 +52,17 @@ export class StoredDevices {
     if (store.engine === undefined) return
     devices.unsaved = this.unsaved
     devices.changedForGood.listen((clientId) => this.save(clientId))
-    services.journal.beforeBatch((needsAll) => needsAll && this.saveForStop())
+    core.journal.beforeBatch((needsAll) => needsAll && this.saveForStop())
   }
 
   /** Returns the function that starts a round if one is due. Call it about once a minute. */
   readonly start: Effect.Effect<() => void, never, Scope.Scope> = Effect.map(FiberSet.makeRuntime(), (fork) => () => {
-    if (this.services.scheduler.now < this.dueAt) return
+    if (this.core.scheduler.now < this.dueAt) return
     this.dueAt = Infinity
     fork(Effect.catchDefect(this.round(), (error) =>
       Effect.sync(() => {
-        this.dueAt = this.services.scheduler.now + saveMillis
-        this.services.log.error("devices not written", { defect: errorMessage(error) }, defect)
+        this.dueAt = this.core.scheduler.now + saveMillis
+        this.core.log.error("devices not written", { defect: errorMessage(error) }, defect)
       })))
   })
 
@@ -72,19 +72,19 @@ export class StoredDevices {
   }
 
   private readonly round = Effect.fnUntraced(function* (this: StoredDevices) {
-    const { journal, scheduler } = this.services
+    const { journal, scheduler } = this.core
     const { now } = scheduler
     let written = 0
     if (now - this.expiredAt >= expireMillis) {
       this.expiredAt = now
       yield* inSlices(scheduler, () => this.devices.expire())
     }
-    if (this.devices.unsaved !== undefined && this.services.journal.takesBulkRecords) {
+    if (this.devices.unsaved !== undefined && this.core.journal.takesBulkRecords) {
       yield* inSlices(scheduler, () => this.findChanged(now))
       const formerlyGone = this.gone
       this.gone = new Set()
       for (const clientId of formerlyGone) this.unsaved.add(clientId)
-      for (let left = this.unsaved.size; left > 0 && this.services.journal.takesBulkRecords; left -= recordsAtOnce) {
+      for (let left = this.unsaved.size; left > 0 && this.core.journal.takesBulkRecords; left -= recordsAtOnce) {
         const count = this.saveSome(recordsAtOnce, formerlyGone)
         written += count
         if (count === 0) continue
@@ -112,7 +112,7 @@ export class StoredDevices {
 
   /** Returns true if more records wait. */
   private saveForStop(): boolean {
-    if (!this.services.journal.takesBulkRecords) return false
+    if (!this.core.journal.takesBulkRecords) return false
     if (this.isStopping) {
       for (const clientId of this.devices.latestNewcomers(recordsAtStop)) {
         this.unsaved.add(clientId)
@@ -141,7 +141,7 @@ export class StoredDevices {
   }
 
   private save(clientId: string): void {
-    const { journal, scheduler } = this.services
+    const { journal, scheduler } = this.core
     const device = this.devices.find(clientId)
     this.unsaved.delete(clientId)
     if (device === undefined) journal.deleteRecordLazily(deviceRecordKind, clientId)

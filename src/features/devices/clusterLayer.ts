@@ -9,8 +9,8 @@ import { DeviceSync } from "./DeviceSync.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const cluster = yield* ownCluster
-  const node = yield* parts("extensions", "services")
-  const list = new DeviceSync(cluster, devicesOn(node), node.services)
+  const node = yield* parts("currentSettings", "extensions", "journal", "scheduler")
+  const list = new DeviceSync(cluster, devicesOn(node), node)
   const labels = cluster.handOverOfRecords(deviceLabelKind)
   const devices: HandOver = {
     isOptional: true,

@@ -6,8 +6,8 @@ import type { Device } from "./Device.ts"
 import { devicesOn } from "./DevicesService.ts"
 import { causes } from "./state/causes.ts"
 
-export const deviceRow = (node: Parts<"extensions" | "services">, device: Device, scope = wholeBroker): DeviceRow => {
-  const { clock, now } = node.services.scheduler
+export const deviceRow = (node: Parts<"extensions" | "scheduler">, device: Device, scope = wholeBroker): DeviceRow => {
+  const { clock, now } = node.scheduler
   const devices = devicesOn(node)
   const label = devices.labels.find(device.clientId)
   const record = device.record(now)

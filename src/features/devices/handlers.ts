@@ -23,7 +23,19 @@ import { states } from "./state/causes.ts"
 import { failuresFirst } from "./state/failuresFirst.ts"
 import { summarize } from "./timeline/summarize.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "services">
+type Needs = Parts<
+  | "auditLog"
+  | "budget"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "extensions"
+  | "journal"
+  | "log"
+  | "scheduler"
+>
 
 export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
@@ -54,7 +66,7 @@ export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
     const id = scope.idOf(clientId)
     const found = devicesOn(node).findSensor(id) ?? devicesOn(node).findClient(id)
     const device = yield* orNotFound(found, `there is no device ${clientId}`)
-    const { clock, now } = node.services.scheduler
+    const { clock, now } = node.scheduler
     const kept = devicesOn(node).timelineOf(device)
     const timeline = kept === undefined ? null : summarize(kept, now, (at) => clock.toSystemTime(at))
     const summary = devicesOn(node).watcher.value?.summaryOf(device)
@@ -66,14 +78,14 @@ export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
 })
 
 const listing = (
-  node: Parts<"extensions" | "services">,
+  node: Parts<"extensions" | "scheduler">,
   scope: Scope,
   query: DevicesQuery
 ): Listing<Device, Device> => {
   const { order, search = "", sort, state, status, tag } = query
   const devices = devicesOn(node)
   const { labels } = devices
-  const { behind } = node.services.scheduler.clock
+  const { behind } = node.scheduler.clock
   const wanted = search.toLowerCase()
   const fits = searchFor(wanted)
   const has = (text: string) => fits(text.toLowerCase())
@@ -140,7 +152,7 @@ const exportCsv = Effect.fnUntraced(function* (node: Needs, { bom, separator, ..
     if (one !== undefined) {
       return { rows: one.response.devices, next: one.response.next ?? null }
     }
-    node.services.log.warning("export of devices broken off", { ...absent }, callerIsTold)
+    node.log.warning("export of devices broken off", { ...absent }, callerIsTold)
     return yield* Effect.fail(absent)
   })
   const rowsOf = (member: string | undefined) =>

@@ -16,26 +16,38 @@ import { followStates } from "./timeline/followStates.ts"
 const sweepCode = Effect.promise(() => import("./removal/sweepDevices.ts"))
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
-  const node = yield* parts("builtIn", "engine", "live", "losses", "services", "sessions", "stoppedAt")
+  const node = yield* parts(
+    "builtIn",
+    "counters",
+    "engine",
+    "journal",
+    "live",
+    "log",
+    "losses",
+    "scheduler",
+    "sessions",
+    "stoppedAt",
+    "tenants"
+  )
   const devices = new Devices(node, node.builtIn.records.of(deviceLabelKind))
   yield* observe({
     connectionAccepted: (connection) => devices.connected(connection),
     connectionEnded: (connection, because, reason) => devices.disconnected(connection, because, reason)
   })
   devices.maintenance.set((clientId) => maintenanceSince(node, clientId))
-  const stored = new StoredDevices(devices, node.services, node, node.stoppedAt)
+  const stored = new StoredDevices(devices, node, node, node.stoppedAt)
   yield* stored.state.restore
   // A label or a watch can come while its device is connected. One scan covers all changes of a second.
   const changed = yield* Latch.make()
   devices.labels.keysChange.listen(() => changed.openUnsafe())
   yield* changed.await.pipe(
     Effect.andThen(changed.close),
-    Effect.andThen(inSlices(node.services.scheduler, () => devices.recognizeAll())),
+    Effect.andThen(inSlices(node.scheduler, () => devices.recognizeAll())),
     Effect.andThen(Effect.sleep("1 second")),
     Effect.forever,
     Effect.forkScoped
   )
-  const rounds = [yield* followStates(devices, node.services), yield* stored.start]
+  const rounds = [yield* followStates(devices, node), yield* stored.start]
   yield* addHooks({
     apply: () => devices.labels.size === 0 ? Effect.void : Effect.asVoid(changed.open),
     state: {

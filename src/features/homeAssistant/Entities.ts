@@ -18,7 +18,19 @@ import { RetainedConfigs } from "./RetainedConfigs.ts"
 import { StateSender } from "./StateSender.ts"
 
 type Needs = Parts<
-  "builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "isClosing" | "monitor" | "services"
+  | "builtIn"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "extensions"
+  | "isClosing"
+  | "log"
+  | "monitor"
+  | "retainer"
+  | "rewriter"
+  | "router"
+  | "scheduler"
+  | "startedAt"
 >
 
 /** Home Assistant has read all discovery messages this long after it has subscribed to the state. */
@@ -47,14 +59,14 @@ export class Entities {
 
   constructor(node: Needs) {
     this.node = node
-    this.configs = new RetainedConfigs(node.services)
-    this.sender = new StateSender(node.services)
+    this.configs = new RetainedConfigs(node)
+    this.sender = new StateSender(node)
     node.monitor.afterRound.listen(() => void this.due.openUnsafe())
   }
 
   /** Ends when discovery is off and all entities are removed. */
   readonly run: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
-    const { log, retainer, scheduler } = this.node.services
+    const { log, retainer, scheduler } = this.node
     this.collectedAt = -Infinity
     while (this.settings.discovery || announcedIn(retainer).length > 0) {
       this.due.closeUnsafe()
@@ -70,7 +82,7 @@ export class Entities {
   })
 
   report(): Report {
-    const { retainer } = this.node.services
+    const { retainer } = this.node
     const discovered = announcedIn(retainer).map(({ id }) => id).filter((id) => this.isDiscovered(id))
     return reportOf(this.node, this.configs.withSensor(this.settings), discovered)
   }
@@ -80,7 +92,7 @@ export class Entities {
   }
 
   private readonly round: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
-    const { node, node: { services: { scheduler } } } = this
+    const { node, node: { scheduler } } = this
     const now = scheduler.refresh()
     if (node.isClosing || isOutOfCluster(node.clusteredNode)) return
     const hasReceivers = this.settings.discovery && this.sender.hasReceivers(stateTopic(this.settings.id))
@@ -128,7 +140,7 @@ export class Entities {
 
   /** Only a client that has read the discovery message subscribes to exactly this topic. */
   private isDiscovered(id: string): boolean {
-    const { router, scheduler: { now } } = this.node.services
+    const { router, scheduler: { now } } = this.node
     const route = router.useOf(stateTopic(id), false)?.first
     if (route?.subscriber.connected !== true) return false
     const since = this.subscribedAt.get(route) ?? now
@@ -147,7 +159,7 @@ export class Entities {
   /** A device that has a sensor keeps it, also while its node is absent. */
   private chooseSensors(reports: ReadonlyArray<Report>): ReadonlyArray<string> {
     const { node, settings, settings: { maxDevices } } = this
-    const { scheduler, startedAt } = node.services
+    const { scheduler, startedAt } = node
     const known = devicesOf(reports)
     const knowsAll = this.isComplete && scheduler.now - startedAt >= graceMillis
     const kept = this.configs.withSensor(settings).filter((clientId) => !knowsAll || known.has(clientId))

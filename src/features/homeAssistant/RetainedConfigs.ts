@@ -1,9 +1,9 @@
 // Keeps the retained discovery messages as they should be. It publishes only differences, so a restart writes nothing.
 // Home Assistant removes an entity only if it sees its message go. So a message stays until Home Assistant is there.
 // Invariant: the list of announced.ts covers each retained message of this part. All times are in ms.
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { brokerSource } from "../../broker/publish/Source.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { type Announced, announcedIn, announcedTopic, isOwn, publisher } from "./announced.ts"
 import { brokerConfigTopic, clientIdOfConfig, sensorConfigFilter } from "./discovery.ts"
@@ -16,16 +16,16 @@ const retryMillis = 60_000
 const patienceMillis = 86_400_000
 
 export class RetainedConfigs {
-  private readonly services: ConnectionServices
+  private readonly core: Parts<"counters" | "retainer" | "rewriter" | "scheduler">
   private readonly queue: PublishQueue
   /** The recent changes, by topic. */
   private readonly tried = new Map<string, { readonly payload: string; readonly at: number }>()
   private readonly clientIds = new WeakMap<Message, string | undefined>()
   private waitsSince: number | undefined
 
-  constructor(services: ConnectionServices) {
-    this.services = services
-    this.queue = new PublishQueue({ ...services, publish: services.rewriter.direct }, brokerSource, changesAtOnce)
+  constructor(core: RetainedConfigs["core"]) {
+    this.core = core
+    this.queue = new PublishQueue({ ...core, publish: core.rewriter.direct }, brokerSource, changesAtOnce)
   }
 
   withSensor(place: Announced): ReadonlyArray<string> {
@@ -37,7 +37,7 @@ export class RetainedConfigs {
 
   /** `wanted` has the payloads by topic, for the place `current`. `discovered` are broker IDs. */
   update(current: Announced | undefined, wanted: ReadonlyMap<string, string>, discovered: ReadonlySet<string>): void {
-    const { retainer, scheduler: { now } } = this.services
+    const { retainer, scheduler: { now } } = this.core
     const isOverdue = now - (this.waitsSince ?? now) >= patienceMillis
     const places = current === undefined ? [] : [current]
     const removals: Array<readonly [string, string]> = []
@@ -57,7 +57,7 @@ export class RetainedConfigs {
   }
 
   private publish(changes: ReadonlyArray<readonly [topic: string, payload: string]>): void {
-    const { retainer, scheduler: { now } } = this.services
+    const { retainer, scheduler: { now } } = this.core
     for (const [topic, { at }] of this.tried) if (now - at >= retryMillis) this.tried.delete(topic)
     let room = changesAtOnce - this.queue.size
     for (const [topic, payload] of changes) {
@@ -76,7 +76,7 @@ export class RetainedConfigs {
   private ownMessages(filter: string): ReadonlyArray<Message> {
     const found: Array<Message> = []
     // A client can retain any number of messages here.
-    for (let cursor = this.services.retainer.cursor(filter), steps = 0; !cursor.done && steps < 20_000; steps++) {
+    for (let cursor = this.core.retainer.cursor(filter), steps = 0; !cursor.done && steps < 20_000; steps++) {
       const message = cursor.next(20)
       if (isOwn(message)) found.push(message)
     }

@@ -1,9 +1,9 @@
 // Delivers the states of the entities to the clients and bridges that are connected to this node. All times are in ms.
 // Invariant: a state does not pass `publish`. So it reaches no store, stream, message rule, plugin, other node or absent
 // client. The access rules of its receiver apply as usual.
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { Route } from "../../broker/router/Route.ts"
 import { kindOf } from "../../config/sessionIds.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { levelsOf } from "../../mqtt/Topic.ts"
 import { TopicName } from "../../mqtt/TopicTable.ts"
@@ -15,14 +15,14 @@ const arrivalMillis = 15_000
 const repeatMillis = 4_000
 
 export class StateSender {
-  private readonly services: Pick<ConnectionServices, "router" | "scheduler">
+  private readonly core: Parts<"router" | "scheduler">
   private readonly known = new WeakSet<Route>()
   private sent: ReadonlyMap<string, string> = new Map()
   private arrivedAt = -Infinity
   private refreshedAt = -Infinity
 
-  constructor(services: StateSender["services"]) {
-    this.services = services
+  constructor(core: StateSender["core"]) {
+    this.core = core
   }
 
   /** Also notes new subscriptions, which need all states. */
@@ -31,7 +31,7 @@ export class StateSender {
     for (const route of routes) {
       if (this.known.has(route)) continue
       this.known.add(route)
-      this.arrivedAt = this.services.scheduler.now
+      this.arrivedAt = this.core.scheduler.now
       this.refreshedAt = -Infinity
     }
     return routes.length > 0
@@ -39,7 +39,7 @@ export class StateSender {
 
   /** Takes the payloads by topic. It sends those that have changed, and all of them now and then. */
   send(states: ReadonlyMap<string, string>): void {
-    const { router, scheduler: { now } } = this.services
+    const { router, scheduler: { now } } = this.core
     const isRefresh = now - this.refreshedAt >= (now - this.arrivedAt < arrivalMillis ? repeatMillis : refreshMillis)
     if (isRefresh) this.refreshedAt = now
     for (const [topic, payload] of states) {
@@ -51,7 +51,7 @@ export class StateSender {
   }
 
   private routesOf(topic: TopicName): ReadonlyArray<Route> {
-    return this.services.router.match(topic).forwardedRoutes
+    return this.core.router.match(topic).forwardedRoutes
       .filter(({ subscriber }) => subscriber.connected && kindOf(subscriber.clientId) !== "rule")
   }
 }

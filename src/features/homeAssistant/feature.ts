@@ -15,8 +15,7 @@ export const homeAssistant: Feature = {
     noun: "entity of Home Assistant",
     phase: "ready",
     // The entities of an earlier run have to be removed.
-    isNeeded: ({ home_assistant }, { services }) =>
-      home_assistant.discovery || announcedIn(services.retainer).length > 0,
+    isNeeded: ({ home_assistant }, { retainer }) => home_assistant.discovery || announcedIn(retainer).length > 0,
     provides: EntitiesService,
     whileOff: { ends: [alerts.sensorsLeftOut] },
     load: () => import("./layer.ts")

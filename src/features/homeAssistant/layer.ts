@@ -11,11 +11,17 @@ export const layer = Layer.effect(EntitiesService)(Effect.gen(function* () {
   const node = yield* parts(
     "builtIn",
     "clusteredNode",
+    "counters",
     "currentSettings",
     "extensions",
     "isClosing",
+    "log",
     "monitor",
-    "services"
+    "retainer",
+    "rewriter",
+    "router",
+    "scheduler",
+    "startedAt"
   )
   const running = yield* FiberHandle.make<void, never>()
   const entities = new Entities(node)

@@ -7,7 +7,7 @@ import { type AlertRow, healthOf } from "../../metrics/AlertRow.ts"
 import { freeBytesAt } from "../../store/Space.ts"
 import { combinedActive } from "../alerts/index.ts"
 
-type Needs = Parts<"builtIn" | "currentSettings" | "extensions" | "services">
+type Needs = Parts<"builtIn" | "counters" | "currentSettings" | "extensions" | "log" | "scheduler">
 
 /** "expected": a watch or a label names the device, but the node has not seen it. The worst comes first. */
 const deviceStates = ["late", "seen", "expected"] as const
@@ -42,7 +42,7 @@ export const reportOf = (
   withSensor: Iterable<string>,
   discovered: ReadonlyArray<string>
 ): Report => {
-  const { currentSettings: { home_assistant: own }, services: { counters, log, scheduler, settings } } = node
+  const { counters, currentSettings: settings, currentSettings: { home_assistant: own }, log, scheduler } = node
   const watcher = node.extensions.get(WatchedDevices)
   const late = watcher?.lateDevices.foundAt ?? new Map<string, number>()
   const diskFree = freeBytesAt(settings.node.dataDir)

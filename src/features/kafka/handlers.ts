@@ -10,7 +10,9 @@ import type { SourceStatus } from "./source/SourceStatus.ts"
 
 const maxListed = 100
 
-export const handlers: Handlers<typeof KafkaSourcesApi, Parts<"auditLog" | "extensions" | "services">> = (node) => {
+export const handlers: Handlers<typeof KafkaSourcesApi, Parts<"auditLog" | "extensions" | "journal" | "log">> = (
+  node
+) => {
   const listed = () => (node.extensions.get(KafkaSourcesService)?.list() ?? []).map(rowOf)
   const sourceOf = (name: string) => orNotFound(node.extensions.get(KafkaSourcesService)?.get(name), noSource(name))
   const changed = (how: string, source: string, removed: number, left: number) =>

@@ -4,7 +4,6 @@ import { Effect, Exit, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import { type ConnectionServices, zonedConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
 import { type MessageLimits, messageLimitsOf } from "../../broker/publish/messageLimits.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
@@ -46,7 +45,19 @@ import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import type { Template } from "./template.ts"
 
-interface MessageRulesParts extends Parts<"services" | "sessions"> {
+interface MessageRulesParts extends Parts<"sessions"> {
+  readonly core: Parts<
+    | "counters"
+    | "currentSettings"
+    | "journal"
+    | "log"
+    | "observers"
+    | "publish"
+    | "router"
+    | "scheduler"
+    | "zoneDrops"
+    | "zoneOf"
+  >
   readonly ruleSessions: RuleSessions
   readonly notifier: () => Notifier | undefined
   readonly supervisor: Supervisor
@@ -94,7 +105,7 @@ const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | u
   active.error === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
   isDeepStrictEqual(comparable(active.sink), comparable(sink))
 
-const reportDamaged = ({ log, zoneDrops }: ConnectionServices, rule: string, bytes: number): void => {
+const reportDamaged = ({ log, zoneDrops }: Parts<"log" | "zoneDrops">, rule: string, bytes: number): void => {
   countDrop(zoneDrops.of(ruleZone(rule)), "damaged")
   log.alerts.report(resultsLost, rule, "a stored result was damaged")
   log.about(rule, "warning", "message rule: a stored result is damaged and is dropped", { rule, bytes }, raisedBeside)
@@ -136,13 +147,29 @@ export class MessageRules {
   private events: RuleEvents | null = null
 
   static readonly prepare = Effect.fnUntraced(function* (
-    node: Parts<"engine" | "ruleSessions" | "services" | "sessions" | "supervise">,
+    core:
+      & MessageRulesParts["core"]
+      & Parts<
+        | "counters"
+        | "currentSettings"
+        | "engine"
+        | "journal"
+        | "log"
+        | "observers"
+        | "publish"
+        | "router"
+        | "ruleSessions"
+        | "scheduler"
+        | "sessions"
+        | "supervise"
+        | "zoneDrops"
+      >,
     notifier: () => Notifier | undefined
   ) {
-    const { engine, ruleSessions, services, sessions, supervise } = node
-    const deadLetters = new DeadLetters(services.journal)
+    const { engine, ruleSessions, sessions, supervise } = core
+    const deadLetters = new DeadLetters(core.journal)
     yield* eachRecord(engine, deadLetterKind, ({ key, value }) => {
-      if (!deadLetters.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
+      if (!deadLetters.restore(key, value)) reportDamaged(core, ruleOfKey(key), value.length)
     })
     const fork = Effect.runForkWith(yield* Effect.context<never>())
     // The callers go on in a turn of their own, so a sink that responds at once cannot fill the stack.
@@ -150,7 +177,7 @@ export class MessageRules {
       fork(Effect.match(Effect.andThen(Effect.yieldNow, write), { onFailure: done, onSuccess: done }))
     const supervisor = yield* supervise("message rules")
     const [setObserver, setRulesSplit] = [yield* observerPlace, yield* decider("areRulesSplit")]
-    const parts = { services, sessions, ruleSessions, notifier, supervisor, run, setObserver, setRulesSplit }
+    const parts = { core, sessions, ruleSessions, notifier, supervisor, run, setObserver, setRulesSplit }
     const made = new MessageRules(parts, deadLetters)
     yield* decide("preparer", made.runner)
     yield* decide("ruleResults", (session, message) => made.runner.resultsOf(session, message))
@@ -160,25 +187,25 @@ export class MessageRules {
 
   private constructor(parts: MessageRulesParts, deadLetters: DeadLetters) {
     this.parts = parts
-    const { ruleSessions, services } = parts
-    this.limits = messageLimitsOf(services.settings)
+    const { ruleSessions, core } = parts
+    this.limits = messageLimitsOf(core.currentSettings)
     this.deadLetters = deadLetters
-    this.statuses = new RuleStatuses(ruleSessions, this.deadLetters, services.zoneDrops)
-    this.runner = new RuleRunner(services, (session) => this.ruleOf(session))
+    this.statuses = new RuleStatuses(ruleSessions, this.deadLetters, core.zoneDrops)
+    this.runner = new RuleRunner(core, (session) => this.ruleOf(session))
     const publish = (message: Message, source: Source) => {
       this.runner.hops = this.hops.get(message) ?? 0
       try {
-        return services.publish(message, source)
+        return core.publish(message, source)
       } finally {
         this.runner.hops = 0
       }
     }
     this.queue = new PublishQueue(
-      { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) },
+      { ...core, publish: Object.assign(publish, { hooks: core.publish.hooks }) },
       { ...brokerSource, ackMode: AckMode.ReasonCode },
       publishCapacity
     )
-    services.log.alerts.announced.listen((row) => this.events?.alertChanged(row))
+    core.log.alerts.announced.listen((row) => this.events?.alertChanged(row))
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
@@ -190,7 +217,7 @@ export class MessageRules {
 
   /** Events cost nothing while no rule selects them. */
   private followEvents(): void {
-    const { services: { scheduler, settings }, sessions, setObserver, setRulesSplit } = this.parts
+    const { core: { currentSettings: settings, scheduler }, sessions, setObserver, setRulesSplit } = this.parts
     const byEvent = new Map<EventName, Array<Active>>()
     for (const active of this.active.values()) {
       if (!active.rule.settings.enabled || active.error !== undefined) continue
@@ -238,7 +265,7 @@ export class MessageRules {
   /** A birth of Sparkplug B may be published on another node than its data. */
   private followBirths(): void {
     const rules = [...this.active.values()].map(({ rule }) => rule).filter(({ settings }) => settings.enabled)
-    this.parts.services.publish.hooks.births?.follow([...new Set(rules.flatMap(({ rule }) => birthFilters(rule)))])
+    this.parts.core.publish.hooks.births?.follow([...new Set(rules.flatMap(({ rule }) => birthFilters(rule)))])
   }
 
   // --- settings ----------------------------------------------------------------------------------------------------
@@ -267,7 +294,7 @@ export class MessageRules {
         // The operator may have repaired the target.
         return present.writer?.tryNow()
       }
-      const { log } = this.parts.services
+      const { log } = this.parts.core
       const definition = { settings: one, rule: parsed, sink }
       const rule = present?.rule ?? new RunningRule(definition, new RuleNotices(one.name, log))
       const active: Active = { rule, sink }
@@ -304,12 +331,12 @@ export class MessageRules {
       }
       active.readers = new RuleReaders({
         ...this.parts,
-        services: zonedConnectionServices(this.parts.services, settings, ruleZone(one.name)),
+        zone: this.parts.core.zoneOf(settings, ruleZone(one.name)),
         rule: one,
         topicFilters,
         window,
         takesBatches: batching.batchMillis > 0,
-        damaged: (bytes) => reportDamaged(this.parts.services, one.name, bytes),
+        damaged: (bytes) => reportDamaged(this.parts.core, one.name, bytes),
         take: (taken) => (active.writer ?? active.notices)?.push(taken)
       }, present?.readers)
       this.active.set(one.name, active)
@@ -322,7 +349,7 @@ export class MessageRules {
 
   private ownerOf(active: Active, one: MessageRuleSettings, { isLoop }: Writer): WriterOwner {
     const { rule } = active
-    const { log } = this.parts.services
+    const { log } = this.parts.core
     return {
       written: (taken) => {
         const loops = isLoop === undefined ? 0 : taken.filter(({ result }) => isLoop(result)).length
@@ -341,7 +368,7 @@ export class MessageRules {
         taken.done("dead_letter")
       },
       expired: (taken) => {
-        const drops = this.parts.services.zoneDrops.of(ruleZone(one.name))
+        const drops = this.parts.core.zoneDrops.of(ruleZone(one.name))
         for (const { done } of taken) {
           countDrop(drops, "expired")
           done("expired")
@@ -357,21 +384,21 @@ export class MessageRules {
     one: MessageRuleSettings,
     parsed: ParsedRule
   ): Effect.Effect<Writer | Template, MessageRuleInvalid> {
-    const { services } = this.parts
+    const { core } = this.parts
     if (one.notify !== "") return readNotice(one)
     if (active.sink === undefined) {
-      const { journal, scheduler } = services
+      const { journal, scheduler } = core
       const { hops, queue } = this
       const parts = { journal, scheduler, queue, hops, limits: () => this.limits, notices: active.rule.notices }
       return Effect.map(readTemplates(one), (templates) => republishing(one, templates, parts))
     }
     active.scope = Scope.makeUnsafe()
-    const host = { dataDir: services.settings.node.dataDir, brokerName: () => services.router.marks.ownName }
+    const host = { dataDir: core.currentSettings.node.dataDir, brokerName: () => core.router.marks.ownName }
     return Scope.provide(openWriter(one, parsed, active.sink, host), active.scope)
   }
 
   private failing(active: Active, reason: string | undefined, retryMillis: number, response?: string): void {
-    const { log } = this.parts.services
+    const { log } = this.parts.core
     const { name, sink } = active.rule.settings
     if (reason === undefined) log.info("message rule: the sink takes results again", { rule: name, sink })
     else {
@@ -403,18 +430,18 @@ export class MessageRules {
    * case the rule comes back.
    */
   private retireSessions(settings: Settings): Effect.Effect<void> {
-    const { services, sessions, supervisor } = this.parts
+    const { core, sessions, supervisor } = this.parts
     const left = this.parts.ruleSessions.all().filter(({ expiryMillis, ruleName }) =>
       expiryMillis === Infinity && !settings.message_rules.some(({ name }) => name === ruleName)
     )
-    return Effect.forEach(left, ({ clientId, services: { zone } }) =>
+    return Effect.forEach(left, ({ clientId, ruleName }) =>
       Effect.callback<void>((resume) => {
-        services.log.warning(
+        core.log.warning(
           "message rule is gone: its results are kept for seven days",
           { client_id: clientId },
           abandonedQueue
         )
-        const parts = { ...retired, services: zonedConnectionServices(services, settings, zone), sessions, clientId }
+        const parts = { ...retired, zone: core.zoneOf(settings, ruleZone(ruleName)), sessions, clientId }
         openSession(parts, supervisor, () => resume(Effect.void))
       }), { discard: true })
   }
@@ -447,7 +474,7 @@ export class MessageRules {
     if (session === undefined) return 0
     const refused = this.deadLetters.of(name)
     for (const { result } of refused) {
-      session.keep([sealed(result, this.parts.services.scheduler.now, active.rule.settings.maxAgeMillis)])
+      session.keep([sealed(result, this.parts.core.scheduler.now, active.rule.settings.maxAgeMillis)])
       this.deadLetters.remove(name, result.id)
     }
     return refused.length

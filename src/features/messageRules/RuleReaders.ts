@@ -3,7 +3,6 @@
 // until it is empty.
 import { Effect } from "effect"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
-import { outletFor } from "../../broker/connection/ConnectionServices.ts"
 import {
   type ConsumerParts,
   nowhere,
@@ -13,6 +12,7 @@ import {
 } from "../../broker/consumer/SessionClient.ts"
 import { RuleSession, type RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import { ruleClientId } from "../../config/sessionIds.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
@@ -22,7 +22,7 @@ import { type Envelope, opened } from "./Envelope.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 
 export interface RuleReadersParts
-  extends Pick<ReaderParts, "damaged" | "services" | "sessions" | "take" | "takesBatches" | "window"> {
+  extends Pick<ReaderParts, "core" | "damaged" | "sessions" | "take" | "takesBatches" | "window" | "zone"> {
   readonly rule: MessageRuleSettings
   readonly topicFilters: ReadonlyArray<string>
   readonly ruleSessions: RuleSessions
@@ -50,8 +50,8 @@ export class RuleReaders {
   }
 
   private get firstClientId(): string {
-    const { rule: { keep, name }, services } = this.parts
-    return ruleClientId(name, keep, services.settings.node.name)
+    const { rule: { keep, name }, core } = this.parts
+    return ruleClientId(name, keep, core.currentSettings.node.name)
   }
 
   /** Finishes when the rule's own session has its subscriptions, or is not available. */
@@ -118,7 +118,7 @@ export class RuleReaders {
   }
 
   private read(session: Pick<ReaderParts, "clientId" | "expiryMillis" | "opened" | "subscriptions">): void {
-    const { rule, services, supervisor } = this.parts
+    const { rule, core, supervisor } = this.parts
     const { clientId, opened } = session
     let hasEnded = false
     const ended = (reason: string): void => {
@@ -126,7 +126,7 @@ export class RuleReaders {
       this.readers.delete(clientId)
       opened()
       if (this.timer === undefined) return
-      services.log.warning("message rule: its session is not available", { rule: rule.name, reason }, messageRuleFaulty)
+      core.log.warning("message rule: its session is not available", { rule: rule.name, reason }, messageRuleFaulty)
     }
     const reader = new ResultReader({ ...this.parts, ...session, userName: "", ended })
     if (hasEnded) return
@@ -155,6 +155,7 @@ export interface Taken {
 }
 
 interface ReaderParts extends ConsumerParts {
+  readonly core: Parts<"currentSettings" | "journal" | "log" | "observers">
   readonly window: number
   /** True if the results may wait for a paced commit. */
   readonly takesBatches: boolean
@@ -183,7 +184,7 @@ class ResultReader extends SessionClient {
   private readonly held: Array<{ readonly batch: number; readonly taken: ReadonlyArray<Taken> }> = []
 
   constructor(parts: ReaderParts) {
-    super("rule reader", outletFor(nowhere, parts.services), parts)
+    super("rule reader", parts.zone.outlet(nowhere), parts)
     this.parts = parts
     this.receiveMaximum = parts.window
     this.openSession()
@@ -213,7 +214,7 @@ class ResultReader extends SessionClient {
     for (const { message, packetIdentifier } of arrived) {
       const tracked = message.receiptId === undefined ? undefined : message
       const done = (outcome: ResultOutcome) => {
-        const { services: { observers }, session } = this
+        const { parts: { core: { observers } }, session } = this
         if (tracked !== undefined && session instanceof RuleSession) {
           observers.note?.(session, tracked, anyFilter, outcome)
         }
@@ -232,7 +233,7 @@ class ResultReader extends SessionClient {
 
   /** While the store fails, results do not wait for it, because writing them to the sink may free a full disk. */
   private handOn(): void {
-    const { journal } = this.services
+    const { journal } = this.parts.core
     for (let next = this.held[0]; next !== undefined; next = this.held[0]) {
       const awaitsLease = next.batch > 0 && journal.lacksLease
       if (awaitsLease || (next.batch > journal.committed && journal.failing === null)) return journal.wait(this)
@@ -243,7 +244,7 @@ class ResultReader extends SessionClient {
 
   protected ready(refused: ReadonlyArray<RefusedFilter>): void {
     for (const { reasonCode, topicFilter } of refused) {
-      this.services.log.warning("message rule: a topic is refused", {
+      this.parts.core.log.warning("message rule: a topic is refused", {
         client_id: this.clientId,
         topic_filter: topicFilter,
         reason: reasonName(reasonCode)

@@ -3,9 +3,9 @@
 // served. A result is counted and stored only when the router delivers its message, however early it was made.
 import { Effect, Exit } from "effect"
 import { SlicedWork, type Work } from "../../base/otp/inSlices.ts"
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { MessagePreparer } from "../../broker/publish/MessageHooks.ts"
 import { RuleSession } from "../../broker/session/rules/RuleSession.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { MessageColumns } from "./MessageColumns.ts"
 import { newMessageId, type Outcome, type RunningRule } from "./RunningRule.ts"
@@ -38,14 +38,14 @@ const bytesPerStep = 64
 export class RuleRunner implements MessagePreparer {
   /** The number of rules that the message which is being published has passed. */
   hops = 0
-  private readonly services: ConnectionServices
+  private readonly core: Parts<"currentSettings" | "publish" | "router" | "scheduler">
   private readonly ruleOf: (session: RuleSession) => RunningRule | undefined
   private readonly waiting = new WeakMap<object, Waiting>()
   private last: Reading | undefined
 
   /** `ruleOf` returns undefined for a session that takes no new results. */
-  constructor(services: ConnectionServices, ruleOf: RuleRunner["ruleOf"]) {
-    this.services = services
+  constructor(core: RuleRunner["core"], ruleOf: RuleRunner["ruleOf"]) {
+    this.core = core
     this.ruleOf = ruleOf
   }
 
@@ -53,7 +53,7 @@ export class RuleRunner implements MessagePreparer {
     const rule = this.ruleOf(session)
     if (rule?.isAbout(message) !== true) return []
     const { columns, json, outcomes } = this.readingOf(message)
-    const { now } = this.services.scheduler
+    const { now } = this.core.scheduler
     const outcome = outcomes?.get(rule.rule)
     if (outcome === undefined) return rule.resultsOf(columns, this.hops, now, json)
     outcomes?.delete(rule.rule)
@@ -63,7 +63,7 @@ export class RuleRunner implements MessagePreparer {
   /** All rules that match a message run in one call of the router, so only the last message is kept. */
   readingOf(message: Message): Reading {
     if (this.last?.message === message) return this.last
-    const { publish, scheduler, settings } = this.services
+    const { currentSettings: settings, publish, scheduler } = this.core
     const columns = new MessageColumns(message, {
       id: newMessageId(),
       node: settings.node.name,
@@ -86,7 +86,7 @@ export class RuleRunner implements MessagePreparer {
 
   prepare(message: Message, arrived: Message, source: object): boolean {
     if (message.payloadLength < largePayload) return true
-    const { router, scheduler } = this.services
+    const { router, scheduler } = this.core
     const rules = new Set(
       router.match(message.topicName).routes
         .flatMap(({ subscriber }) => subscriber instanceof RuleSession ? this.ruleOf(subscriber) ?? [] : [])
@@ -119,7 +119,7 @@ export class RuleRunner implements MessagePreparer {
     const outcomes = reading.outcomes = new Map<ParsedRule, Outcome>()
     for (const rule of rules) {
       if (outcomes.size > 0) yield message.payloadLength / bytesPerStep
-      outcomes.set(rule.rule, yield* rule.work(columns, hops, this.services.scheduler.now, json))
+      outcomes.set(rule.rule, yield* rule.work(columns, hops, this.core.scheduler.now, json))
     }
   }
 }

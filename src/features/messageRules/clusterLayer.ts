@@ -22,7 +22,7 @@ const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Arra
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const node = yield* ownCluster
-  const { extensions, services: { journal } } = yield* parts("extensions", "services")
+  const { extensions, journal } = yield* parts("extensions", "journal")
   const letters = () => extensions.get(MessageRulesService)?.deadLetters
   const receive = Effect.fnUntraced(function* (key: string, value: Uint8Array) {
     // Dead letters outlast their message rule or Kafka source, so this node may have neither.

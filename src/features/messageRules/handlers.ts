@@ -9,7 +9,7 @@ import { MessageRulesService } from "./MessageRulesService.ts"
 import type { UnreadableExample } from "./RuleNotices.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
 
-type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
+type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "log">
 
 /** The response must not become too long. */
 const maxListed = 1_000

@@ -10,13 +10,22 @@ import { messageRuleFamilies, messageRuleSample } from "./metrics.ts"
 
 export const layer = Layer.effect(MessageRulesService)(Effect.gen(function* () {
   const node = yield* parts(
+    "counters",
+    "currentSettings",
     "engine",
     "extensions",
+    "journal",
+    "log",
     "monitor",
+    "observers",
+    "publish",
+    "router",
     "ruleSessions",
-    "services",
+    "scheduler",
     "sessions",
-    "supervise"
+    "supervise",
+    "zoneDrops",
+    "zoneOf"
   )
   const rules = yield* MessageRules.prepare(node, () => node.extensions.get(NotifierService))
   node.monitor.add(rules, checks)

@@ -47,7 +47,7 @@ const readSql = ({ currentSettings }: Parts<"currentSettings">, sql: string): Pa
 }
 
 const givenMessages = Effect.fnUntraced(
-  function* ({ services }: Parts<"services">, examples: RuleDraft["messages"] = []) {
+  function* ({ scheduler }: Parts<"scheduler">, examples: RuleDraft["messages"] = []) {
     if (examples.length > maxTriedMessages) {
       return yield* new Invalid({ message: `messages: at most ${maxTriedMessages} messages` })
     }
@@ -59,7 +59,7 @@ const givenMessages = Effect.fnUntraced(
       retain: false,
       publisher: "example",
       properties: null,
-      now: services.scheduler.refresh()
+      now: scheduler.refresh()
     } as const
     return examples.map((example): RecentMessage => ({
       source: "given",
@@ -70,11 +70,11 @@ const givenMessages = Effect.fnUntraced(
 
 const tryOnMessages = Effect.fnUntraced(
   function* (
-    node: Parts<"currentSettings" | "services" | "trafficWatch">,
+    node: Parts<"currentSettings" | "publish" | "retainer" | "scheduler" | "streams" | "trafficWatch">,
     rule: ParsedRule,
     examples: RuleDraft["messages"]
   ) {
-    const { publish: { hooks: { births } }, scheduler } = node.services
+    const { publish: { hooks: { births } }, scheduler } = node
     const filters = topicFiltersOf(rule.sources, node.currentSettings.bridges)
     const messages = distinctMessages(
       [...yield* givenMessages(node, examples), ...yield* recentMessages(node, filters)],
@@ -130,7 +130,7 @@ function* shown({ at, message, outcome, source }: Tried, template: Template | un
 }
 
 export const tryDraftRule = Effect.fnUntraced(function* (
-  node: Parts<"currentSettings" | "services" | "trafficWatch">,
+  node: Parts<"currentSettings" | "publish" | "retainer" | "scheduler" | "streams" | "trafficWatch">,
   draft: RuleDraft
 ): Effect.fn.Return<RuleDryRun, Invalid> {
   const failed = (error: RuleRemark): RuleDryRun => ({ faults: [error], warnings: [], topic_filters: [], messages: [] })
@@ -168,7 +168,10 @@ export const tableDialectOf = (type: SinkType) =>
   )
 
 export const proposeDraftTable = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "services" | "trafficWatch">, draft: TableDraft) {
+  function* (
+    node: Parts<"currentSettings" | "publish" | "retainer" | "scheduler" | "streams" | "trafficWatch">,
+    draft: TableDraft
+  ) {
     yield* requireTableName(draft.table)
     const rule = readSql(node, draft.sql)
     if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
@@ -222,9 +225,9 @@ function* latestMessages(
   return found
 }
 
-function* retainedMessages({ services }: Parts<"services">, filter: string): Work<ReadonlyArray<RecentMessage>> {
+function* retainedMessages({ retainer }: Parts<"retainer">, filter: string): Work<ReadonlyArray<RecentMessage>> {
   const stepsAtOnce = 100
-  const cursor = services.retainer.cursor(filter)
+  const cursor = retainer.cursor(filter)
   const found: Array<RecentMessage> = []
   for (let steps = 0; steps < maxTopics && !cursor.done && found.length < maxTriedMessages; steps += stepsAtOnce) {
     const message = cursor.next(stepsAtOnce)
@@ -235,8 +238,8 @@ function* retainedMessages({ services }: Parts<"services">, filter: string): Wor
 }
 
 /** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
-const streamMessages = Effect.fnUntraced(function* (node: Parts<"services">, filter: string) {
-  const { streams } = node.services
+const streamMessages = Effect.fnUntraced(function* (node: Parts<"streams">, filter: string) {
+  const { streams } = node
   const stream = streams.candidatesFor(filter)[0]?.name
   if (stream === undefined) return []
   const position = streams.positionAt(stream, { _tag: "Last", count: maxTriedMessages })
@@ -258,7 +261,7 @@ const streamMessages = Effect.fnUntraced(function* (node: Parts<"services">, fil
  * The search has a limit, however many topics the node has. The same message may come from several sources.
  */
 const recentMessages = Effect.fnUntraced(
-  function* (node: Parts<"services" | "trafficWatch">, topicFilters: ReadonlyArray<string>) {
+  function* (node: Parts<"retainer" | "scheduler" | "streams" | "trafficWatch">, topicFilters: ReadonlyArray<string>) {
     const filters = topicFilters.slice(0, maxFilters)
     const found = [
       ...yield* Effect.forEach(filters, (filter) => streamMessages(node, filter), { concurrency: "unbounded" }),

@@ -6,7 +6,6 @@ import type { Subject } from "../../access/rules/Rule.ts"
 import { applicantOf, loginWaitMillis } from "../../access/whenAdmitted.ts"
 import { type AdmissionLimits, AdmissionQueue } from "../../base/otp/AdmissionQueue.ts"
 import { ascending, getOrInsert } from "../../base/std/collections.ts"
-import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { SubscribingHook } from "../../broker/session/SessionServices.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../../broker/publish/messageLimits.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
@@ -55,7 +54,9 @@ const publishCapacity = 10_000
 const programsName = "(onMessage)"
 
 export class Plugins {
-  private readonly services: ConnectionServices
+  private readonly core: Parts<
+    "counters" | "currentSettings" | "journal" | "log" | "overload" | "publish" | "scheduler" | "topics"
+  >
   private readonly set: { readonly [Name in "connecting" | "messages" | "subscribing"]: SetDecider<Name> }
   /** Each version of a plugin has a scope within this one. */
   private readonly scope: Scope.Scope
@@ -75,7 +76,12 @@ export class Plugins {
 
   /** `ofProgram` is a function of the program around the library. */
   static readonly prepare = Effect.fnUntraced(
-    function* (host: Parts<"engine" | "overload" | "services">, ofProgram?: PluginHost) {
+    function* (
+      host:
+        & Plugins["core"]
+        & Parts<"counters" | "currentSettings" | "engine" | "journal" | "log" | "publish" | "scheduler" | "topics">,
+      ofProgram?: PluginHost
+    ) {
       const deciders = {
         connecting: yield* decider("connecting"),
         messages: yield* decider("messages"),
@@ -88,19 +94,19 @@ export class Plugins {
     }
   )
 
-  private constructor({ overload, services }: Parts<"overload" | "services">, set: Plugins["set"], scope: Scope.Scope) {
+  private constructor(core: Plugins["core"], set: Plugins["set"], scope: Scope.Scope) {
     this.set = set
-    this.services = services
+    this.core = core
     this.scope = scope
-    const { journal, log, scheduler, settings, topics } = services
+    const { currentSettings: settings, journal, log, scheduler, topics } = core
     this.settings = settings
     this.limits = messageLimitsOf(settings)
     this.connects = new AdmissionQueue(connectLimitsOf(settings), () => {
-      services.counters.authentications_busy_total++
-      overload.refuse(scheduler.clock.now(), "plugins.connects_at_a_time", ReasonCode.ServerBusy)
+      core.counters.authentications_busy_total++
+      core.overload.refuse(scheduler.clock.now(), "plugins.connects_at_a_time", ReasonCode.ServerBusy)
     })
     this.states = new PluginStates(journal)
-    this.queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, publishCapacity)
+    this.queue = new PublishQueue(core, { ...brokerSource, ackMode: AckMode.ReasonCode }, publishCapacity)
     this.pipeline = new MessagePipeline({
       topics,
       limits: () => this.limits,
@@ -184,7 +190,7 @@ export class Plugins {
 
   private addOfProgram(host: PluginHost): Effect.Effect<void, never, Scope.Scope> {
     return Effect.map(FiberSet.makeRuntime(), (fork) => {
-      const { services: { log }, settings } = this
+      const { core: { log }, settings } = this
       const parts = { name: programsName, policies: settings.plugins, tally: newTally(), log, fork }
       this.ofProgram = [new HostedPlugin(parts, host)]
       this.arrange()
@@ -224,7 +230,7 @@ export class Plugins {
 
   private standIn(entry: Entry, { message }: PluginError): Effect.Effect<unknown> {
     const { name, tally } = entry
-    const { services: { log }, settings: { plugins: policies } } = this
+    const { core: { log }, settings: { plugins: policies } } = this
     const scope = refusedWithout(name, policies, this.states.known)
     const plugin = scope && HostedPlugin.standIn({ name, policies, tally, log, fork: () => {} }, scope)
     const retired = this.replace(entry, plugin)
@@ -250,7 +256,7 @@ export class Plugins {
       )
       yield* this.replace(entry, plugin, Effect.andThen(plugin.host.drained, Scope.close(scope, Exit.void)))
       this.states.setScope(name, plugin.info)
-      const { log } = this.services
+      const { log } = this.core
       log.always("info", "plugin loaded", { plugin: name, version: plugin.info.version || undefined })
       const warning = openGuardWarning(name, plugin.info, this.settings.plugins)
       if (warning !== undefined) {
@@ -262,7 +268,7 @@ export class Plugins {
   private open(entry: Entry, file: string): Effect.Effect<HostedPlugin, PluginError, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
       const { name, tally } = entry
-      const { services: { log }, settings } = this
+      const { core: { log }, settings } = this
       const inProcess = settings.plugin_settings.find((one) => one.name === name)?.inProcess === true
       const start = () => startOf(settings, name, file, this.states.of(name))
       const fork = yield* FiberSet.makeRuntime()
@@ -293,7 +299,7 @@ export class Plugins {
   }
 
   private arrange(): void {
-    const { log } = this.services
+    const { log } = this.core
     const ofFiles = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
     const active = [...this.ofProgram, ...ofFiles]
     this.pipeline.use(active, this.settings.plugins.batchSize)
@@ -325,7 +331,7 @@ export class Plugins {
   }
 
   private carryOut(name: string, sideEffect: SideEffect): void {
-    const { log, scheduler } = this.services
+    const { log, scheduler } = this.core
     switch (sideEffect._tag) {
       case "Log":
         // Each plugin has its own log message, so that a noisy plugin cannot suppress the lines of other plugins.
@@ -341,7 +347,7 @@ export class Plugins {
     plugin: string,
     { payload, qos, retain, topic }: Extract<SideEffect, { readonly _tag: "Publish" }>
   ): void {
-    const { counters, log, scheduler: { now } } = this.services
+    const { counters, log, scheduler: { now } } = this.core
     const refused = (reason: string): void =>
       log.about(plugin, "warning", "message of a plugin refused", { plugin, topic, reason }, pluginFailing)
     const message = Message.make({ topic, payload, qos, retain, publisher: `plugin:${plugin}`, properties: null, now })

@@ -8,7 +8,7 @@ import type { ListedPlugin, PluginsApi } from "./api.ts"
 import { withoutLastError } from "./checks.ts"
 import { PluginsService } from "./PluginsService.ts"
 
-type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
+type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "log">
 
 export const handlers: Handlers<typeof PluginsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* () {

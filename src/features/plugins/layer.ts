@@ -11,10 +11,21 @@ import { ProgramPlugin } from "./ProgramPlugin.ts"
 import { endsStart } from "./withoutPlugin.ts"
 
 export const layer = Layer.effect(PluginsService)(Effect.gen(function* () {
-  const node = yield* parts("engine", "monitor", "overload", "services")
+  const node = yield* parts(
+    "counters",
+    "currentSettings",
+    "engine",
+    "journal",
+    "log",
+    "monitor",
+    "overload",
+    "publish",
+    "scheduler",
+    "topics"
+  )
   const plugins = yield* Plugins.prepare(node, yield* ProgramPlugin)
   const report = ({ errors }: ExtensionFailed) =>
-    Effect.sync(() => errors.forEach((fault) => node.services.log.error("plugin not loaded", { fault }, raisedBeside)))
+    Effect.sync(() => errors.forEach((fault) => node.log.error("plugin not loaded", { fault }, raisedBeside)))
   node.monitor.add(plugins, checks)
   yield* addHooks({
     apply: (settings, change) => {

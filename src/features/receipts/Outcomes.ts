@@ -34,14 +34,31 @@ interface Line {
   readonly queue: PublishQueue
 }
 
+type Needs =
+  & ReceiptsNeeds
+  & Parts<
+    | "authentication"
+    | "bans"
+    | "builtIn"
+    | "isStillSuperuser"
+    | "leaks"
+    | "ledger"
+    | "ownerRates"
+    | "removals"
+    | "rewriter"
+    | "rules"
+    | "tenants"
+    | "topics"
+  >
+
 export class Outcomes implements Task {
   private readonly receipts: Receipts
-  private readonly node: ReceiptsNeeds & Parts<"builtIn">
+  private readonly node: Needs
   private readonly lines = new Map<string, Line>()
   private readonly inLine = new WeakSet<Receipt>()
   private isDue = false
 
-  constructor(receipts: Receipts, node: ReceiptsNeeds & Parts<"builtIn">) {
+  constructor(receipts: Receipts, node: Needs) {
     this.receipts = receipts
     this.node = node
     const { users } = node.builtIn
@@ -49,7 +66,7 @@ export class Outcomes implements Task {
     users.onChange.listen(() => {
       if (users.size < known && !this.isDue) {
         this.isDue = true
-        node.services.scheduler.enqueue(this)
+        node.scheduler.enqueue(this)
       }
       known = users.size
     })
@@ -75,7 +92,7 @@ export class Outcomes implements Task {
   tell(receipt: Receipt): boolean {
     const { id, publishedAt, receivers, request, telling: told = receipt.told, toldAt } = receipt
     if (request?.outcomeTopic === undefined) return true
-    const { node: { services: { ownerRates, rules, scheduler: { now } } }, receipts } = this
+    const { node: { ownerRates, rules, scheduler: { now } }, receipts } = this
     const isKept = receipts.all.get(id) === receipt
     const isEnd = !isKept || receipts.isFinal(receipt)
     // Only another final outcome can correct a final one.
@@ -105,7 +122,7 @@ export class Outcomes implements Task {
     payload: string,
     digest: string
   ): boolean {
-    const { journal, ledger, log, ownerRates, scheduler: { now }, topics } = this.node.services
+    const { journal, ledger, log, ownerRates, scheduler: { now }, topics } = this.node
     const requester = requesterOf(request)
     const { mountpoint, sessionId, subject } = requester
     const reason = this.lockOutOf(requester, receipt)
@@ -153,23 +170,23 @@ export class Outcomes implements Task {
 
   /** The requester has named the real topic, so no rewrite rule applies. It gets the message in spite of No Local. */
   private lineOf({ mountpoint, sessionId, subject }: Requester): Line {
-    const { services } = this.node
-    const { origin, source } = absentPublisher(services, subject, sessionId, mountpoint)
-    const queue = new PublishQueue({ ...services, publish: services.rewriter.direct }, source, Infinity)
+    const { counters, rewriter, scheduler } = this.node
+    const { origin, source } = absentPublisher(this.node, subject, sessionId, mountpoint)
+    const queue = new PublishQueue({ counters, publish: rewriter.direct, scheduler }, source, Infinity)
     return { origin: { ...origin, passesNoLocal: true }, queue }
   }
 
   /** Unlike a delayed message, an outcome message was never acknowledged. So each lost login is enough to stop it. */
   private lockOutOf({ sessionId, subject }: Requester, { publishedAt }: Receipt): string | undefined {
-    const { builtIn, services, services: { leaks, removals, tenants } } = this.node
+    const { leaks, removals, tenants } = this.node
     if (removals.endsClient(sessionId, subject.userName, publishedAt)) return "its user or tenant was removed"
     if (leaks.stolenCredentialOf(loginIn(subject)) !== undefined) return "its credential was revoked or has leaked"
     return (subject.tenant && refusalOfTenant(tenants, subject.tenant)) ??
-      lockOutOf({ ...services, builtIn }, subject, sessionId) ?? this.lostLoginOf(subject)
+      lockOutOf(this.node, subject, sessionId) ?? this.lostLoginOf(subject)
   }
 
   private lostLoginOf(subject: Subject): string | undefined {
-    const { builtIn: { accounts, keys }, services: { authentication } } = this.node
+    const { authentication, builtIn: { accounts, keys } } = this.node
     const { address = "", by, clientId, listener, owner, tenant, userName } = subject
     if (listener !== undefined) {
       // The name may be that of its certificate, which is not kept.
@@ -185,7 +202,7 @@ export class Outcomes implements Task {
 
   private reportRefusal({ publisher, topic }: Message, mountpoint: string, { denied, reasonCode }: PublishResult) {
     const reason = denied === undefined ? reasonName(reasonCode) : `denied by ${denied.by}`
-    this.node.services.log.history.droppedFrom(publisher, unmountedTopic(mountpoint, topic), `an outcome: ${reason}`)
+    this.node.log.history.droppedFrom(publisher, unmountedTopic(mountpoint, topic), `an outcome: ${reason}`)
     this.receipts.reportRefusal(`an outcome message of ${shownClient(publisher)}: ${reason}`)
   }
 
@@ -196,6 +213,6 @@ export class Outcomes implements Task {
     receipt.telling = undefined
     if (this.receipts.all.get(receipt.id) !== receipt) return
     this.receipts.stored.save(receipt)
-    this.node.services.journal.announce(false)
+    this.node.journal.announce(false)
   }
 }

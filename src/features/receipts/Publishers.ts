@@ -51,7 +51,7 @@ export class Publishers implements ReceiptHooks {
   constructor(receipts: Receipts, node: ReceiptsNeeds) {
     this.receipts = receipts
     this.node = node
-    this.newId = receiptIds(node.services.settings.node.name)
+    this.newId = receiptIds(node.currentSettings.node.name)
   }
 
   /** Within `publish`, a message may have this id in its properties. Nobody else knows the id by then. */
@@ -119,7 +119,7 @@ export class Publishers implements ReceiptHooks {
         return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
       }
     }
-    if (!this.node.services.journal.takesMessages) return unstorable
+    if (!this.node.journal.takesMessages) return unstorable
     if (this.receipts.admits(request)) return undefined
     return { ...refusedWith(ReasonCode.QuotaExceeded), quota: "receipts.max_bytes" }
   }
@@ -153,7 +153,7 @@ export class Publishers implements ReceiptHooks {
     // A subscriber may send the id back before the API has its response.
     this.expected.delete(id)
     this.accepted.delete(message)
-    this.node.services.counters.receipts_total++
+    this.node.counters.receipts_total++
     return this.receipts.begin(id, request)
   }
 }

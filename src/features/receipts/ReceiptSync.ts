@@ -72,7 +72,7 @@ export class ReceiptSync implements OtherNodes {
   }
 
   private get now(): number {
-    return this.node.services.scheduler.now
+    return this.node.scheduler.now
   }
 
   private get members(): ReadonlyArray<string> {
@@ -122,7 +122,7 @@ export class ReceiptSync implements OtherNodes {
   private sendAfter(batch: number): void {
     if (this.isDue) return
     this.isDue = true
-    const { journal, scheduler } = this.node.services
+    const { journal, scheduler } = this.node
     whenCommittedPaced(journal, batch, () => scheduler.enqueue({ run: () => this.send() }))
   }
 
@@ -172,7 +172,7 @@ export class ReceiptSync implements OtherNodes {
 
   /** The arrival of a message follows its receivers, because the home then takes their list as complete. */
   private take(queue: Set<Receipt>): ReadonlyMap<Receipt, ReadonlyArray<Receiver>> {
-    const { committed } = this.node.services.journal
+    const { committed } = this.node.journal
     const taken = new Map<Receipt, Array<Receiver>>()
     let room = statesAtOnce
     for (const receipt of queue) {
@@ -234,7 +234,7 @@ export class ReceiptSync implements OtherNodes {
       else if (this.leaving.has(receipt)) throw new Error("the receipt moves to another member")
       else batch = Math.max(batch, this.takeReport(receipt, peer, report))
     }
-    await new Promise<void>((resolve) => whenCommittedPaced(this.node.services.journal, batch, resolve))
+    await new Promise<void>((resolve) => whenCommittedPaced(this.node.journal, batch, resolve))
     return unknown
   }
 
@@ -329,7 +329,7 @@ export class ReceiptSync implements OtherNodes {
 
   /** `offset` turns a time of the peer into one of this node. */
   private async onMoved(rows: ReadonlyArray<[string, ReceiptRow]>, offset: number, peer: string): Promise<true> {
-    const { cluster, node: { services: { journal } }, receipts } = this
+    const { cluster, node: { journal }, receipts } = this
     if (cluster.state !== "member") throw new Error("it leaves too")
     for (const [id, row] of rows) {
       const theirs = readRow(new Receipt(id, undefined, 0), row)

@@ -16,7 +16,9 @@ import { type Change, type HolderId, Receiver } from "./Receiver.ts"
 import { StoredReceipts } from "./StoredReceipts.ts"
 import { isVisibleTo } from "./view.ts"
 
-export type ReceiptsNeeds = Parts<"currentSettings" | "services" | "sessions">
+export type ReceiptsNeeds = Parts<
+  "counters" | "currentSettings" | "journal" | "log" | "scheduler" | "sessions" | "wheel"
+>
 
 /** The other nodes, as the receipts see them. ReceiptSync.ts implements it. */
 export interface OtherNodes {
@@ -67,15 +69,15 @@ export class Receipts implements Task, Timed {
   private readonly readers = new Map<Receipt, Set<() => void>>()
   private isDue = true
   private lookAt = Infinity
-  private timer: ReturnType<ReceiptsNeeds["services"]["wheel"]["schedule"]> | undefined
+  private timer: ReturnType<ReceiptsNeeds["wheel"]["schedule"]> | undefined
 
   constructor(node: ReceiptsNeeds) {
     this.node = node
-    this.stored = new StoredReceipts(node.services.journal)
+    this.stored = new StoredReceipts(node.journal)
   }
 
   private get now(): number {
-    return this.node.services.scheduler.now
+    return this.node.scheduler.now
   }
 
   // --- memory ------------------------------------------------------------------------------------------------------
@@ -106,7 +108,7 @@ export class Receipts implements Task, Timed {
   }
 
   reportRefusal(cause: string): void {
-    const { counters, log } = this.node.services
+    const { counters, log } = this.node
     counters.receipts_refused_total++
     log.warning("receipt refused", { cause }, raisedBeside)
     log.alerts.report(receiptsRefused, thisNode, cause)
@@ -131,7 +133,7 @@ export class Receipts implements Task, Timed {
     while (this.finalBytes.amount > this.halfOfMemory) {
       const oldest = this.finalByOwner.get(this.finalBytes.largest.owner)?.values().next().value
       if (oldest === undefined) return
-      this.node.services.counters.receipts_evicted_total++
+      this.node.counters.receipts_evicted_total++
       this.remove(oldest)
     }
   }
@@ -142,7 +144,7 @@ export class Receipts implements Task, Timed {
   begin(id: string, request?: ReceiptRequest): Receipt {
     const receipt = new Receipt(id, request, this.now)
     // The acknowledgement of the publisher waits for this change.
-    if (request !== undefined) receipt.batch = this.node.services.journal.announce(true)
+    if (request !== undefined) receipt.batch = this.node.journal.announce(true)
     this.enter(receipt)
     this.touch(receipt)
     return receipt
@@ -177,7 +179,7 @@ export class Receipts implements Task, Timed {
     this.all.delete(receipt.id)
     this.charge(receipt, 0, false)
     for (const receiver of receipt.receivers) this.unindex(receiver)
-    if (receipt.timer?.active === true) this.node.services.wheel.cancel(receipt.timer)
+    if (receipt.timer?.active === true) this.node.wheel.cancel(receipt.timer)
     this.changed.delete(receipt)
     this.provisional.delete(receipt)
     this.inDoubt.delete(receipt)
@@ -224,7 +226,7 @@ export class Receipts implements Task, Timed {
   /** Records a change of the receiver, or of the receipt itself. */
   touch(receipt: Receipt, receiver?: Receiver): void {
     this.stored.save(receipt, receiver)
-    const { journal } = this.node.services
+    const { journal } = this.node
     if (receipt.batch !== journal.batch) receipt.batch = journal.announcePaced()
     if (receiver !== undefined) receiver.batch = receipt.batch
     if (receipt.request === undefined) this.others?.report(receipt, receiver)
@@ -265,7 +267,7 @@ export class Receipts implements Task, Timed {
   }
 
   isFinal(receipt: Receipt): boolean {
-    if (receipt.open > 0 || receipt.batch > this.node.services.journal.committed) return false
+    if (receipt.open > 0 || receipt.batch > this.node.journal.committed) return false
     return receipt.isChargedAsFinal || (receipt.lost === 0 && receipt.hasReceivers) || !this.isInDoubt(receipt)
   }
 
@@ -280,7 +282,7 @@ export class Receipts implements Task, Timed {
     this.changed.add(receipt)
     if (this.isDue) return
     this.isDue = true
-    const { journal, scheduler } = this.node.services
+    const { journal, scheduler } = this.node
     whenCommittedPaced(journal, receipt.batch, () => scheduler.enqueue(this))
   }
 
@@ -311,7 +313,7 @@ export class Receipts implements Task, Timed {
   private settle(receipt: Receipt): void {
     if (receipt.underWay > 0) this.giveUpUnreported(receipt)
     const isFinal = this.isFinal(receipt)
-    if (receipt.batch > this.node.services.journal.committed) this.review(receipt)
+    if (receipt.batch > this.node.journal.committed) this.review(receipt)
     else if (isFinal || !this.isInDoubt(receipt)) this.inDoubt.delete(receipt)
     else this.reviewSoon(receipt, this.inDoubt)
     this.wakeReaders(receipt)
@@ -341,7 +343,7 @@ export class Receipts implements Task, Timed {
 
   /** An idle broker sets no timer, except for the end of the oldest receipt. */
   lookAgain(at: number): void {
-    const { wheel } = this.node.services
+    const { wheel } = this.node
     const dueAt = Math.max(at, this.now + lookMillis / 10)
     if (dueAt >= this.lookAt) return
     if (this.timer?.active === true) wheel.cancel(this.timer)

@@ -90,7 +90,7 @@ export class Tracker implements DeliveryTracker {
   }
 
   arrived(message: Message): void {
-    this.tell(message, nameOfNode(this.node.services.settings.node.name), "arrived")
+    this.tell(message, nameOfNode(this.node.currentSettings.node.name), "arrived")
   }
 
   private tell(message: Message, name: string, change: LossReason | "moved" | "arrived"): void {
@@ -103,7 +103,7 @@ export class Tracker implements DeliveryTracker {
 
   private watchExpiry(receipt: Receipt, receiver: Receiver): void {
     if (receiver.expiresAt === 0 || receiver.isInFlight || !receiver.isHeldHere) return
-    const { scheduler, wheel } = this.node.services
+    const { scheduler, wheel } = this.node
     const dueAt = Math.max(receiver.expiresAt, scheduler.now) + expiryGraceMillis
     if (dueAt >= receipt.timerAt) return
     if (receipt.timer?.active === true) wheel.cancel(receipt.timer)
@@ -113,7 +113,7 @@ export class Tracker implements DeliveryTracker {
 
   /** [MQTT5-4.3.3-7] A message in flight does not expire. */
   private expire(receipt: Receipt): void {
-    const { services: { scheduler: { now } }, sessions } = this.node
+    const { scheduler: { now }, sessions } = this.node
     receipt.timerAt = Infinity
     for (const receiver of receipt.receivers) {
       const { expiresAt, isInFlight, name } = receiver

@@ -8,7 +8,16 @@ import { ReceiptSync } from "./ReceiptSync.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const cluster = yield* ownCluster
-  const node = yield* parts("currentSettings", "extensions", "services", "sessions")
+  const node = yield* parts(
+    "counters",
+    "currentSettings",
+    "extensions",
+    "journal",
+    "log",
+    "scheduler",
+    "sessions",
+    "wheel"
+  )
   const own = receiptsOn(node)
   const sync = own.sync = own.receipts.others = new ReceiptSync(own.receipts, node, cluster)
   const changed = () => sync.membersChanged()
@@ -20,9 +29,7 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
       Effect.catch(
         sync.handOver(receivers),
         ({ message: reason }) =>
-          Effect.sync(() =>
-            node.services.log.warning("cluster: receipts are not handed over", { reason }, upkeepFailed)
-          )
+          Effect.sync(() => node.log.warning("cluster: receipts are not handed over", { reason }, upkeepFailed))
       )
   })
 }))

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import { Invalid, NotFound } from "../../manage/errors.ts"
 import { refused, statusOf } from "../../manage/messages/handlers.ts"
-import { type MessageError, publishMessages } from "../../manage/messages/publishMessages.ts"
+import { type MessageError, type PublishingParts, publishMessages } from "../../manage/messages/publishMessages.ts"
 import { FieldInvalid, readMessage, type RequestedMessage } from "../../manage/messages/readMessages.ts"
 import { CurrentPrincipal, type Principal } from "../../manage/Principal.ts"
 import type { Handlers } from "../../manage/server/Handlers.ts"
@@ -16,16 +16,7 @@ import { type Question, readReceipt, seesNames } from "./readReceipt.ts"
 import { receiptsOn } from "./ReceiptsService.ts"
 import { statusTexts } from "./texts.ts"
 
-export type Needs = Parts<
-  | "builtIn"
-  | "clusteredNode"
-  | "currentSettings"
-  | "extensions"
-  | "listeners"
-  | "requestLimits"
-  | "services"
-  | "sessions"
->
+export type Needs = PublishingParts & Parts<"currentSettings" | "extensions" | "sessions" | "wheel">
 
 interface Query {
   readonly wait?: number | undefined

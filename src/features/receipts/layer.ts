@@ -15,8 +15,30 @@ import { sessionIdOfRequest, userNameOf } from "./Requester.ts"
 import { Tracker } from "./Tracker.ts"
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
-  const node = yield* parts("builtIn", "currentSettings", "engine", "losses", "services", "sessions")
-  const { scheduler } = node.services
+  const node = yield* parts(
+    "authentication",
+    "bans",
+    "builtIn",
+    "counters",
+    "currentSettings",
+    "engine",
+    "isStillSuperuser",
+    "journal",
+    "leaks",
+    "ledger",
+    "log",
+    "losses",
+    "ownerRates",
+    "removals",
+    "rewriter",
+    "rules",
+    "scheduler",
+    "sessions",
+    "tenants",
+    "topics",
+    "wheel"
+  )
+  const { scheduler } = node
   const receipts = new Receipts(node)
   const tracker = new Tracker(receipts, node)
   const publishers = new Publishers(receipts, node)

@@ -20,14 +20,18 @@ export type AskHolders = (receipt: Receipt, names: ReadonlyArray<string>) => Pro
 /** These roles may list clients. */
 export const seesNames = (role: PrincipalRole): boolean => role === "administrator" || role === "viewer"
 
-export const circumstancesOf = (receipts: Receipts, { services }: ReceiptsNeeds, receipt: Receipt): Circumstances => {
+export const circumstancesOf = (
+  receipts: Receipts,
+  { journal, scheduler }: ReceiptsNeeds,
+  receipt: Receipt
+): Circumstances => {
   const isKept = receipts.all.get(receipt.id) === receipt
   return {
-    committed: services.journal.committed,
+    committed: journal.committed,
     isInDoubt: !receipt.isChargedAsFinal && receipts.isInDoubt(receipt),
     isOver: !isKept,
     isLinked: (node) => receipts.others?.isLinked(node) === true,
-    toSystemTime: (time) => services.scheduler.clock.toSystemTime(time)
+    toSystemTime: (time) => scheduler.clock.toSystemTime(time)
   }
 }
 
@@ -77,7 +81,7 @@ export const readReceipt = async (
   ])
   // The second wait covers what the receivers have done during the first.
   for (let waits = 0; waits < 2; waits++) {
-    await new Promise<void>((resolve) => whenCommittedOrStalled(node.services.journal, receipt.batch, resolve))
+    await new Promise<void>((resolve) => whenCommittedOrStalled(node.journal, receipt.batch, resolve))
   }
   return viewOf(receipt, reader, { ...now(), isOver: false }, leftAt)
 }

@@ -16,7 +16,7 @@ import { SsoService } from "./SsoService.ts"
 
 const maxBodyBytes = 16_384
 
-const open = ({ services: { counters, log } }: Parts<"services">, settings: Settings) => {
+const open = ({ counters, log }: Parts<"counters" | "log">, settings: Settings) => {
   const scope = Scope.makeUnsafe()
   const making = makeSsoVerifier(settings, "logout", { counters, log })
     .pipe(Scope.provide(scope), Effect.provide(NodeFileSystem.layer))
@@ -24,7 +24,7 @@ const open = ({ services: { counters, log } }: Parts<"services">, settings: Sett
 }
 
 /** Logouts are rare, so the keys are downloaded only when a token needs them. */
-const keepVerifier = (node: Parts<"currentSettings" | "services">) => {
+const keepVerifier = (node: Parts<"counters" | "currentSettings" | "log">) => {
   let kept: ReturnType<typeof open> | undefined
   return () => {
     if (kept?.settings !== node.currentSettings) {
@@ -37,17 +37,17 @@ const keepVerifier = (node: Parts<"currentSettings" | "services">) => {
 
 const headers = { "cache-control": "no-store" }
 
-export const backChannelLogout = (services: SiteServices) => {
-  const currentVerifier = keepVerifier(services.node)
-  return (asked: SiteRequest) => respond(services, currentVerifier, asked)
+export const backChannelLogout = (site: SiteServices) => {
+  const currentVerifier = keepVerifier(site.node)
+  return (asked: SiteRequest) => respond(site, currentVerifier, asked)
 }
 
 const respond = async (
-  services: SiteServices,
+  site: SiteServices,
   currentVerifier: ReturnType<typeof keepVerifier>,
   { remote, request }: SiteRequest
 ) => {
-  const { counters, log, node, settings } = services
+  const { counters, log, node, settings } = site
   /** `isOurs` if the provider has really sent it, or the broker cannot check that. */
   const refuse = (reason: string, isOurs = false): Response => {
     counters.sso_logouts_refused_total++

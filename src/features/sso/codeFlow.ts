@@ -42,7 +42,7 @@ type Step = (body: Fields, redirectUri: string, sso: Sso) => Promise<Response>
 const takeStep = async ({ counters, log, node, settings, waiting }: FlowServices, asked: SiteRequest, step: Step) => {
   if (!hasDashboardClient(settings().sso)) return errorResponse(404, "NotFound", "Single sign-on is not set up.")
   const { address } = asked.remote
-  const banned = refuseBannedAccount(node.services.bans, address)
+  const banned = refuseBannedAccount(node.bans, address)
   if (banned !== undefined) return banned
   const bytes = new Uint8Array(await asked.request.arrayBuffer())
   const body = bytes.length > maxBodyBytes ? undefined : jsonOfBody(bytes)
@@ -64,8 +64,8 @@ const takeStep = async ({ counters, log, node, settings, waiting }: FlowServices
 const unavailable = (): Response =>
   errorResponse(503, "Unavailable", `Single sign-on does not work at the moment. "emqttd ctl alerts list" says why.`)
 
-export const beginLogin = (services: FlowServices, asked: SiteRequest): Promise<Response> =>
-  takeStep(services, asked, async ({ asks_again }, redirectUri, sso) => {
+export const beginLogin = (site: FlowServices, asked: SiteRequest): Promise<Response> =>
+  takeStep(site, asked, async ({ asks_again }, redirectUri, sso) => {
     const client = await sso.client()
     if (client instanceof SsoFailed) return unavailable()
     const verifier = makeSecret()
@@ -73,9 +73,9 @@ export const beginLogin = (services: FlowServices, asked: SiteRequest): Promise<
     return Response.json(begun, { headers: { "cache-control": "no-store" } })
   })
 
-export const finishLogin = (services: FlowServices, asked: SiteRequest): Promise<Response> =>
-  takeStep(services, asked, async ({ response, verifier }, redirectUri, sso) => {
-    const { counters, log, node, settings } = services
+export const finishLogin = (site: FlowServices, asked: SiteRequest): Promise<Response> =>
+  takeStep(site, asked, async ({ response, verifier }, redirectUri, sso) => {
+    const { counters, log, node, settings } = site
     if (!Predicate.isString(response) || !Predicate.isString(verifier) || !/^[\w-]{43}$/.test(verifier)) {
       return errorResponse(400, "Invalid", "Expected the response of the provider, and the verifier of the login.")
     }
@@ -107,7 +107,7 @@ export const finishLogin = (services: FlowServices, asked: SiteRequest): Promise
     }
     counters.sso_logins_total++
     log.info("login by single sign-on", { person: name, role, tenant: tenantName, peer })
-    const headers = await replaceLogin(services, asked, "person", () => sso.people.open(result, role, tenant))
+    const headers = await replaceLogin(site, asked, "person", () => sso.people.open(result, role, tenant))
     return new Response(null, { status: 204, headers })
   })
 

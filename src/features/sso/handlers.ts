@@ -6,7 +6,17 @@ import { bounded, settingsOf } from "../../manage/trials/dryRun.ts"
 import type { SsoDraft, SsoTrialApi } from "./api.ts"
 import { trySso } from "./trySso.ts"
 
-type Needs = Parts<"api" | "auditLog" | "builtIn" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
+type Needs = Parts<
+  | "api"
+  | "auditLog"
+  | "builtIn"
+  | "counters"
+  | "currentSettings"
+  | "log"
+  | "nodeSettings"
+  | "requestLimits"
+  | "scheduler"
+>
 
 const dryRunSso = Effect.fnUntraced(function* (node: Needs, draft: SsoDraft) {
   const settings = yield* settingsOf(node, draft)

@@ -14,11 +14,21 @@ import { startAccessTokens } from "./startAccessTokens.ts"
 export const layer = Layer.effect(
   SsoService,
   Effect.gen(function* () {
-    const node = yield* parts("builtIn", "clusteredNode", "currentSettings", "isClosing", "live", "services")
-    const { builtIn, clusteredNode, services } = node
+    const node = yield* parts(
+      "builtIn",
+      "clusteredNode",
+      "counters",
+      "currentSettings",
+      "isClosing",
+      "journal",
+      "live",
+      "log",
+      "scheduler"
+    )
+    const { builtIn, clusteredNode, scheduler } = node
     const records = builtIn.records.all.find((one) => one instanceof PersonRecords)
     invariant(records !== undefined, "the node has made the records of each login method")
-    const people = new PersonLogins(records, () => builtIn.settings().sso, services.scheduler.clock)
+    const people = new PersonLogins(records, () => builtIn.settings().sso, scheduler.clock)
     const sso = { people, client: ssoClientOf(node) }
     const accessTokens = yield* startAccessTokens(node)
     clusteredNode?.requests.serve(recheckLease, (request) => people.leases.respond(request))

@@ -17,8 +17,11 @@ import type { Sso } from "./SsoService.ts"
 const patienceMillis = 2_000
 const pollMillis = 100
 
-export const recheckLogins = (node: Parts<"clusteredNode" | "isClosing" | "services">, sso: Sso) => {
-  const [{ log }, { people }] = [node.services, sso]
+export const recheckLogins = (
+  node: Parts<"clusteredNode" | "counters" | "isClosing" | "journal" | "log">,
+  sso: Sso
+) => {
+  const [{ log }, { people }] = [node, sso]
 
   const end = (secret: string, reason: string): void => {
     const person = people.stateOf(secret)?.name

@@ -18,7 +18,7 @@ interface Discovery {
   until: number
 }
 
-export const reportFailure = ({ services: { counters, log } }: Parts<"services">, { message }: SsoFailed): void => {
+export const reportFailure = ({ counters, log }: Parts<"counters" | "log">, { message }: SsoFailed): void => {
   counters.sso_failures_total++
   log.warning("single sign-on fails", { reason: message }, ssoFailing)
 }
@@ -31,11 +31,11 @@ const discover = async (settings: Settings, former: SsoClient | undefined): Prom
 const isSameClient = (one: Settings["sso"] | undefined, other: Settings["sso"]): boolean =>
   one?.issuer === other.issuer && one.clientId === other.clientId
 
-export const ssoClientOf = (node: Parts<"currentSettings" | "services">): Sso["client"] => {
+export const ssoClientOf = (node: Parts<"counters" | "currentSettings" | "log" | "scheduler">): Sso["client"] => {
   let kept: Discovery | undefined
   let former: SsoClient | undefined
   return () => {
-    const [settings, { clock }] = [node.currentSettings, node.services.scheduler]
+    const [settings, { clock }] = [node.currentSettings, node.scheduler]
     if (kept?.settings === settings && clock.now() < kept.until) return kept.client
     if (!isSameClient(kept?.settings.sso, settings.sso)) former = undefined
     const client = discover(settings, former).then((found) => {
@@ -52,7 +52,7 @@ export const ssoClientOf = (node: Parts<"currentSettings" | "services">): Sso["c
 
 /** Revokes the refresh token without waiting. Returns the URL at which the browser logs out of the provider. */
 export const logOutAtProvider = async (
-  node: Parts<"services">,
+  node: Parts<"counters" | "log">,
   sso: Sso,
   tokens: KeptTokens
 ): Promise<string | undefined> => {

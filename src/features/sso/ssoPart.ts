@@ -4,9 +4,9 @@ import type { SitePart, SiteServices } from "../../manage/web/SiteRequest.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
 import { beginLogin, callbackPage, finishLogin } from "./codeFlow.ts"
 
-export const ssoPart = (services: SiteServices): SitePart => {
-  const flow = { ...services, waiting: new Tally<string>() }
-  const loadLogout = async () => (await import("./backChannelLogout.ts")).backChannelLogout(services)
+export const ssoPart = (site: SiteServices): SitePart => {
+  const flow = { ...site, waiting: new Tally<string>() }
+  const loadLogout = async () => (await import("./backChannelLogout.ts")).backChannelLogout(site)
   let logOut: Promise<Handler> | undefined
   const paths = new Map<string, Readonly<Record<string, Handler>>>([
     ["/sso/login", { POST: (asked) => beginLogin(flow, asked) }],

@@ -20,10 +20,10 @@ import type { OpenTelemetrySettings } from "./openTelemetry.ts"
 
 /** Exports until the scope ends. Then it sends the remaining data. */
 export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
-  broker: Parts<"recorders" | "services">,
+  broker: Parts<"counters" | "currentSettings" | "log" | "recorders">,
   settings: OpenTelemetrySettings
 ): Effect.fn.Return<void, never, Part<"observers"> | Scope.Scope> {
-  const { counters, log, settings: { node } } = broker.services
+  const { counters, currentSettings: { node }, log } = broker
   const resource = { serviceVersion: packageJson.version, attributes: { "service.instance.id": node.name } }
   const { metrics } = broker.recorders
   const registry = new LiveRegistry(() => {

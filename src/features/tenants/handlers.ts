@@ -16,7 +16,19 @@ import { isTenantQuota, unknownQuota } from "./quotaUnits.ts"
 import { sharingError, sharingWarnings } from "./sharing.ts"
 
 type Needs = Parts<
-  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "features" | "listeners" | "services"
+  | "auditLog"
+  | "authentication"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "features"
+  | "journal"
+  | "ledger"
+  | "listeners"
+  | "log"
+  | "retainer"
+  | "scheduler"
 >
 
 export const handlers: Handlers<typeof TenantsApi, Needs> = (node) => ({
@@ -47,7 +59,7 @@ const asListed = ({ createdAt, isSuspended, name, quotas }: Tenant): ListedTenan
   quotas: definedIn(quotas)
 })
 
-const defaultQuotas = ({ services: { ledger } }: Parts<"services">): Record<string, number> =>
+const defaultQuotas = ({ ledger }: Parts<"ledger">): Record<string, number> =>
   Object.fromEntries(quotaNames.map((quota) => [quota, ledger.defaultOfTenants(quota)]))
 
 const definedIn = (quotas: TenantQuotas | QuotaChanges): Record<string, number> =>
@@ -83,7 +95,7 @@ const addTenant = Effect.fnUntraced(function* (node: Needs, name: string, change
   if (!tenants.hasRoomFor(name)) return yield* refuse("there are tenants.max_tenants tenants already")
   const ungranted = tenants.wereUsed ? [] : listAccess(node).filter(({ missing_line }) => missing_line !== undefined)
   const warnings = [...sharingWarnings(node, name), ...ungranted.map(missingGrantText)]
-  const { clock } = node.services.scheduler
+  const { clock } = node.scheduler
   const { batch, tenant } = tenants.add(name, clock.toSystemTime(clock.now()), quotas)
   yield* commitChange(node, "tenant added", { tenant: name, quotas: quotasInLog(changes) }, batch)
   return { ...asListed(tenant), warnings }

@@ -25,14 +25,14 @@ export const sharingError = (
 }
 
 export const sharingWarnings = (
-  { builtIn, currentSettings, services }: Parts<"builtIn" | "currentSettings" | "services">,
+  { builtIn, currentSettings, retainer }: Parts<"builtIn" | "currentSettings" | "retainer">,
   name: string
 ): ReadonlyArray<string> => {
   const own = tenantMountpoint(name)
   const mounts = listenersAmongTenants(currentSettings, name)
   // The names are sorted, and every name with this prefix follows it.
   const [next] = builtIn.users.page(`${name}/`, 1)
-  const hasRetained = services.retainer.root.child("tenants")?.child(name) !== undefined
+  const hasRetained = retainer.root.child("tenants")?.child(name) !== undefined
   return [
     ...mounts.map((one) => `listeners.${one.name}.mountpoint now refuses a client that it would mount at ${own}`),
     !builtIn.tenants.wereUsed && mounts.length > 0 && `clients without a login can no longer use ${tenantsRoot}#`,

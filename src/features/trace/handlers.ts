@@ -9,7 +9,7 @@ import type { TraceApi, TraceQuery } from "./api.ts"
 import { TraceFilter, traceSubjects } from "./TraceFilter.ts"
 import { TracerService } from "./TracerService.ts"
 
-type Needs = Parts<"currentSettings" | "extensions" | "services">
+type Needs = Parts<"currentSettings" | "extensions" | "log">
 
 const defaultSeconds = 600
 const maxSeconds = 3_600

@@ -6,6 +6,6 @@ import { Tracer } from "./Tracer.ts"
 import { TracerService } from "./TracerService.ts"
 
 export const layer = Layer.effect(TracerService)(Effect.gen(function* () {
-  const { builtIn, services: { scheduler, wheel } } = yield* parts("builtIn", "services")
+  const { builtIn, scheduler, wheel } = yield* parts("builtIn", "scheduler", "wheel")
   return new Tracer({ setObserver: yield* observerPlace, ruleTexts: builtIn.rules.texts, wheel, scheduler })
 }))

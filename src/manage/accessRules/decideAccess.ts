@@ -42,8 +42,10 @@ export interface AccessState {
   readonly systemTime: number
 }
 
-export const accessStateOf = ({ builtIn, services }: Parts<"builtIn" | "services">): AccessState => {
-  const { authentication: { tenantGate }, bans, rules, scheduler: { clock } } = services
+export const accessStateOf = (
+  node: Parts<"authentication" | "bans" | "builtIn" | "rules" | "scheduler">
+): AccessState => {
+  const { authentication: { tenantGate }, bans, builtIn, rules, scheduler: { clock } } = node
   const { tenants, users } = builtIn
   const systemTime = clock.toSystemTime(clock.now())
   return { settings: builtIn.settings(), rules, users, tenants, tenantGate, bans: bans.list, systemTime }

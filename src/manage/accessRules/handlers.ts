@@ -28,7 +28,20 @@ import type { Parts } from "../server/NodeParts.ts"
 import type { AccessQuestion, KeptRule, NewRule, RuleChange, RulesApi } from "./api.ts"
 import { accessStateOf, decideAccess, subjectOf } from "./decideAccess.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "reloadRules" | "services">
+type Needs = Parts<
+  | "auditLog"
+  | "authentication"
+  | "bans"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "journal"
+  | "log"
+  | "reloadRules"
+  | "rules"
+  | "scheduler"
+>
 
 const rulesPerPage = 100
 
@@ -71,7 +84,7 @@ export const obstacleToRule = ({ clusteredNode }: Parts<"clusteredNode">, table:
 
 /** The audit log also gets the text, because it outlasts the rule. */
 export const logRule = (
-  node: Parts<"auditLog" | "builtIn" | "services">,
+  node: Parts<"auditLog" | "builtIn" | "log">,
   change: string,
   number: number,
   more: LogFields = {}
@@ -128,7 +141,7 @@ export const listRules = (node: Parts<"builtIn">): ReadonlyArray<KeptRule> =>
   node.builtIn.rules.list.map(({ number, table }) => ({ number, rule: table }))
 
 /** False if authorization.sources has no "built_in". Then these rules have no effect. */
-export const asksBuiltInRules = ({ services }: Parts<"services">): boolean => services.rules.authorization.asks(builtIn)
+export const asksBuiltInRules = ({ rules }: Parts<"rules">): boolean => rules.authorization.asks(builtIn)
 
 /**
  * Adds rules in their order and removes others, as one change. No packet is checked against a half-changed list. If
@@ -161,33 +174,35 @@ export const changeRules = Effect.fnUntraced(
 )
 
 /** Asks the access rules in force what they would say to a client. Nothing is published or subscribed. */
-const testAccess = Effect.fnUntraced(function* (node: Parts<"builtIn" | "services">, question: AccessQuestion) {
-  const { action, address, client_id: clientId, listener, qos = "0", retain, topic } = question
-  const { tenant: tenantName, user_name: userName } = question
-  if (tenantName !== undefined && node.builtIn.tenants.find(tenantName) === undefined) {
-    return yield* new Invalid({ message: "tenant: there is none" })
+const testAccess = Effect.fnUntraced(
+  function* (node: Parts<"authentication" | "bans" | "builtIn" | "rules" | "scheduler">, question: AccessQuestion) {
+    const { action, address, client_id: clientId, listener, qos = "0", retain, topic } = question
+    const { tenant: tenantName, user_name: userName } = question
+    if (tenantName !== undefined && node.builtIn.tenants.find(tenantName) === undefined) {
+      return yield* new Invalid({ message: "tenant: there is none" })
+    }
+    if (address !== undefined && isIP(address) === 0) {
+      return yield* new Invalid({ message: "address: expected an IP address" })
+    }
+    if (action === "publish" && !validateTopicName(topic)) {
+      return yield* new Invalid({ message: "topic: expected a topic name without wildcards" })
+    }
+    if (action === "subscribe" && !validateTopicFilter(parseSharedFilter(topic)?.filter ?? "")) {
+      return yield* new Invalid({ message: "topic: expected a topic filter" })
+    }
+    const claims = question.claims === undefined ? undefined : readRoundedJson(question.claims)
+    if (claims instanceof JsonError || !(claims === undefined || Predicate.isObject(claims))) {
+      return yield* new Invalid({ message: "claims: expected a JSON object" })
+    }
+    const state = accessStateOf(node)
+    const subject = subjectOf(state, { clientId, userName, tenantName, address, listener, claims })
+    const decision = yield* decideAccess(state, subject, {
+      action,
+      qos: Number(qos) as QoS,
+      retain: retain === "true",
+      topic
+    })
+    const text = node.builtIn.rules.texts.explain(decision.by)
+    return { allowed: decision.allowed, by: decision.by, ...text === undefined ? {} : { by_text: text } }
   }
-  if (address !== undefined && isIP(address) === 0) {
-    return yield* new Invalid({ message: "address: expected an IP address" })
-  }
-  if (action === "publish" && !validateTopicName(topic)) {
-    return yield* new Invalid({ message: "topic: expected a topic name without wildcards" })
-  }
-  if (action === "subscribe" && !validateTopicFilter(parseSharedFilter(topic)?.filter ?? "")) {
-    return yield* new Invalid({ message: "topic: expected a topic filter" })
-  }
-  const claims = question.claims === undefined ? undefined : readRoundedJson(question.claims)
-  if (claims instanceof JsonError || !(claims === undefined || Predicate.isObject(claims))) {
-    return yield* new Invalid({ message: "claims: expected a JSON object" })
-  }
-  const state = accessStateOf(node)
-  const subject = subjectOf(state, { clientId, userName, tenantName, address, listener, claims })
-  const decision = yield* decideAccess(state, subject, {
-    action,
-    qos: Number(qos) as QoS,
-    retain: retain === "true",
-    topic
-  })
-  const text = node.builtIn.rules.texts.explain(decision.by)
-  return { allowed: decision.allowed, by: decision.by, ...text === undefined ? {} : { by_text: text } }
-})
+)

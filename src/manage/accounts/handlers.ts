@@ -29,7 +29,21 @@ import { shareCheck } from "../server/shareCheck.ts"
 import { verifyAccount } from "../server/verifyAccount.ts"
 import type { AccountsApi } from "./api.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "requestLimits" | "services">
+type Needs = Parts<
+  | "auditLog"
+  | "authentication"
+  | "budget"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "journal"
+  | "log"
+  | "requestLimits"
+  | "scheduler"
+  | "services"
+>
 
 const noAccount = (name: string): string => `there is no account ${name}`
 

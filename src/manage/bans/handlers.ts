@@ -10,11 +10,13 @@ import type { Parts } from "../server/NodeParts.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "services">
+type Needs = Parts<
+  "auditLog" | "bans" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "journal" | "scheduler"
+>
 
 export const handlers: Handlers<typeof BansApi, Needs> = (node) => ({
   list: ({ query }) => {
-    const { list } = node.services.bans
+    const { list } = node.bans
     return pageResponse(node, "bans", query, () => ({
       entries: atMost(list.size, list.values()),
       nameOf: banKey,
@@ -34,8 +36,8 @@ const isInForce = ({ until }: Ban): boolean => Date.now() < until
 const isOfTenant = (ban: Ban, tenant: string): boolean =>
   ban.kind === "user_name" ? ban.value.startsWith(qualifiedUserName(tenant, "")) : shownBan(ban).tenant === tenant
 
-export const bansInForce = ({ services }: Parts<"services">): ReadonlyArray<ListedBan> =>
-  [...services.bans.list.values()].filter(isInForce).map(asListed)
+export const bansInForce = ({ bans }: Parts<"bans">): ReadonlyArray<ListedBan> =>
+  [...bans.list.values()].filter(isInForce).map(asListed)
 
 /** A ban with fixed times, in ms since 1970. */
 interface DatedBan extends Omit<NewBan, "milliseconds"> {
@@ -50,7 +52,7 @@ interface DatedBan extends Omit<NewBan, "milliseconds"> {
 /** Adds a ban, or replaces the ban of the same client id, user name or address. */
 export const addBan = Effect.fnUntraced(function* (node: Needs, wanted: NewBan | DatedBan) {
   yield* requireWritable(node)
-  const { bans } = node.services
+  const { bans } = node
   const { kind, reason, tenant, value: text } = wanted
   const author = yield* Author
   // No client has a name with half of a surrogate pair, and the store would change it.
@@ -78,7 +80,7 @@ export const addBan = Effect.fnUntraced(function* (node: Needs, wanted: NewBan |
 export const removeBan = Effect.fnUntraced(
   function* (node: Needs, kind: Ban["kind"], text: string, tenant?: string) {
     yield* requireWritable(node)
-    const { bans } = node.services
+    const { bans } = node
     const value = banValue(kind, yield* inTenant(node, kind, text, tenant))
     if (value === undefined || !bans.remove(kind, value, yield* Author)) return false
     yield* auditChange(node, "ban removed", { kind, ...shownBan({ kind, value }) })

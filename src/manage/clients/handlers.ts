@@ -30,14 +30,14 @@ import type {
   WaitingMessage
 } from "./api.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "listeners" | "services" | "sessions" | "trafficWatch">
+type Needs = Parts<"auditLog" | "builtIn" | "listeners" | "log" | "scheduler" | "sessions" | "trafficWatch">
 
 const subscriptionsShown = 1_000
 const messagesShown = 100
 
 export const handlers: Handlers<typeof ClientsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
-    const { clock } = node.services.scheduler
+    const { clock } = node.scheduler
     const scope = yield* scopeOf(node, query)
     const matches = yield* clientFilter(query)
     const { find, sort } = query
@@ -95,7 +95,7 @@ export const showClient = Effect.fnUntraced(
       scope.shownTopic(topic)
     )
     return {
-      ...detailsOf(scope, session, subscriptions.rows, node.services.scheduler.clock),
+      ...detailsOf(scope, session, subscriptions.rows, node.scheduler.clock),
       ...(topics && { published_to: [...new Set(topics)].sort() }),
       events: clientEvents(node, scope, id)
     }

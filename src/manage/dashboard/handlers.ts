@@ -5,7 +5,7 @@ import type { Parts } from "../server/NodeParts.ts"
 import type { DashboardApi } from "./api.ts"
 import { makeLoginLink } from "./makeLoginLink.ts"
 
-type Needs = Parts<"auditLog" | "currentSettings" | "httpAddresses" | "loginLinks" | "services">
+type Needs = Parts<"auditLog" | "currentSettings" | "httpAddresses" | "log" | "loginLinks">
 
 export const handlers: Handlers<typeof DashboardApi, Needs> = (node) => ({
   link: () => Effect.tap(makeLoginLink(node), logChange(node, "login link made"))

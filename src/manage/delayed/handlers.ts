@@ -13,7 +13,10 @@ import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
 
-export const handlers: Handlers<typeof DelayedApi, Parts<"auditLog" | "builtIn" | "services">> = (node) => {
+export const handlers: Handlers<
+  typeof DelayedApi,
+  Parts<"auditLog" | "builtIn" | "journal" | "log" | "scheduler" | "services">
+> = (node) => {
   const { delayed } = node.services
   const find = Effect.fnUntraced(function* (id: string) {
     const [scope, found] = [yield* ownScope, delayed.get(id)]

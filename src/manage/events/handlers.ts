@@ -10,7 +10,7 @@ import type { Handlers } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { ClientEvent, EventsApi } from "./api.ts"
 
-type Needs = Parts<"builtIn" | "extensions" | "recorders" | "services">
+type Needs = Parts<"builtIn" | "currentSettings" | "extensions" | "log" | "recorders" | "scheduler">
 
 export const handlers: Handlers<typeof EventsApi, Needs> = (node) => ({
   ofClient: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
@@ -18,7 +18,7 @@ export const handlers: Handlers<typeof EventsApi, Needs> = (node) => ({
     const id = scope.idOf(clientId)
     const events = clientEvents(node, scope, id)
     const at = events.length > 0 ? 0 : node.extensions.get(KnownDevices)?.find(id)?.lastSeenAt ?? 0
-    const seen = at === 0 ? {} : { last_seen_at: node.services.scheduler.clock.toSystemTime(at) }
+    const seen = at === 0 ? {} : { last_seen_at: node.scheduler.clock.toSystemTime(at) }
     return { node: nodeName(node), events, ...seen }
   }),
   ofAddress: ({ params }) => Effect.succeed({ node: nodeName(node), events: addressEvents(node, params.address) })
@@ -26,10 +26,10 @@ export const handlers: Handlers<typeof EventsApi, Needs> = (node) => ({
 
 /** The client may be offline, or the broker may have refused it. */
 export const clientEvents = (
-  node: Parts<"builtIn" | "services">,
+  node: Parts<"builtIn" | "log" | "scheduler">,
   scope: Scope,
   id: string
-): ReadonlyArray<ClientEvent> => rowsOf(node, scope, node.services.log.history.ofClient(id))
+): ReadonlyArray<ClientEvent> => rowsOf(node, scope, node.log.history.ofClient(id))
 
 interface Listed extends Omit<RecordedEvent, "isKept"> {
   readonly clientId?: string
@@ -40,7 +40,7 @@ const keyOf = ({ by, cause, event, reason, userName }: EventInfo, clientId = "")
 
 /** Returns the events of connections that had no client id yet, and all refusals that the overview counts. */
 export const addressEvents = (
-  node: Parts<"builtIn" | "recorders" | "services">,
+  node: Parts<"builtIn" | "log" | "recorders" | "scheduler">,
   address: string
 ): ReadonlyArray<ClientEvent> => {
   const refusals = new Map<string, Listed>()
@@ -51,7 +51,7 @@ export const addressEvents = (
     merged.times++
   }
   // A refusal without a client id is in both lists, and each list has its own limit. The more complete one counts.
-  const kept = Map.groupBy<string, Listed>(node.services.log.history.ofAddress(address), ({ info }) => keyOf(info))
+  const kept = Map.groupBy<string, Listed>(node.log.history.ofAddress(address), ({ info }) => keyOf(info))
   for (const [key, merged] of refusals) {
     if (merged.times > sumOf(kept.get(key) ?? [], ({ times }) => times)) kept.set(key, [merged])
   }
@@ -66,7 +66,7 @@ const forTenant = (scope: Scope, { by, topic, ...info }: EventInfo): EventInfo =
 })
 
 const rowsOf = (
-  { builtIn, services: { scheduler: { clock } } }: Parts<"builtIn" | "services">,
+  { builtIn, scheduler: { clock } }: Parts<"builtIn" | "scheduler">,
   scope: Scope,
   events: ReadonlyArray<Listed>
 ) =>

@@ -1,5 +1,6 @@
 // An extension is a part of a feature that runs in the broker: a scoped layer, and the condition under which its code
 // is loaded. The layer is built once. It asks for parts with `parts`, and joins in later events with `addHooks`.
+// It watches clients and messages with `observe`, and changes what happens to them with `decide`.
 import { Context, Data, Effect, Layer } from "effect"
 import { invariant } from "../../base/std/invariant.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -12,8 +13,8 @@ import type { SettingsChange } from "../config/LiveSettings.ts"
 import type { Status } from "../node/api.ts"
 import type { Sample } from "../overview/Curves.ts"
 import type { Sweeping } from "../removal/Sweeping.ts"
-import type { ClusterParts, CoreParts, NodeParts, PartName, StoreParts } from "../server/NodeParts.ts"
-import { type Part, parts } from "./parts.ts"
+import type { ClusterParts, CoreParts, NodeParts, Parts, StoreParts } from "../server/NodeParts.ts"
+import { type Part, type PartName, parts } from "./parts.ts"
 
 /** The phases of a start in their order, each with the parts that exist by then. */
 export interface PartsOfPhase {
@@ -42,9 +43,9 @@ export interface ExtensionIn<P extends Phase> {
   /** True if a recovery broker runs it too. Such a broker has no clients, and only hands a dead member's state over. */
   readonly inRecovery?: boolean
   /** Asked in its phase and after each change of settings, until it is true. By default it is always needed. */
-  isNeeded?(settings: Settings, node: PartsOfPhase[P], context: Context.Context<never>): boolean
+  isNeeded?(settings: Settings, node: Omit<PartsOfPhase[P], "services">, context: Context.Context<never>): boolean
   /** Calls `renew` when something other than the settings may have changed what it has to do. */
-  follow?(node: PartsOfPhase[P], renew: () => void): void
+  follow?(node: Omit<PartsOfPhase[P], "services">, renew: () => void): void
   /** The service by which others can load it on demand. */
   readonly provides?: { readonly key: string }
   /** While it is not loaded, the alerts of these kinds end, and the node has these metrics. */
@@ -57,7 +58,8 @@ export interface ExtensionIn<P extends Phase> {
 export type Extension = { readonly [P in Phase]: ExtensionIn<P> }[Phase]
 
 /** The `isNeeded` of an extension that serves other nodes, and takes their state even if its feature is off here. */
-export const isInCluster = (_: Settings, { clusteredNode }: ClusterParts): boolean => clusteredNode !== undefined
+export const isInCluster = (_: Settings, { clusteredNode }: Parts<"clusteredNode">): boolean =>
+  clusteredNode !== undefined
 
 /** The cluster, for the layer of such an extension. */
 export const ownCluster = Effect.map(parts("clusteredNode"), ({ clusteredNode }) => {
@@ -77,16 +79,22 @@ export type Change = Pick<SettingsChange, "former" | "isReload">
 export interface Hooks {
   /** Takes settings. `change` is undefined at the start and for `renew`. An error ends the start. */
   apply?(settings: Settings, change: Change | undefined): Effect.Effect<void, ExtensionFailed>
-  /** The settings that it has taken, but that have no effect. Each one is an alert. */
+  /**
+   * The settings that it has taken, but that have no effect. Each one is an alert of a kind of the core. A check of its
+   * own cannot report them, because a check ends all alerts of its kinds that it has not found.
+   */
   notInForce?(settings: Settings): ReadonlyArray<KeyError>
   /** Runs in the phase "ready", or at a later load. `since` is when that phase began. A recovery broker skips it. */
   onReady?(since: number): Effect.Effect<void>
-  /** Why the node is not ready although its listeners are open. */
+  /** Why the node is not ready although its listeners are open. Only the feature that orders certificates knows that. */
   missingCertificate?(): string | undefined
 
   /** The alerts are up to date. This comes within about a second of a change, and at least once a minute. */
   afterChecks?(): void
-  /** True if this subject of an alert is a part of the extension that reads the announcements of alerts. */
+  /**
+   * True if this subject of an alert is a part of the extension that reads the announcements of alerts. The core then
+   * announces the alert to nobody, because each way, also `$SYS`, could lead back to its subject.
+   */
   readsAlerts?(subject: string): boolean
   /** Runs for each scrape, so its cost must not grow with the clients. */
   metrics?(): ReadonlyArray<Family>
@@ -97,7 +105,7 @@ export interface Hooks {
   /** Reads what `metrics` cannot wait for, such as the ages of stored messages. */
   readonly beforeMetrics?: Effect.Effect<void>
 
-  /** Its state in the store, for sizes and reports of damage. */
+  /** Its state in the store, for sizes and reports of damage. Only the extension can decode that state. */
   readonly state?: Partial<NodeState>
   /** For a leave. One with a kind of the core runs after the core's own. */
   readonly handOvers?: Partial<HandOvers>
@@ -108,16 +116,20 @@ export interface Hooks {
   /** Its records that no hand-over moves, so that a leave can name them. */
   leftBehind?(): { readonly record: string; readonly kind: string; readonly reason: string } | undefined
 
-  /** For the removal of a tenant or user: tells `sweep.target` of client ids, before retained messages are searched. */
+  /**
+   * For the removal of a tenant or user: tells `sweep.target` of client ids, before retained messages are searched.
+   * `sweep` cannot do that: it deletes these ids, and must come after the search, which a crash can interrupt.
+   */
   beforeSweep?(sweep: Sweeping): Effect.Effect<void, StoreFailure>
   /** Counts or deletes what it has of that tenant or user. */
   sweep?(sweep: Sweeping): Effect.Effect<void, StoreFailure>
 
-  /** The first step of a stop: it brings in no more messages. */
-  readonly stopPublishing?: Effect.Effect<void>
-  /** The second step: sends what waits, within a short time. Clients are still connected. */
-  readonly flush?: Effect.Effect<void>
-  /** The third step: records changes for the last commit. */
+  /**
+   * The first step of a stop, while clients are still connected: brings in no more messages, and sends what waits within
+   * a short time. The last feature goes first, so a feature can still use those that it imports.
+   */
+  readonly beforeStop?: Effect.Effect<void>
+  /** The second step: records changes for the last commit. */
   onStop?(): void
 }
 

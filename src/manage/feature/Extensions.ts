@@ -88,10 +88,10 @@ export class Extensions {
   }
 
   /** The first step of a stop. It ends the loads that are under way, and no extension gets ready any more. */
-  readonly stopPublishing: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+  readonly beforeStop: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     this.mayGetReady = false
     for (const extension of this.all) yield* extension.cancelLoad
-    yield* this.run(({ stopPublishing }) => stopPublishing)
+    for (const hooks of this.hooks.toReversed()) yield* hooks.beforeStop ?? Effect.void
   })
 
   private get all(): ReadonlyArray<LazyExtension> {

@@ -3,7 +3,6 @@
 import { Context, Effect, Fiber, Layer, Scope, Semaphore } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
-import type { PartName } from "../server/NodeParts.ts"
 import {
   type Change,
   type Extension,
@@ -14,7 +13,7 @@ import {
   type PartsOfPhase,
   type Phase
 } from "./Extension.ts"
-import type { Part } from "./parts.ts"
+import type { Part, PartName } from "./parts.ts"
 import { reloadFailed } from "../config/alerts.ts"
 
 export interface Surroundings {

@@ -1,7 +1,10 @@
 // Makes each part of a node a service of Effect. So the type of a layer lists the parts that it needs, and the
 // compiler checks that they exist in its phase.
 import { Context, Effect } from "effect"
-import type { PartName, Parts } from "../server/NodeParts.ts"
+import type { FeatureParts, Parts } from "../server/NodeParts.ts"
+
+/** A layer cannot ask for `services`. */
+export type PartName = keyof FeatureParts
 
 /** The identifier of the service for each of these parts. */
 export type Part<Name extends PartName> = `emqttd/part/${Name}`

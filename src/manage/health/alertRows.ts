@@ -9,15 +9,17 @@ import type { Scope } from "../Scope.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { silenceKind, silenceOf } from "./Silence.ts"
 
-const subjectOf = (node: Parts<"services">, { subject }: Pick<Alert, "subject">): string =>
+const subjectOf = (node: Parts<"currentSettings">, { subject }: Pick<Alert, "subject">): string =>
   subject === thisNode ? nodeName(node) : subject === otherSubjects ? othersInRow : shownSubject(subject)
 
 /** In ms since 1970. */
-export const systemNow = ({ services: { scheduler: { clock } } }: Parts<"services">): number =>
-  clock.toSystemTime(clock.now())
+export const systemNow = ({ scheduler: { clock } }: Parts<"scheduler">): number => clock.toSystemTime(clock.now())
 
 /** The name of a node with workers stands for all of them. */
-export const isSilenced = (node: Parts<"builtIn" | "services">, alert: Pick<Alert, "kind" | "subject">): boolean => {
+export const isSilenced = (
+  node: Parts<"builtIn" | "currentSettings" | "scheduler">,
+  alert: Pick<Alert, "kind" | "subject">
+): boolean => {
   const silences = node.builtIn.records.of(silenceKind)
   if (silences.size === 0) return false
   const subject = subjectOf(node, alert)
@@ -25,7 +27,7 @@ export const isSilenced = (node: Parts<"builtIn" | "services">, alert: Pick<Aler
   return subjects.some((one) => silenceOf(silences, alert.kind.name, one ?? null, systemNow(node)) !== undefined)
 }
 
-export const alertRow = (node: Parts<"builtIn" | "services">, alert: Alert): AlertRow => {
+export const alertRow = (node: Parts<"builtIn" | "currentSettings" | "scheduler">, alert: Alert): AlertRow => {
   const { count, detail, kind } = alert
   return {
     id: alert.id,
@@ -38,7 +40,7 @@ export const alertRow = (node: Parts<"builtIn" | "services">, alert: Alert): Ale
     advice: kind.advice,
     manual: kind.manual,
     ...alert.own,
-    ...systemTimesOf(alert, node.services.scheduler.clock),
+    ...systemTimesOf(alert, node.scheduler.clock),
     count,
     needs_acknowledgement: kind.ends === "acknowledgement",
     acknowledged_by: alert.acknowledgedBy ?? null,
@@ -49,12 +51,12 @@ export const alertRow = (node: Parts<"builtIn" | "services">, alert: Alert): Ale
   }
 }
 
-export const activeRows = (node: Parts<"builtIn" | "services">): ReadonlyArray<AlertRow> =>
-  node.services.log.alerts.active.map((alert) => alertRow(node, alert))
+export const activeRows = (node: Parts<"builtIn" | "currentSettings" | "log" | "scheduler">): ReadonlyArray<AlertRow> =>
+  node.log.alerts.active.map((alert) => alertRow(node, alert))
 
 /** A tenant gets the alerts whose subject is one of its clients. Those about several clients may name others. */
 export const rowsIn = (
-  node: Parts<"builtIn" | "services">,
+  node: Parts<"builtIn" | "currentSettings" | "scheduler">,
   scope: Scope,
   alerts: ReadonlyArray<Alert>
 ): ReadonlyArray<AlertRow> =>

@@ -7,7 +7,9 @@ import type { Parts } from "../server/NodeParts.ts"
 import { alertRow } from "./alertRows.ts"
 
 /** Returns the function for each round. The alerts of an earlier run or of another member were announced there. */
-export const announceAlerts = (node: Parts<"builtIn" | "extensions" | "services">): () => void => {
+export const announceAlerts = (
+  node: Parts<"builtIn" | "currentSettings" | "extensions" | "scheduler" | "services">
+): () => void => {
   const { alerts } = node.services.log
   const isOpen = new WeakMap<Alert, boolean>()
   /** The alerts that have ended since the last round. */

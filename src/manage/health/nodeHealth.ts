@@ -28,7 +28,7 @@ const byTitle = (rows: ReadonlyArray<AlertRow>): ReadonlyMap<string, ReadonlyArr
     ({ title }) => title
   )
 
-export const alertHealth = (node: Parts<"builtIn" | "services">): AlertHealth => {
+export const alertHealth = (node: Parts<"builtIn" | "currentSettings" | "log" | "scheduler">): AlertHealth => {
   const rows = activeRows(node)
   const countOf = (severity: Severity) => rows.filter((row) => !row.silenced && row.severity === severity).length
   return {
@@ -48,7 +48,10 @@ export const alertHealth = (node: Parts<"builtIn" | "services">): AlertHealth =>
 }
 
 /** Calls the listener now, and after each change. */
-export const followHealth = (node: Parts<"builtIn" | "monitor" | "services">, listener: HealthListener): void => {
+export const followHealth = (
+  node: Parts<"builtIn" | "currentSettings" | "log" | "monitor" | "scheduler">,
+  listener: HealthListener
+): void => {
   let told: string | undefined
   const tell = () => {
     const rows = activeRows(node)

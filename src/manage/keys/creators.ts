@@ -23,7 +23,7 @@ export const shownCreators = (scope: Scope, { creators = [] }: ApiKey): Readonly
 
 /** Returns the names of the deleted keys. The caller has to wait for the disk. */
 export const removeKeysOf = Effect.fnUntraced(
-  function* (node: Parts<"auditLog" | "builtIn" | "services">, scope: Scope, creator: string) {
+  function* (node: Parts<"auditLog" | "builtIn" | "log" | "scheduler">, scope: Scope, creator: string) {
     const { keys } = node.builtIn
     const names: Array<string> = []
     // The loop also reaches a key that is made between two slices.

@@ -25,12 +25,16 @@ import { creatorsOf, removeKeysOf, shownCreators } from "./creators.ts"
 
 type Needs = Parts<
   | "auditLog"
+  | "budget"
   | "builtIn"
   | "catchUp"
   | "clusteredNode"
+  | "counters"
   | "currentSettings"
   | "httpAddresses"
-  | "services"
+  | "journal"
+  | "log"
+  | "scheduler"
 >
 
 export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {

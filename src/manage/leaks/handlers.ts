@@ -10,7 +10,23 @@ import { shareCheck } from "../server/shareCheck.ts"
 import type { LeaksApi } from "./api.ts"
 import { stopOnAllNodes } from "./stopStolen.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "services" | "sessions">
+type Needs = Parts<
+  | "auditLog"
+  | "budget"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "delayed"
+  | "journal"
+  | "leaks"
+  | "log"
+  | "removals"
+  | "scheduler"
+  | "services"
+  | "sessions"
+>
 
 /** A tenant does not learn the names of nodes. */
 const someNode = { node: "a node", reason: "it does not respond" }

@@ -10,7 +10,7 @@ import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { dropWill } from "../sessions/endSession.ts"
 import { SessionSteps } from "../sessions/SessionSteps.ts"
 
-type Needs = Parts<"services" | "sessions">
+type Needs = Parts<"delayed" | "leaks" | "removals" | "scheduler" | "sessions">
 
 const stopRequest = requestKind<ReadonlyArray<string>, Stopped>("stop stolen credentials")
 
@@ -19,7 +19,7 @@ const stopWill = (session: Session): void => {
 }
 
 export const stopStolen = Effect.fnUntraced(function* (node: Needs) {
-  const { services: { delayed, leaks, removals }, sessions } = node
+  const { delayed, leaks, removals, sessions } = node
   const steps = new SessionSteps()
   // The removal of a user or tenant revokes certificates too. It counts and deletes their data itself.
   yield* runInSlices(node, function* () {
@@ -43,7 +43,7 @@ const total = (all: ReadonlyArray<Stopped>): Stopped => ({
 })
 
 const stopAndCount = (node: Needs, credentials: ReadonlyArray<string>): Effect.Effect<Stopped> =>
-  Effect.map(stopStolen(node), () => total(credentials.flatMap((one) => node.services.leaks.takeStopped(one) ?? [])))
+  Effect.map(stopStolen(node), () => total(credentials.flatMap((one) => node.leaks.takeStopped(one) ?? [])))
 
 export const serveStops = (node: Needs & Parts<"clusteredNode">): void =>
   node.clusteredNode?.requests.serve(stopRequest, (credentials) => Effect.runPromise(stopAndCount(node, credentials)))

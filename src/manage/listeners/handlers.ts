@@ -6,7 +6,7 @@ import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import type { ListenersApi } from "./api.ts"
 
-export const handlers: Handlers<typeof ListenersApi, Parts<"auditLog" | "listeners" | "services">> = (node) => {
+export const handlers: Handlers<typeof ListenersApi, Parts<"auditLog" | "listeners" | "log">> = (node) => {
   const change = Effect.fnUntraced(function* (name: string, action: "start" | "stop") {
     yield* orNotFound(node.listeners.list().find((one) => one.name === name), `there is no listener ${name}`)
     const isChanged = yield* Effect.mapError(node.listeners[action](name), asRefused)

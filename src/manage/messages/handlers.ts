@@ -6,15 +6,20 @@ import { sumOf } from "../../base/std/collections.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import type { Parts } from "../server/NodeParts.ts"
 import { BodyError, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
 import type { MessagesApi, PublishedMessage } from "./api.ts"
 import { eventStream } from "./eventStream.ts"
-import { openStream } from "./openStream.ts"
-import { maxPublishList, type MessageError, type PublishedResult, publishMessages } from "./publishMessages.ts"
+import { type EventStreamParts, openStream } from "./openStream.ts"
+import {
+  maxPublishList,
+  type MessageError,
+  type PublishedResult,
+  type PublishingParts,
+  publishMessages
+} from "./publishMessages.ts"
 import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services" | "streams">
+type Needs = EventStreamParts & PublishingParts
 
 export const handlers: Handlers<typeof MessagesApi, Needs> = (node) => {
   const handlerOf = (respond: typeof publishRequest) => ({

@@ -27,7 +27,24 @@ import { MessageStream } from "./MessageStream.ts"
 import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 import { type MessageError, mountOf, settingsFor } from "./publishMessages.ts"
 
-type Needs = Parts<"builtIn" | "listeners" | "services" | "streams">
+export type EventStreamParts = Parts<
+  | "builtIn"
+  | "clientHooks"
+  | "counters"
+  | "currentSettings"
+  | "eventStreams"
+  | "groups"
+  | "ledger"
+  | "listeners"
+  | "log"
+  | "memory"
+  | "retainer"
+  | "router"
+  | "rules"
+  | "scheduler"
+  | "tallies"
+  | "wheel"
+>
 
 interface MessageEntry {
   readonly _tag: "Message"
@@ -65,11 +82,11 @@ const isDenial = ({ allowed, sourceFailed }: Decision): boolean => !allowed && s
 
 /** With `retained`, the retained messages come first. */
 export const openStream = async (
-  node: Needs & Parts<"requestLimits">,
+  node: EventStreamParts & Parts<"counters" | "log" | "requestLimits">,
   request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
   principal: Principal
 ): Promise<StreamReader | { readonly error: MessageError }> => {
-  const { counters, log } = node.services
+  const { counters, log } = node
   const open = node.requestLimits.openStreams
   const { maxStreams } = node.builtIn.settings().http
   const share = shareOf(principal)
@@ -94,7 +111,7 @@ export const openStream = async (
 
 /** A subscription whose messages wait until the reader takes them. */
 export class StreamReader {
-  private readonly node: Needs
+  private readonly node: EventStreamParts
   private readonly principal: Principal
   private readonly mount: Mount
   private readonly filters: ReadonlyArray<string>
@@ -104,7 +121,7 @@ export class StreamReader {
   private checkedRules: object | undefined
   private onClosed: (() => void) | undefined
 
-  constructor(node: Needs, principal: Principal, filters: ReadonlyArray<string>, onClosed: () => void) {
+  constructor(node: EventStreamParts, principal: Principal, filters: ReadonlyArray<string>, onClosed: () => void) {
     this.onClosed = onClosed
     this.node = node
     this.principal = principal
@@ -112,7 +129,7 @@ export class StreamReader {
     this.mount = mountOf(node, principal)
     const subscriptions = sumOf(filters, (filter) => subscriptionCost(this.mount.mountpoint + filter))
     this.usage = { owner: ownerOf(principal.subject), connections: 0, sessions: 0, subscriptions }
-    const { rules, settings } = node.services
+    const { currentSettings: settings, rules } = node
     this.permissions = new Permissions(rules, principal.subject, settings.authorization.cacheSize)
   }
 
@@ -120,14 +137,14 @@ export class StreamReader {
   async authorize(): Promise<{ readonly error: MessageError } | Granted> {
     const { node, mount: { mountpoint }, principal: { subject }, filters } = this
     const sessionId = sessionIdOfPrincipal(this.principal)
-    const { counters, log } = node.services
+    const { counters, log } = node
     const settings = settingsFor(node, this.principal)
     const { maxSubscriptions } = settings.session
     if (filters.length > maxSubscriptions) {
       return refused(ReasonCode.TopicFilterInvalid, `more than ${maxSubscriptions} filters (session.max_subscriptions)`)
     }
     const { owner, subscriptions: cost } = this.usage
-    const limit = node.services.tallies.subscriptionLimit(owner, cost)
+    const limit = node.tallies.subscriptionLimit(owner, cost)
     if (limit !== undefined) {
       counters.quota_exceeded_total++
       log.about(
@@ -139,7 +156,7 @@ export class StreamReader {
       )
       return refused(ReasonCode.QuotaExceeded, `the broker has too many subscriptions (${limit})`)
     }
-    node.services.tallies.reserve(this.usage)
+    node.tallies.reserve(this.usage)
     const decisions = await this.decisions()
     const subscriptions: Array<Subscription> = []
     for (const [index, filter] of filters.entries()) {
@@ -187,16 +204,16 @@ export class StreamReader {
     if ("error" in granted) return granted
     const { decisions, subscriptions } = granted
     const { node, principal: { subject }, usage: { owner } } = this
-    const { counters, log, retainer, router, scheduler } = node.services
+    const { counters, log, retainer, router, scheduler } = node
     const sessionId = sessionIdOfPrincipal(this.principal)
     const stream = new MessageStream({
       clientId: sessionId,
       subscriptions,
-      groups: node.services.groups,
+      groups: node.groups,
       window: entriesAtOnce,
       maxBytes: () => node.builtIn.settings().http.streamBuffer,
       now: () => scheduler.now,
-      account: { ledger: node.services.ledger, memory: node.services.memory, owner: ownerOf(subject) },
+      account: { ledger: node.ledger, memory: node.memory, owner: ownerOf(subject) },
       onDropped: (limit) => {
         counters.event_streams_messages_dropped_total++
         if (limit === "http.stream_buffer") return
@@ -227,7 +244,7 @@ export class StreamReader {
       this.close()
       return refused(ReasonCode.ServerBusy, "the router is too busy (router.mailbox_capacity)")
     }
-    node.streams.add(stream)
+    node.eventStreams.add(stream)
     return undefined
   }
 
@@ -267,19 +284,19 @@ export class StreamReader {
   close(): void {
     this.onClosed?.()
     this.onClosed = undefined
-    this.node.services.tallies.release(this.usage)
+    this.node.tallies.release(this.usage)
     const { stream } = this
     if (stream === undefined) return
     this.stream = undefined
     stream.endNow("closed")
-    this.node.streams.delete(stream)
-    const { router } = this.node.services
+    this.node.eventStreams.delete(stream)
+    const { router } = this.node
     router.others.delete(stream)
     router.removeSubscriber(stream, stream.subscriptions.map(({ topicFilter }) => topicFilter))
   }
 
   private arrival(stream: MessageStream, millis: number): Promise<void> {
-    const { scheduler, wheel } = this.node.services
+    const { scheduler, wheel } = this.node
     return new Promise((resolve) => {
       const timer = wheel.schedule(scheduler.refresh() + millis, { onTimer: resolve })
       stream.whenArrived(() => {
@@ -293,7 +310,7 @@ export class StreamReader {
   private refusedByPlugins(
     subscriptions: ReadonlyArray<Subscription>
   ): Promise<readonly [ReadonlySet<number>, isUndecided: boolean]> {
-    const { subscribing } = this.node.services.clientHooks
+    const { subscribing } = this.node.clientHooks
     return new Promise((resolve) =>
       subscribing === null
         ? resolve([new Set(), false])
@@ -303,7 +320,7 @@ export class StreamReader {
 
   /** Ends the stream if the principal may no longer read it. */
   private async check(stream: MessageStream): Promise<void> {
-    if (this.checkedRules === this.node.services.rules.authorization) return
+    if (this.checkedRules === this.node.rules.authorization) return
     const decisions = await this.decisions()
     const denied = decisions.findIndex(isDenial)
     if (denied >= 0) return stream.endNow(`not allowed any more to read ${this.filters[denied]}`)
@@ -312,7 +329,7 @@ export class StreamReader {
 
   /** Asks the rules about all filters. If a response has to come from a service, it waits and asks again. */
   private async decisions(): Promise<ReadonlyArray<Decision>> {
-    const { counters, rules } = this.node.services
+    const { counters, rules } = this.node
     for (;;) {
       this.checkedRules = rules.authorization
       const decisions = this.filters.map((filter) => this.permissions.subscribe(filter, 0))
@@ -341,9 +358,9 @@ export class StreamReader {
     const { tenant } = this.principal.subject
     if (tenant !== undefined) {
       const size = unmountedSize(this.mount.mountpoint, message)
-      this.node.services.ledger.traffic.sent(tenant, message.payloadLength, size)
+      this.node.ledger.traffic.sent(tenant, message.payloadLength, size)
     }
-    const { clock, now } = this.node.services.scheduler
+    const { clock, now } = this.node.scheduler
     const { expiresAt, payload, properties: inBroker, qos, receivedAt, topic } = message
     const properties = inBroker?.responseTopic === undefined
       ? inBroker

@@ -28,11 +28,25 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { isOutOfCluster, leavingReason } from "../cluster/ClusteredNode.ts"
 import type { Principal } from "../Principal.ts"
 import type { Parts } from "../server/NodeParts.ts"
-import type { RequestLimits } from "../server/RequestLimits.ts"
 import { sessionIdOfPrincipal } from "./PrincipalPermissions.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services">
+export type PublishingParts = Parts<
+  | "builtIn"
+  | "clusteredNode"
+  | "counters"
+  | "isStillSuperuser"
+  | "journal"
+  | "leaks"
+  | "ledger"
+  | "listeners"
+  | "log"
+  | "ownerRates"
+  | "publish"
+  | "requestLimits"
+  | "scheduler"
+  | "topics"
+>
 
 /** The reason why a message was not published. `message` is written for people. */
 export interface MessageError {
@@ -58,7 +72,7 @@ type Outcome = { readonly results: ReadonlyArray<PublishedResult> } | {
  * received all acknowledgements. If one of them is not valid, none is published, and `index` says which one it is.
  */
 export const publishMessages = (
-  node: Needs,
+  node: PublishingParts,
   messages: ReadonlyArray<RequestedMessage>,
   principal: Principal
 ): Promise<Outcome> =>
@@ -68,7 +82,7 @@ export const publishMessages = (
       return resolve({ error: { reasonCode: ReasonCode.ServerMoved, message: leavingReason }, index: 0 })
     }
     const request = { settings: settingsFor(node, principal), requested: messages, principal, resolve, reject }
-    node.services.scheduler.enqueue(new Publishing(node, request))
+    node.scheduler.enqueue(new Publishing(node, request))
   })
 
 export const maxPublishList = ({ builtIn }: Parts<"builtIn">): number => builtIn.settings().http.maxPublishList
@@ -97,7 +111,7 @@ interface PublishRequest {
 
 /** The messages of one request. Long lists take several turns. */
 class Publishing implements Task {
-  private readonly parts: Parts<"services"> & RequestLimits["publishers"]
+  private readonly node: PublishingParts
   private readonly request: PublishRequest
   private readonly origin: Identity
   private readonly mount: Mount
@@ -109,13 +123,13 @@ class Publishing implements Task {
   private published = 0
   private waiting: number
 
-  constructor(node: Parts<"builtIn" | "requestLimits" | "services">, request: PublishRequest) {
+  constructor(node: PublishingParts, request: PublishRequest) {
     const { principal, requested, settings } = this.request = request
-    this.parts = { services: node.services, ...node.requestLimits.publishers }
+    this.node = node
     this.origin = originOf(principal.subject, sessionIdOfPrincipal(principal))
     this.mount = mountOf(node, principal)
     this.waiting = requested.length
-    this.decoder = new PublishDecoder(node.services.topics, publishLimitsOf(settings))
+    this.decoder = new PublishDecoder(node.topics, publishLimitsOf(settings))
   }
 
   run(): void {
@@ -124,7 +138,7 @@ class Publishing implements Task {
     } catch (defect) {
       return this.request.reject(defect)
     }
-    if (this.waiting > 0) this.parts.services.scheduler.enqueue(this)
+    if (this.waiting > 0) this.node.scheduler.enqueue(this)
   }
 
   /** Returns false if the next turn has to go on, or if the request is complete. */
@@ -137,11 +151,12 @@ class Publishing implements Task {
       const read = this.read(one)
       if (!(read instanceof Message)) return this.end({ error: read, index: messages.length })
       messages.push(read)
-      if (this.parts.services.scheduler.spend(stepsPerMessage)) return false
+      if (this.node.scheduler.spend(stepsPerMessage)) return false
     }
     const bytes = sumOf(messages, ({ end, start }) => end - start)
-    const excess = this.parts.rates.excessOf(principal, settings, messages.length, bytes, this.now) ??
-      this.quotaExcess()
+    const excess =
+      this.node.requestLimits.publishers.rates.excessOf(principal, settings, messages.length, bytes, this.now) ??
+        this.quotaExcess()
     if (excess === undefined) return true
     const error = {
       reasonCode: "quota" in excess ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
@@ -152,18 +167,18 @@ class Publishing implements Task {
   }
 
   private quotaExcess(): RateExcess | undefined {
-    const { messages, mount, now, origin, parts: { services } } = this
+    const { messages, mount, now, origin, node } = this
     const bytes = sumOf(messages, (message) => unmountedSize(mount.mountpoint, message))
-    return services.ownerRates.take(ownerOf(origin), origin.clientId, messages.length, bytes, now)
+    return node.ownerRates.take(ownerOf(origin), origin.clientId, messages.length, bytes, now)
   }
 
   /** Returns false if the next turn has to go on. */
   private publishAll(): boolean {
-    const { request: { principal: { subject } }, messages, mount: { mountpoint }, parts: { permissions, services } } =
-      this
-    this.permissions ??= permissions.take(services.leaks.withEpoch(subject))
+    const { request: { principal: { subject } }, messages, mount: { mountpoint }, node } = this
+    const { permissions } = node.requestLimits.publishers
+    this.permissions ??= permissions.take(node.leaks.withEpoch(subject))
     this.queue ??= new PublishQueue(
-      services,
+      node,
       { permissions: this.permissions, mountpoint, ackMode: AckMode.ReasonCode, isDurable: false, isLocal: false },
       messages.length
     )
@@ -172,8 +187,8 @@ class Publishing implements Task {
       const message = messages[index]
       if (message === undefined) break
       this.count(message)
-      publishAcknowledged(services, this.queue, message, (result) => this.acknowledged(index, message, result))
-      if (services.scheduler.spend(stepsPerMessage) && this.published < messages.length) return false
+      publishAcknowledged(node, this.queue, message, (result) => this.acknowledged(index, message, result))
+      if (node.scheduler.spend(stepsPerMessage) && this.published < messages.length) return false
     }
     return true
   }
@@ -183,7 +198,7 @@ class Publishing implements Task {
     message: Message,
     { denied, isUndecided, reasonCode, receivers }: Acknowledgement
   ): void {
-    const { parts: { services: { counters, log } }, request: { principal: { subject } } } = this
+    const { node: { counters, log }, request: { principal: { subject } } } = this
     if (denied !== undefined) {
       counters.messages_denied_total++
       log.warning(
@@ -194,18 +209,20 @@ class Publishing implements Task {
     }
     if (subject.tenant !== undefined && reasonCode < 0x80) {
       const bytes = unmountedSize(this.mount.mountpoint, message)
-      this.parts.services.ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
+      this.node.ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
     }
     const explanation = isUndecided ? "a plugin that checks the message has no result" : explanations[reasonCode]
     this.results[index] = { reasonCode, receivers, message: explanation ?? "" }
     if (--this.waiting > 0) return
-    if (this.permissions !== undefined) this.parts.permissions.giveBack(this.permissions.subject, this.permissions)
+    if (this.permissions !== undefined) {
+      this.node.requestLimits.publishers.permissions.giveBack(this.permissions.subject, this.permissions)
+    }
     this.request.resolve({ results: this.results })
   }
 
   private read({ payload, properties, qos, retain, topic }: RequestedMessage): Message | MessageError {
-    const { request: { settings: { connection } }, origin, parts: { services } } = this
-    const { topics } = services
+    const { request: { settings: { connection } }, origin, node } = this
+    const { topics } = node
     if (qos > connection.maximumQoS) {
       return { reasonCode: ReasonCode.QoSNotSupported, message: `connection.maximum_qos is ${connection.maximumQoS}` }
     }
@@ -238,14 +255,14 @@ class Publishing implements Task {
   }
 
   private count({ qos }: Message): void {
-    const { counters } = this.parts.services
+    const { counters } = this.node
     if (qos === 0) counters.messages_received_qos0_total++
     else if (qos === 1) counters.messages_received_qos1_total++
     else counters.messages_received_qos2_total++
   }
 
   private get now(): number {
-    return this.parts.services.scheduler.now
+    return this.node.scheduler.now
   }
 
   private end(result: Outcome): false {

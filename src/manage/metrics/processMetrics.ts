@@ -25,8 +25,10 @@ type Needs = Parts<
   | "extensions"
   | "httpAddresses"
   | "listeners"
+  | "log"
   | "losses"
   | "overload"
+  | "scheduler"
   | "services"
   | "sessions"
 >

@@ -14,7 +14,7 @@ export const partsDown = (node: Parts<"catchUp" | "tree">): ReadonlyArray<string
     .map(({ name, status }) => `${name} is ${status}`)
 ]
 
-const ofParts: AlertCheck<Parts<"catchUp" | "services" | "tree">> = {
+const ofParts: AlertCheck<Parts<"catchUp" | "currentSettings" | "services" | "tree">> = {
   kinds: [partDown],
   *find(node) {
     const down = partsDown(node)
@@ -27,7 +27,7 @@ const ofParts: AlertCheck<Parts<"catchUp" | "services" | "tree">> = {
   }
 }
 
-const ofClock: AlertCheck<Parts<"services">> = {
+const ofClock: AlertCheck<Parts<"currentSettings" | "services">> = {
   kinds: [clockNotSet, clockStepped],
   *find(node) {
     const { isSystemSet, lastStep, now } = node.services.scheduler.clock
@@ -42,4 +42,7 @@ const ofClock: AlertCheck<Parts<"services">> = {
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck<Parts<"catchUp" | "services" | "tree">>> = [ofParts, ofClock]
+export const checks: ReadonlyArray<AlertCheck<Parts<"catchUp" | "currentSettings" | "services" | "tree">>> = [
+  ofParts,
+  ofClock
+]

@@ -14,7 +14,9 @@ const maxOfKind = 5
 const rankOf = (alert: Alert): number => severities.indexOf(severityOf(alert))
 
 /** Within a kind of concern, the most severe alerts come first, and then those with the largest counts. */
-export const concernsOf = (node: Parts<"builtIn" | "recorders" | "services">): ReadonlyArray<Concern> => {
+export const concernsOf = (
+  node: Parts<"builtIn" | "currentSettings" | "recorders" | "scheduler" | "services">
+): ReadonlyArray<Concern> => {
   const ofAlerts = node.services.log.alerts.active
     .filter(({ kind }) => !summing.includes(kind))
     .toSorted((one, other) => rankOf(other) - rankOf(one) || other.count - one.count)
@@ -44,7 +46,9 @@ export const concernsOf = (node: Parts<"builtIn" | "recorders" | "services">): R
 const summing = [strangersRefused, clientsReconnecting]
 
 /** A row names the alert that covers it. A few refusals have none. */
-const detailsOf = (node: Parts<"builtIn" | "recorders" | "services">): ReadonlyArray<Concern> => {
+const detailsOf = (
+  node: Parts<"builtIn" | "currentSettings" | "recorders" | "scheduler" | "services">
+): ReadonlyArray<Concern> => {
   const { log: { alerts: { active } }, scheduler: { clock, now } } = node.services
   const reconnecting = [...reconnectingClients(node)].filter(({ kind }) => kind !== clientLoop).slice(0, maxOfKind)
   const rowsOf = (kind: Concern["kind"], findings: ReadonlyArray<Finding>) =>

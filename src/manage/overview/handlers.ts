@@ -6,7 +6,7 @@ import type { Parts } from "../server/NodeParts.ts"
 import type { CurvesResponse, OverviewApi } from "./api.ts"
 import { concernsOf } from "./concernsOf.ts"
 
-type Needs = Parts<"builtIn" | "monitor" | "recorders" | "services">
+type Needs = Parts<"builtIn" | "currentSettings" | "monitor" | "recorders" | "scheduler" | "services">
 
 export const handlers: Handlers<typeof OverviewApi, Needs> = (node) => ({
   load: () => Effect.succeed(node.recorders.load.current),

@@ -13,7 +13,7 @@ import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Amount, amountNames, noAmounts } from "./amounts.ts"
 import { maxQueueOwners, type Owners, type OwnersApi, type QueueOwners } from "./api.ts"
 
-export const handlers: Handlers<typeof OwnersApi, Parts<"services" | "sessions">> = (node) => ({
+export const handlers: Handlers<typeof OwnersApi, Parts<"scheduler" | "services" | "sessions">> = (node) => ({
   list: ({ query: { limit, owner, sort = "sessions" } }) =>
     runInSlices(node, () => largestOwners(node, sort, withinLimit(limit), owner)),
   queued: () => runInSlices(node, () => largestQueueOwners(node))

@@ -33,7 +33,18 @@ import {
   walkQueue
 } from "./walkQueue.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "services" | "sessions">
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "clusteredNode"
+  | "currentSettings"
+  | "journal"
+  | "log"
+  | "rules"
+  | "scheduler"
+  | "services"
+  | "sessions"
+>
 
 const defaultLimit = 100
 /** A page ends with the message that reaches this size. */
@@ -94,7 +105,7 @@ const sessionQueue = (node: Parts<"sessions">, scope: Scope, clientId: string): 
 
 const groupQueue = Effect.fnUntraced(
   function* (
-    node: Parts<"clusteredNode" | "services">,
+    node: Parts<"clusteredNode" | "scheduler" | "services">,
     scope: Scope,
     group: string,
     isDeletion: boolean
@@ -125,39 +136,48 @@ const matching = (scope: Scope, filter: string | undefined): Effect.Effect<(one:
     : new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` })
 
 /** Null if this node has reached the end of its part. */
-const cursorOf = Effect.fnUntraced(function* (node: Parts<"services">, queue: NamedQueue, after: string | undefined) {
-  const cursor = after === undefined ? start : yield* readCursor(node, after)
-  return cursor === null && queue.isWhole ? yield* startAgain() : cursor
-})
+const cursorOf = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "services">, queue: NamedQueue, after: string | undefined) {
+    const cursor = after === undefined ? start : yield* readCursor(node, after)
+    return cursor === null && queue.isWhole ? yield* startAgain() : cursor
+  }
+)
 
 const sizeOf = (queue: Queue) =>
   queue.inTurn((subQueues) => sumOf(subQueues, ({ inflight, queuedMessages }) => queuedMessages + inflight.size))
 
-const show = Effect.fnUntraced(function* (node: Parts<"services">, queue: NamedQueue, query: QueueQuery) {
-  const { after, filter, limit = defaultLimit } = query
-  const isMatch = yield* matching(queue.scope, filter)
-  const isHidden = reservedTopics(node, queue.scope, "subscribe")
-  const total = yield* sizeOf(queue)
-  const from = yield* cursorOf(node, queue, after)
-  const messages: Array<QueuedMessage> = []
-  let bytes = 0
-  const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
-    for (const [index, one] of found.entries()) {
-      if (!isMatch(one) || isHidden(one.message.topic)) continue
-      if (messages.length >= limit || bytes >= pageBytes) return index
-      messages.push(rowOf(node, queue.scope, subQueue, one))
-      bytes += one.message.end - one.message.start
+const show = Effect.fnUntraced(
+  function* (node: Parts<"currentSettings" | "rules" | "services">, queue: NamedQueue, query: QueueQuery) {
+    const { after, filter, limit = defaultLimit } = query
+    const isMatch = yield* matching(queue.scope, filter)
+    const isHidden = reservedTopics(node, queue.scope, "subscribe")
+    const total = yield* sizeOf(queue)
+    const from = yield* cursorOf(node, queue, after)
+    const messages: Array<QueuedMessage> = []
+    let bytes = 0
+    const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
+      for (const [index, one] of found.entries()) {
+        if (!isMatch(one) || isHidden(one.message.topic)) continue
+        if (messages.length >= limit || bytes >= pageBytes) return index
+        messages.push(rowOf(node, queue.scope, subQueue, one))
+        bytes += one.message.end - one.message.start
+      }
+      return undefined
     }
-    return undefined
+    const pageSize = filter === undefined ? Math.ceil(limit) + 1 : searchedAtOnce
+    const next = from && (yield* walkQueue(node, queue, { from, pageSize, isChange: false, take }))
+    return { total, messages, next: cursorText(node, next) }
   }
-  const pageSize = filter === undefined ? Math.ceil(limit) + 1 : searchedAtOnce
-  const next = from && (yield* walkQueue(node, queue, { from, pageSize, isChange: false, take }))
-  return { total, messages, next: cursorText(node, next) }
-})
+)
 
 /** All requests of a deletion share one audit entry. Each updates it, so one that ends halfway is audited too. */
 const remove = Effect.fnUntraced(
-  function* (node: Parts<"auditLog" | "services">, queue: NamedQueue, query: QueueDeletionQuery, deletions: Deletions) {
+  function* (
+    node: Parts<"auditLog" | "currentSettings" | "journal" | "log" | "rules" | "services">,
+    queue: NamedQueue,
+    query: QueueDeletionQuery,
+    deletions: Deletions
+  ) {
     const { after, all, dry_run, filter, id } = query
     if ([all, filter, id].filter((one) => one !== undefined).length !== 1) {
       return yield* new Invalid({ message: "expected exactly one of id, filter and all=true" })

@@ -52,7 +52,7 @@ export const cursorBefore = (id: string): Cursor | null => {
     : { subQueue: Number(subQueue), stored: 0, memory: number - 1, until: 0 }
 }
 
-export const cursorText = (node: Parts<"services">, cursor: Cursor | null): string | null =>
+export const cursorText = (node: Parts<"currentSettings" | "services">, cursor: Cursor | null): string | null =>
   cursor &&
   Buffer.from(JSON.stringify([nodeName(node), epoch, cursor.subQueue, cursor.stored, cursor.memory, cursor.until]))
     .toString("base64url")
@@ -60,7 +60,7 @@ export const cursorText = (node: Parts<"services">, cursor: Cursor | null): stri
 export const startAgain = (): Refused => refuse("the queue has moved, or its node has restarted. Start again.")
 
 /** The text has a part for each node that has not reached its end. Returns null if this node has none. */
-export const readCursor = Effect.fnUntraced(function* (node: Parts<"services">, text: string) {
+export const readCursor = Effect.fnUntraced(function* (node: Parts<"currentSettings" | "services">, text: string) {
   for (const part of text.split(".")) {
     const read = readRoundedJson(Buffer.from(part, "base64url").toString())
     const [name, made, ...numbers]: ReadonlyArray<unknown> = Array.isArray(read) ? read : []

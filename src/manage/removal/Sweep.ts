@@ -22,7 +22,9 @@ import { recordsOfTenants, tenantIn } from "./recordsOfTenants.ts"
 import type { Sweeping } from "./Sweeping.ts"
 import type { Target } from "./Target.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "features" | "services" | "sessions" | "trafficWatch">
+type Needs = Parts<
+  "builtIn" | "clusteredNode" | "extensions" | "features" | "scheduler" | "services" | "sessions" | "trafficWatch"
+>
 
 const portion = 200
 /** Nodes of the tree of retained messages in one step (otp/inSlices.ts). */

@@ -22,13 +22,18 @@ import { Target } from "./Target.ts"
 
 type Needs = Parts<
   | "auditLog"
+  | "budget"
   | "builtIn"
   | "catchUp"
   | "clusteredNode"
+  | "counters"
   | "currentSettings"
   | "extensions"
   | "features"
+  | "journal"
+  | "log"
   | "requestLimits"
+  | "scheduler"
   | "services"
   | "sessions"
   | "trafficWatch"
@@ -112,17 +117,19 @@ const findTenant = ({ builtIn }: Parts<"builtIn">, name: string) =>
   orNotFound(builtIn.tenants.keyOf(name), `there is no tenant ${name}`)
 
 /** The user may be deleted already. The first level of its name then tells its tenant. */
-const findUser = Effect.fnUntraced(function* (node: Parts<"auditLog" | "builtIn" | "services">, given: string) {
-  const { tenants, users } = node.builtIn
-  const { tenant: own } = yield* CurrentPrincipal
-  const name = new Scope(own).qualified(given)
-  const error = nameError(name)
-  if (error !== undefined) return yield* refuse(error)
-  const user = users.find(name)
-  const tenant: TenantKey | undefined = user === undefined ? tenants.keyOf(tenantNameIn(name) ?? "") : user.tenant
-  yield* orNotFound(own === undefined || own === tenant || undefined, `there is no user ${given}`)
-  return { name, tenant, changes: yield* namingUser(node, name, tenant, own === undefined) }
-})
+const findUser = Effect.fnUntraced(
+  function* (node: Parts<"auditLog" | "builtIn" | "log" | "scheduler" | "services">, given: string) {
+    const { tenants, users } = node.builtIn
+    const { tenant: own } = yield* CurrentPrincipal
+    const name = new Scope(own).qualified(given)
+    const error = nameError(name)
+    if (error !== undefined) return yield* refuse(error)
+    const user = users.find(name)
+    const tenant: TenantKey | undefined = user === undefined ? tenants.keyOf(tenantNameIn(name) ?? "") : user.tenant
+    yield* orNotFound(own === undefined || own === tenant || undefined, `there is no user ${given}`)
+    return { name, tenant, changes: yield* namingUser(node, name, tenant, own === undefined) }
+  }
+)
 
 const count = Effect.fnUntraced(function* (node: Needs, target: Target, changes: ReadonlyArray<NamedChange>) {
   // Only a deletion waits for the store.
@@ -132,7 +139,7 @@ const count = Effect.fnUntraced(function* (node: Needs, target: Target, changes:
 })
 
 const commit = (
-  node: Parts<"auditLog" | "services">,
+  node: Parts<"auditLog" | "journal" | "log" | "services">,
   changes: ReadonlyArray<NamedChange>,
   message: string,
   fields: Record<string, string>
@@ -143,7 +150,7 @@ const commit = (
 }
 
 /** Returns the nodes that have not finished in time. */
-const awaitNodes = Effect.fnUntraced(function* (node: Parts<"clusteredNode" | "services">) {
+const awaitNodes = Effect.fnUntraced(function* (node: Parts<"clusteredNode" | "currentSettings" | "services">) {
   const { clusteredNode, services: { removals } } = node
   const peers = new Set([...clusteredNode?.otherNodes.workers ?? [], ...clusteredNode?.otherNodes.members() ?? []])
   const pending = new Map<string, Missing>(

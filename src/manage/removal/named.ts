@@ -33,7 +33,7 @@ const userNamesIn = (who: Who): ReadonlyArray<string> =>
     : []
 
 const ruleChanges = (
-  node: Parts<"auditLog" | "builtIn" | "services">,
+  node: Parts<"auditLog" | "builtIn" | "log" | "services">,
   own: Omit<Parameters<typeof ownRules>[1], "clientId">
 ) => {
   const { rules } = node.builtIn
@@ -54,18 +54,20 @@ const ruleChanges = (
   }))
 }
 
-const banChanges = Effect.fnUntraced(function* (node: Parts<"services">, isOwn: (userName: string) => boolean) {
-  const [{ bans }, by] = [node.services, yield* Author]
-  const all = atMost(bans.list.size, bans.list.values())
-  const found = yield* selectInSlices(node, all, (ban) => ban.kind === "user_name" && isOwn(ban.value))
-  return found.map(({ kind, value }): NamedChange => ({
-    item: "bans",
-    apply: () => void bans.remove(kind, value, by)
-  }))
-})
+const banChanges = Effect.fnUntraced(
+  function* (node: Parts<"scheduler" | "services">, isOwn: (userName: string) => boolean) {
+    const [{ bans }, by] = [node.services, yield* Author]
+    const all = atMost(bans.list.size, bans.list.values())
+    const found = yield* selectInSlices(node, all, (ban) => ban.kind === "user_name" && isOwn(ban.value))
+    return found.map(({ kind, value }): NamedChange => ({
+      item: "bans",
+      apply: () => void bans.remove(kind, value, by)
+    }))
+  }
+)
 
 export const namingTenant = Effect.fnUntraced(
-  function* (node: Parts<"auditLog" | "builtIn" | "services">, key: TenantKey) {
+  function* (node: Parts<"auditLog" | "builtIn" | "log" | "scheduler" | "services">, key: TenantKey) {
     const { records, rules, users } = node.builtIn
     const name = tenantNameOf(key)
     // The operator may have a user with such a name.
@@ -94,7 +96,7 @@ export const namingTenant = Effect.fnUntraced(
 /** `hasOperatorRecords` adds the access rules and bans. */
 export const namingUser = Effect.fnUntraced(
   function* (
-    node: Parts<"auditLog" | "builtIn" | "services">,
+    node: Parts<"auditLog" | "builtIn" | "log" | "scheduler" | "services">,
     name: string,
     tenant: TenantKey | undefined,
     hasOperatorRecords: boolean

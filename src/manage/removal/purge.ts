@@ -13,7 +13,15 @@ import { storeTrouble } from "../../store/alerts.ts"
 import type { Parts } from "../server/NodeParts.ts"
 
 type Needs = Parts<
-  "builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "features" | "services" | "sessions" | "trafficWatch"
+  | "builtIn"
+  | "clusteredNode"
+  | "currentSettings"
+  | "extensions"
+  | "features"
+  | "scheduler"
+  | "services"
+  | "sessions"
+  | "trafficWatch"
 >
 
 /** Asks a node how many removals it has not finished. */

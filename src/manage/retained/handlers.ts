@@ -26,7 +26,22 @@ const deletedAtOnce = 200
 /** Nodes of the tree in one step (otp/inSlices.ts), about 0.5 µs. */
 const nodesPerStep = 10
 
-export const handlers: Handlers<typeof RetainedApi, Parts<"auditLog" | "builtIn" | "services">> = (node) => ({
+export const handlers: Handlers<
+  typeof RetainedApi,
+  Parts<
+    | "auditLog"
+    | "builtIn"
+    | "counters"
+    | "currentSettings"
+    | "journal"
+    | "log"
+    | "publish"
+    | "retainer"
+    | "rules"
+    | "scheduler"
+    | "topics"
+  >
+> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
     const filter = scope.topic(yield* checkFilter(query.filter))
@@ -49,50 +64,75 @@ type Selection = RetainedFilter & { readonly publisher?: string; readonly scope?
 const noMessage = (topic: string): string => `topic ${topic} has no retained message`
 
 const listing = (
-  node: Parts<"services">,
+  node: Parts<"retainer" | "rules" | "scheduler">,
   filter: string,
   query: RetainedQuery & { readonly scope: Scope }
 ): Listing<Message, ListedRetained> => ({
-  entries: messagesOf(node.services.retainer.cursor(filter)),
+  entries: messagesOf(node.retainer.cursor(filter)),
   nameOf: ({ topic }) => query.scope.shownTopic(topic),
   keyOf: query.sort === "payload_bytes"
     ? ({ payloadLength }) => payloadLength
     : query.sort === "received_at"
-    ? ({ receivedAt }) => node.services.scheduler.clock.toSystemTime(receivedAt)
+    ? ({ receivedAt }) => node.scheduler.clock.toSystemTime(receivedAt)
     : undefined,
   matches: matching(node, query, "subscribe"),
   rowOf: (message) => rowOf(node, query.scope, message)
 })
 
 /** Returns the first topic that matches a valid filter. */
-export const firstRetainedTopic = (node: Parts<"services">, filter: string): Effect.Effect<string | undefined> =>
+export const firstRetainedTopic = (
+  node: Parts<"retainer" | "rules" | "scheduler">,
+  filter: string
+): Effect.Effect<string | undefined> =>
   Effect.map(
     runInSlices(node, () => makePage({ limit: 1 }, listing(node, filter, { scope: wholeBroker }))),
     ({ rows }) => rows[0]?.topic
   )
 
 export const showRetained = (
-  node: Parts<"services">,
+  node: Parts<"retainer" | "rules" | "scheduler">,
   topic: string,
   scope = wholeBroker
 ): RetainedMessage | undefined => {
   if (reservedTopics(node, scope, "subscribe")(topic)) return undefined
-  const message = node.services.retainer.get(topic)
+  const message = node.retainer.get(topic)
   return message && { ...rowOf(node, scope, message), ...shownPayload(message.payload) }
 }
 
 /** Returns false if the topic has no retained message. */
-export const removeRetained = Effect.fnUntraced(function* (node: Parts<"auditLog" | "services">, topic: string) {
-  if (node.services.retainer.get(topic) === undefined) return false
-  yield* deleteTopics(node, [topic])
-  yield* logChange(node, "retained message deleted by the administrator", { topic })
-  return true
-})
+export const removeRetained = Effect.fnUntraced(
+  function* (
+    node: Parts<
+      "auditLog" | "counters" | "currentSettings" | "journal" | "log" | "publish" | "retainer" | "scheduler" | "topics"
+    >,
+    topic: string
+  ) {
+    if (node.retainer.get(topic) === undefined) return false
+    yield* deleteTopics(node, [topic])
+    yield* logChange(node, "retained message deleted by the administrator", { topic })
+    return true
+  }
+)
 
 /** Deletes nothing unless `confirm` is the number of messages that match, or "any". */
 export const removeAllRetained = Effect.fnUntraced(
-  function* (node: Parts<"auditLog" | "services">, query: Selection, confirm: number | "any" | undefined) {
-    const { retainer } = node.services
+  function* (
+    node: Parts<
+      | "auditLog"
+      | "counters"
+      | "currentSettings"
+      | "journal"
+      | "log"
+      | "publish"
+      | "retainer"
+      | "rules"
+      | "scheduler"
+      | "topics"
+    >,
+    query: Selection,
+    confirm: number | "any" | undefined
+  ) {
+    const { retainer } = node
     const filter = (query.scope ?? wholeBroker).topic(yield* checkFilter(query.filter))
     if (isSystemTopic(filter)) return yield* new Invalid({ message: "filter: the broker itself keeps $SYS topics" })
     const matches = matching(node, query, "publish")
@@ -129,7 +169,7 @@ export const removeAllRetained = Effect.fnUntraced(
 )
 
 const rowOf = (
-  { services: { retainer, scheduler: { clock } } }: Parts<"services">,
+  { retainer, scheduler: { clock } }: Parts<"retainer" | "scheduler">,
   scope: Scope,
   message: Message
 ): ListedRetained => {
@@ -144,9 +184,9 @@ const rowOf = (
   }
 }
 
-const matching = (node: Parts<"services">, filter: Selection, action: Action) => {
+const matching = (node: Parts<"rules" | "scheduler">, filter: Selection, action: Action) => {
   const { max_age_seconds = Infinity, max_bytes = Infinity, min_age_seconds = 0, min_bytes = 0, qos } = filter
-  const now = node.services.scheduler.refresh()
+  const now = node.scheduler.refresh()
   const { scope = wholeBroker } = filter
   const publisher = filter.publisher === undefined ? undefined : sessionIdOf(filter.publisher)
   const isReserved = reservedTopics(node, scope, action)
@@ -161,35 +201,45 @@ const matching = (node: Parts<"services">, filter: Selection, action: Action) =>
 }
 
 /** Completes when the deletions are on disk. Strict subscribers would disconnect at some topics, so they are not told. */
-const deleteTopics = Effect.fnUntraced(function* (node: Parts<"services">, topics: ReadonlyArray<string>) {
-  const { journal, retainer, settings } = node.services
-  const isSilent = (topic: string) => settings.connection.refusesControl && hasControl(topic)
-  const [silent, told] = [topics.filter(isSilent), topics.filter((topic) => !isSilent(topic))]
-  if (silent.length > 0 && !journal.takesDeletions) return yield* notDeleted(silent.length)
-  for (const message of silent.flatMap((topic) => retainer.get(topic) ?? [])) retainer.purge(message, "this node")
-  if (told.length > 0) yield* publishEmpty(node, told)
-  if (silent.length > 0) yield* Effect.mapError(awaitBatch(journal, journal.barrier()), () => notDeleted(silent.length))
-})
+const deleteTopics = Effect.fnUntraced(
+  function* (
+    node: Parts<"counters" | "currentSettings" | "journal" | "publish" | "retainer" | "scheduler" | "topics">,
+    topics: ReadonlyArray<string>
+  ) {
+    const { currentSettings: settings, journal, retainer } = node
+    const isSilent = (topic: string) => settings.connection.refusesControl && hasControl(topic)
+    const [silent, told] = [topics.filter(isSilent), topics.filter((topic) => !isSilent(topic))]
+    if (silent.length > 0 && !journal.takesDeletions) return yield* notDeleted(silent.length)
+    for (const message of silent.flatMap((topic) => retainer.get(topic) ?? [])) retainer.purge(message, "this node")
+    if (told.length > 0) yield* publishEmpty(node, told)
+    if (silent.length > 0) {
+      yield* Effect.mapError(awaitBatch(journal, journal.barrier()), () => notDeleted(silent.length))
+    }
+  }
+)
 
 const notDeleted = (count: number) =>
   refuse(`${count} messages were not deleted: the store or the retainer takes no changes`)
 
-const publishEmpty = ({ services }: Parts<"services">, topics: ReadonlyArray<string>): Effect.Effect<void, Refused> =>
+const publishEmpty = (
+  node: Parts<"counters" | "journal" | "publish" | "scheduler" | "topics">,
+  topics: ReadonlyArray<string>
+): Effect.Effect<void, Refused> =>
   Effect.callback<void, Refused>((resume) => {
-    const queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, topics.length)
+    const queue = new PublishQueue(node, { ...brokerSource, ackMode: AckMode.ReasonCode }, topics.length)
     let waiting = topics.length
     let refused = 0
     for (const topic of topics) {
       const message = Message.make({
-        topic: services.topics.of(topic),
+        topic: node.topics.of(topic),
         payload: new Uint8Array(0),
         qos: 1,
         retain: true,
         publisher: "",
         properties: null,
-        now: services.scheduler.now
+        now: node.scheduler.now
       })
-      publishAcknowledged(services, queue, message, ({ reasonCode }) => {
+      publishAcknowledged(node, queue, message, ({ reasonCode }) => {
         if (reasonCode >= 0x80) refused++
         if (--waiting > 0) return
         resume(

@@ -41,10 +41,10 @@ export const maySeePayloads = (node: Parts<"currentSettings">): Effect.Effect<bo
 
 /** For a request that changes nothing. The limit of equal lines does not apply. */
 export const logRequest = (
-  { services }: Parts<"services">,
+  { log }: Parts<"log">,
   message: string,
   fields: LogFields = {}
-): Effect.Effect<void> => Author.useSync((by) => services.log.always("info", message, { ...fields, by }))
+): Effect.Effect<void> => Author.useSync((by) => log.always("info", message, { ...fields, by }))
 
 /** The number of changes that the present request has made, by their message. */
 const ChangeCounts = Context.Reference<Map<string, number> | undefined>("emqttd/manage/ChangeCounts", {
@@ -66,7 +66,7 @@ export const changedNothing: Effect.Effect<void> = AuditDuty.useSync((duty) => v
  */
 export const audited = Effect.fnUntraced(
   function* <A, E, R>(
-    node: Parts<"auditLog" | "services">,
+    node: Parts<"auditLog" | "log">,
     endpoint: HttpApiEndpoint.Top,
     handler: Effect.Effect<A, E, R>
   ) {
@@ -109,14 +109,14 @@ export const auditInBulk = <A, E, R>(
   })
 
 export const logChange = (
-  node: Parts<"auditLog" | "services">,
+  node: Parts<"auditLog" | "log">,
   message: string,
   fields: LogFields = {}
 ): Effect.Effect<void> => Effect.andThen(logRequest(node, message, fields), auditChange(node, message, fields))
 
 /** If this fails, the change is still in force, but a crash now would lose it. The administrator is told so. */
 export const awaitDisk = (
-  { services: { journal } }: Parts<"services">,
+  { journal }: Parts<"journal">,
   batch = journal.barrier()
 ): Effect.Effect<void, Refused> =>
   Effect.mapError(
@@ -127,7 +127,7 @@ export const awaitDisk = (
 
 /** The last step of a change that adds or removes something. By default it waits for all batches so far. */
 export const commitChange = (
-  node: Parts<"auditLog" | "services">,
+  node: Parts<"auditLog" | "journal" | "log">,
   message: string,
   fields: LogFields,
   batch?: number
@@ -137,15 +137,17 @@ export const commitChange = (
  * Decides if this node may change the records that all nodes share, such as stored settings, users and access rules.
  */
 export const notWritableBecause = (
-  { catchUp, clusteredNode, services }: Parts<"catchUp" | "clusteredNode" | "services">
+  { catchUp, clusteredNode, currentSettings }: Parts<"catchUp" | "clusteredNode" | "currentSettings">
 ): string | undefined => {
   if (catchUp.closedBecause !== undefined) return `Changes are refused, because ${catchUp.closedBecause}.`
-  if (clusteredNode === undefined || services.settings.cluster.minority !== "refuse") return undefined
+  if (clusteredNode === undefined || currentSettings.cluster.minority !== "refuse") return undefined
   if (!isInMinority(clusteredNode)) return undefined
   return `This node sees no majority of its cluster, and cluster.minority is "refuse". Make the change on another node.`
 }
 
-export const requireWritable = (node: Parts<"catchUp" | "clusteredNode" | "services">): Effect.Effect<void, Refused> =>
+export const requireWritable = (
+  node: Parts<"catchUp" | "clusteredNode" | "currentSettings">
+): Effect.Effect<void, Refused> =>
   Effect.suspend(() => {
     const message = notWritableBecause(node)
     return message === undefined ? Effect.void : new Refused({ message, code: "cannot_apply" })

@@ -1,5 +1,5 @@
 // The parts of a node, by the phase of the start that makes them. Code names the few that it needs: plain code takes
-// `Parts<"services" | "sessions">`, and the layer of a feature asks for them with `parts`.
+// `Parts<"router" | "sessions">`, and the layer of a feature asks for them with `parts`.
 // A part that is itself made of parts adds its name to these interfaces in its own file.
 // A request that only reads takes plain values and never waits for an actor. A change is a message.
 import { Effect, Scope } from "effect"
@@ -24,6 +24,7 @@ import { inSlices, type Work } from "../../base/otp/inSlices.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import type { Supervisor, TreeNode } from "../../base/otp/Supervisor.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
+import type { Zone } from "../../broker/consumer/Zone.ts"
 import type { Listeners } from "../../broker/listener/Listeners.ts"
 import type { Overload } from "../../broker/listener/Overload.ts"
 import type { RuleSessions } from "../../broker/session/rules/RuleSession.ts"
@@ -95,9 +96,43 @@ export interface StoreParts {
   readonly currentSettings: Settings
 }
 
+/** The members of `services` that are also parts of their own. */
+export const brokerParts = [
+  "arena",
+  "authentication",
+  "bans",
+  "budget",
+  "clientHooks",
+  "counters",
+  "delayed",
+  "groups",
+  "isStillSuperuser",
+  "leaks",
+  "ledger",
+  "memory",
+  "ownerRates",
+  "publish",
+  "removals",
+  "retainer",
+  "rewriter",
+  "router",
+  "rules",
+  "scheduler",
+  "startedAt",
+  "streams",
+  "tallies",
+  "tenants",
+  "topics",
+  "wheel",
+  "zoneDrops"
+] as const
+
 /** These exist before the sessions are restored. */
-export interface CoreParts extends StoreParts {
+export interface CoreParts extends StoreParts, Pick<ConnectionServices, typeof brokerParts[number]> {
+  /** All that connections and sessions use. It is for the core: a feature names the parts that it needs of it. */
   readonly services: ConnectionServices
+  /** The zone for a client within the broker. `settings` are those of the node. */
+  readonly zoneOf: (settings: Settings, name: string) => Zone
   readonly sessions: Sessions
   readonly ruleSessions: RuleSessions
   readonly overload: Overload
@@ -115,7 +150,7 @@ export interface CoreParts extends StoreParts {
   readonly program: HostProgram
   readonly isClosing: boolean
   /** The open event streams. The broker ends them when it stops. */
-  readonly streams: Set<{ readonly end: (reason: string) => void }>
+  readonly eventStreams: Set<{ readonly end: (reason: string) => void }>
 }
 
 /** These exist before the first link to another node. */
@@ -150,22 +185,23 @@ export interface NodeParts extends ClusterParts {
   readonly settingsPeers: SettingsPeers
 }
 
-export type PartName = keyof NodeParts
+/** All parts that a feature can get. */
+export type FeatureParts = Omit<NodeParts, "services">
 
 /** Some parts are getters, such as `currentSettings`. So keep this object, and do not spread it. */
-export type Parts<Name extends PartName> = Pick<NodeParts, Name>
+export type Parts<Name extends keyof NodeParts> = Pick<NodeParts, Name>
 
-export const nodeName = ({ services }: Parts<"services">): string => services.settings.node.name
+export const nodeName = ({ currentSettings }: Parts<"currentSettings">): string => currentSettings.node.name
 
 /** True if this role may read the payloads of all topics. */
 export const showsPayloads = ({ currentSettings }: Parts<"currentSettings">, role: PrincipalRole): boolean =>
   role === "administrator" || (role === "viewer" && currentSettings.http.viewerPayloads)
 
 /** Runs the long work of a request without holding the event loop. */
-export const runInSlices = <A>({ services }: Parts<"services">, work: () => Work<A>): Effect.Effect<A> =>
-  inSlices(services.scheduler, work)
+export const runInSlices = <A>({ scheduler }: Parts<"scheduler">, work: () => Work<A>): Effect.Effect<A> =>
+  inSlices(scheduler, work)
 
-export const selectInSlices = <A>(node: Parts<"services">, all: Iterable<A>, isWanted: (one: A) => boolean) =>
+export const selectInSlices = <A>(node: Parts<"scheduler">, all: Iterable<A>, isWanted: (one: A) => boolean) =>
   runInSlices(node, function* () {
     const found: Array<A> = []
     for (const one of all) {

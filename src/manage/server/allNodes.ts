@@ -27,7 +27,7 @@ import { jsonOfBody } from "./readJsonBody.ts"
 /** `own` responds for this node alone. */
 export const allNodes = (
   own: ApiHandler,
-  node: Parts<"api" | "clusteredNode" | "services">,
+  node: Parts<"api" | "clusteredNode" | "currentSettings" | "scheduler">,
   nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
 ): ApiHandler =>
 async (request, principal) => {
@@ -96,21 +96,24 @@ async (request, principal) => {
 }
 
 /** Passes a request of `emqttd ctl` on to the other nodes. ctl asks the workers of this node on their own sockets. */
-export const withOtherNodes =
-  (own: ApiHandler, node: Parts<"api" | "clusteredNode" | "services">, nodes: OtherNodes): ApiHandler =>
-  async (request, principal) => {
-    const others = ofOtherNodes(nodes)
-    const asked = request.headers.get(workersHeader)
-    if (asked === null || others.length === 0 || isAboutMembership(request)) return own(request, principal)
-    if (Number(asked) === nodes.workers.length + 1) {
-      return allNodes(own, node, { ...nodes, workers: [], members: () => others })(request, principal)
-    }
-    const response = await own(request, principal)
-    const { combiningAt } = await node.api.definition()
-    const isComplete = combiningAt(request.method, new URL(request.url).pathname)._tag === "Holder" &&
-      response.status !== 404
-    return isComplete ? response : responseOf(leavingOut(await readResponse(response), others))
+export const withOtherNodes = (
+  own: ApiHandler,
+  node: Parts<"api" | "clusteredNode" | "currentSettings" | "scheduler">,
+  nodes: OtherNodes
+): ApiHandler =>
+async (request, principal) => {
+  const others = ofOtherNodes(nodes)
+  const asked = request.headers.get(workersHeader)
+  if (asked === null || others.length === 0 || isAboutMembership(request)) return own(request, principal)
+  if (Number(asked) === nodes.workers.length + 1) {
+    return allNodes(own, node, { ...nodes, workers: [], members: () => others })(request, principal)
   }
+  const response = await own(request, principal)
+  const { combiningAt } = await node.api.definition()
+  const isComplete = combiningAt(request.method, new URL(request.url).pathname)._tag === "Holder" &&
+    response.status !== 404
+  return isComplete ? response : responseOf(leavingOut(await readResponse(response), others))
+}
 
 /** A join or a leave concerns only one node, so it leaves nobody out. */
 const isAboutMembership = ({ url }: Request): boolean => new URL(url).pathname.startsWith("/api/v1/cluster/")

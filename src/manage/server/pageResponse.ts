@@ -187,7 +187,7 @@ function* writeLines(
 
 /** Returns the page that `query` asks for. `field` is the name of the entries in the response. */
 export const pageResponse = Effect.fnUntraced(function* <Entry, Row>(
-  node: Parts<"services">,
+  node: Parts<"scheduler">,
   field: string,
   query: PageRequest,
   listing: () => Listing<Entry, Row>

@@ -13,9 +13,7 @@ const partOfFreeFiles = 2 / 3
 
 /** Returns the refusal if the principal has no room. Call it before the request changes anything. */
 export const parkRequest = (
-  { overload, requestLimits: { waiting }, services: { counters, log } }: Parts<
-    "overload" | "requestLimits" | "services"
-  >,
+  { counters, log, overload, requestLimits: { waiting } }: Parts<"counters" | "log" | "overload" | "requestLimits">,
   request: Request,
   principal: Principal
 ): Response | undefined => {

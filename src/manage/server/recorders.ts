@@ -17,8 +17,10 @@ type Needs = Parts<
   | "extensions"
   | "httpAddresses"
   | "listeners"
+  | "log"
   | "losses"
   | "overload"
+  | "scheduler"
   | "services"
   | "sessions"
 >

@@ -12,7 +12,7 @@ import { refuse } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import type { Parts } from "./NodeParts.ts"
 
-type Needs = Parts<"builtIn" | "services">
+type Needs = Parts<"budget" | "builtIn" | "counters" | "log">
 
 /** The new or changed entries of one kind. */
 type Writes = readonly [records: ReplicatedRecords<unknown>, entries: ReadonlyArray<{ readonly name: string }>]
@@ -22,7 +22,7 @@ const fullShares = 4
 /** This is enough for a user, its label and many tombstones. */
 const bytesPerUser = 4_096
 
-export const byteLimits = ({ builtIn, services: { budget } }: Needs) => {
+export const byteLimits = ({ budget, builtIn }: Needs) => {
   const { node, tenants: { maxRecordBytes, maxUsers } } = builtIn.settings()
   // Each worker has all records in its memory.
   const room = Math.min(budget.limitBytes / 4, memoryLimit() / Math.max(1, node.workers) / 8)
@@ -86,7 +86,7 @@ export const shareCheck = (node: Needs) =>
       const reason = shareError(node, tenant, isByTenant, writes)
       if (reason === undefined) return undefined
       if (tenant !== undefined) {
-        const { counters, log } = node.services
+        const { counters, log } = node
         counters.quota_exceeded_total++
         log.warning("record refused", { owner: shownOwner(tenantOwner(tenant)), reason }, tenantQuota)
       }

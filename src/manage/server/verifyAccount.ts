@@ -9,7 +9,7 @@ import { applicantOf, CurrentApplicant, loginWaitMillis } from "../../access/whe
 import type { Parts } from "./NodeParts.ts"
 
 export const verifyAccount = Effect.fnUntraced(function* (
-  { builtIn: { accounts, passwords, settings }, services: { authentication } }: Parts<"builtIn" | "services">,
+  { authentication, builtIn: { accounts, passwords, settings } }: Parts<"authentication" | "builtIn">,
   { name, password }: { readonly name: string; readonly password: string },
   address: string
 ): Effect.fn.Return<Account | "paused" | "busy" | "unknown account" | "wrong password"> {

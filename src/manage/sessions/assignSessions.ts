@@ -18,7 +18,7 @@ import { SessionSteps } from "./SessionSteps.ts"
 const cost = { look: 1, assign: 20 }
 
 export const assignSessions = Effect.fnUntraced(function* (
-  node: Parts<"auditLog" | "services" | "sessions">,
+  node: Parts<"auditLog" | "journal" | "log" | "scheduler" | "sessions">,
   scope: Scope,
   { client_id: clientId, to, user_name: userName }: Assignment
 ) {

@@ -14,12 +14,12 @@ import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
 import { assignSessions } from "./assignSessions.ts"
 import { SessionSteps } from "./SessionSteps.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "listeners" | "services" | "sessions" | "trafficWatch">
+type Needs = Parts<"auditLog" | "builtIn" | "journal" | "listeners" | "log" | "scheduler" | "sessions" | "trafficWatch">
 
 export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
-    const { clock } = node.services.scheduler
+    const { clock } = node.scheduler
     const { sort } = query
     return yield* pageResponse(node, "sessions", query, () => ({
       entries: scope.sessions(node),
@@ -58,7 +58,7 @@ const endedByAdministrator = "ended by the administrator"
 
 type Filter = Omit<DeletionQuery, "dry_run">
 
-const matching = ({ services: { scheduler } }: Parts<"services">, filter: Filter) => {
+const matching = ({ scheduler }: Parts<"scheduler">, filter: Filter) => {
   const { connected, offline_for_seconds, prefix = "", user_name } = filter
   const leftBy = offline_for_seconds === undefined ? undefined : scheduler.refresh() - offline_for_seconds * 1000
   return (session: Session): boolean =>
@@ -88,7 +88,7 @@ const endMatching = Effect.fnUntraced(function* (node: Needs, { dry_run, ...filt
 const cost = { look: 1, end: 40 }
 
 const endEach = Effect.fnUntraced(
-  function* (node: Parts<"services" | "sessions">, scope: Scope, filter: Filter, isDryRun: boolean) {
+  function* (node: Parts<"scheduler" | "sessions">, scope: Scope, filter: Filter, isDryRun: boolean) {
     const matches = matching(node, filter)
     // A leaving or outdated session holds messages for a client that has connected to another node.
     const isDue = (session: Session) => matches(session) && !session.isLeaving && session.inCluster?.isOutdated !== true

@@ -42,7 +42,7 @@ const ofWrites: AlertCheck<Parts<"clusteredNode" | "services">> = {
 const lowBytes = 1024 ** 3
 const lowPart = 0.1
 
-const ofDisk: AlertCheck<Parts<"services">> = {
+const ofDisk: AlertCheck<Parts<"currentSettings" | "services">> = {
   kinds: [diskNearlyFull],
   probe: Effect.fnUntraced(function* (node) {
     const { budget, settings } = node.services
@@ -60,7 +60,7 @@ const ofDisk: AlertCheck<Parts<"services">> = {
 }
 
 /** The store itself keeps these losses until an operator accepts them. */
-const ofLosses: AlertCheck<Parts<"losses" | "services">> = {
+const ofLosses: AlertCheck<Parts<"currentSettings" | "losses" | "services">> = {
   kinds: [storeDamaged, storeLocked],
   *find(node) {
     const { all, all: [oldest], isLocked } = node.losses
@@ -77,7 +77,7 @@ const ofLosses: AlertCheck<Parts<"losses" | "services">> = {
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck<Parts<"clusteredNode" | "losses" | "services">>> = [
+export const checks: ReadonlyArray<AlertCheck<Parts<"clusteredNode" | "currentSettings" | "losses" | "services">>> = [
   ofWrites,
   ofDisk,
   ofLosses

@@ -6,7 +6,7 @@ import { awaitDisk, changedNothing, type Handlers, logChange } from "../server/H
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { StoreApi } from "./api.ts"
 
-type Needs = Parts<"auditLog" | "losses" | "services" | "state">
+type Needs = Parts<"auditLog" | "currentSettings" | "journal" | "log" | "losses" | "state">
 
 const maxLosses = 1_000
 

@@ -80,7 +80,13 @@ const checked = ({ column = [], filter, format, time_zone, ...style }: ExportQue
 }
 
 export const openColumns = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: ExportQuery) {
+  function* (
+    node: Parts<
+      "currentSettings" | "log" | "requestLimits" | "rules" | "scheduler" | "services" | "streams" | "tenants"
+    >,
+    name: string,
+    query: ExportQuery
+  ) {
     const chosen = checked(query)
     if (typeof chosen === "string") return yield* new Invalid({ message: chosen })
     const { columns, table } = chosen

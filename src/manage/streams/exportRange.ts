@@ -27,7 +27,13 @@ const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): stri
 }
 
 const openMessages = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: ExportQuery) {
+  function* (
+    node: Parts<
+      "currentSettings" | "log" | "requestLimits" | "rules" | "scheduler" | "services" | "streams" | "tenants"
+    >,
+    name: string,
+    query: ExportQuery
+  ) {
     const { format = "jsonl" } = query
     const { head: names, line } = exportFormats[format]
     const head = query.bom === "true" ? `\ufeff${names}` : names
@@ -39,7 +45,9 @@ const openMessages = Effect.fnUntraced(
 /** The scope of the request ends with its response, so the cursor stays open while the response is sent. */
 export const exportRange = Effect.fnUntraced(
   function* (
-    node: Parts<"currentSettings" | "requestLimits" | "services">,
+    node: Parts<
+      "currentSettings" | "log" | "requestLimits" | "rules" | "scheduler" | "services" | "streams" | "tenants"
+    >,
     name: string,
     query: ExportQuery,
     appendsGap: boolean

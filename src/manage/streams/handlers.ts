@@ -19,7 +19,9 @@ import { findStream, nextPageCursor, openRange, ownMountpoint } from "./openRang
 import { reduceRange } from "./reduceRange.ts"
 import { writeMessages } from "./writeMessages.ts"
 
-type Needs = Parts<"auditLog" | "currentSettings" | "requestLimits" | "services">
+type Needs = Parts<
+  "auditLog" | "currentSettings" | "log" | "requestLimits" | "rules" | "scheduler" | "services" | "streams" | "tenants"
+>
 
 export const handlers: Handlers<typeof StreamsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query: { covering } }) {
@@ -54,7 +56,13 @@ const jsonResponse = (bytes: Uint8Array) =>
   HttpServerResponse.raw(bytesResponse(bytes, { headers: { "content-type": "application/json" } }))
 
 const readPage = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: MessagesQuery) {
+  function* (
+    node: Parts<
+      "currentSettings" | "log" | "requestLimits" | "rules" | "scheduler" | "services" | "streams" | "tenants"
+    >,
+    name: string,
+    query: MessagesQuery
+  ) {
     const cursor = yield* openRange(node, name, query)
     const { isAtEnd, losses, messages, missing } = yield* cursor.next(Math.max(1, withinLimit(query.limit)))
     const head: Omit<MessagesPage, "messages"> = {

@@ -20,7 +20,7 @@ import type { Parts } from "../server/NodeParts.ts"
 import type { MessagesQuery } from "./api.ts"
 
 /** A tenant finds only its own part of a stream. */
-export const findStream = Effect.fnUntraced(function* ({ services: { streams } }: Parts<"services">, name: string) {
+export const findStream = Effect.fnUntraced(function* ({ streams }: Parts<"streams">, name: string) {
   const { tenant } = yield* CurrentPrincipal
   const found = tenant === undefined ? streams.find(name) : streams.ofTenants.open(tenantStreamName(name, tenant))
   return yield* orNotFound(found?.shownName === name ? found : undefined, `there is no stream ${name}`)
@@ -32,19 +32,21 @@ export const ownMountpoint = CurrentPrincipal.useSync(({ tenant }) =>
 )
 
 /** Takes a stream and a filter as the principal names them. The operator's filter chooses the part of a tenant. */
-export const locate = Effect.fnUntraced(function* (node: Parts<"services">, name: string, filter = allTopics) {
-  const [stream, mountpoint] = [yield* findStream(node, name), yield* ownMountpoint]
-  if (mountpoint !== "") {
-    const hides = reservedTopics(node, yield* ownScope, "subscribe")
-    return { subject: { stream: stream.name, filter: mountpoint + (filter || "#") }, mountpoint, hides }
+export const locate = Effect.fnUntraced(
+  function* (node: Parts<"rules" | "streams" | "tenants">, name: string, filter = allTopics) {
+    const [stream, mountpoint] = [yield* findStream(node, name), yield* ownMountpoint]
+    if (mountpoint !== "") {
+      const hides = reservedTopics(node, yield* ownScope, "subscribe")
+      return { subject: { stream: stream.name, filter: mountpoint + (filter || "#") }, mountpoint, hides }
+    }
+    if (stream.settings?.isPerTenant !== true) return { subject: { stream: name, filter } }
+    const tenant = node.tenants.keyOf(tenantOfTopic(filter) ?? "")
+    if (tenant !== undefined) return { subject: { stream: tenantStreamName(name, tenant), filter } }
+    // The stream may have messages from before `per_tenant` was set.
+    if (stream.bytes > 0) return { subject: { stream: name, filter } }
+    return yield* invalid("filter", filter, "topics of one present tenant, such as tenants/NAME/#")
   }
-  if (stream.settings?.isPerTenant !== true) return { subject: { stream: name, filter } }
-  const tenant = node.services.tenants.keyOf(tenantOfTopic(filter) ?? "")
-  if (tenant !== undefined) return { subject: { stream: tenantStreamName(name, tenant), filter } }
-  // The stream may have messages from before `per_tenant` was set.
-  if (stream.bytes > 0) return { subject: { stream: name, filter } }
-  return yield* invalid("filter", filter, "topics of one present tenant, such as tenants/NAME/#")
-})
+)
 
 /** The cursor of the next page has the end of the range. An end such as "now" would otherwise move with each page. */
 export const nextPageCursor = ({ position, until }: Pick<CursorOptions, "position" | "until">): string =>
@@ -54,7 +56,7 @@ const invalid = (parameter: string, value: string | undefined, expected: string)
   new Invalid({ message: `${parameter}: expected ${expected}, not ${JSON.stringify(value?.slice(0, 100))}` })
 
 const rangeOf = Effect.fnUntraced(
-  function* ({ services: { streams } }: Parts<"services">, name: string, query: MessagesQuery) {
+  function* ({ streams }: Parts<"streams">, name: string, query: MessagesQuery) {
     const { cursor, since = "earliest", until: end = "now" } = query
     const now = streams.parts.now()
     const [start, until] = [parseStart(since, now), parseTime(end, now)]
@@ -76,14 +78,14 @@ const rangeOf = Effect.fnUntraced(
 )
 
 const takeShare = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, principal: Principal) {
+  function* (node: Parts<"currentSettings" | "log" | "requestLimits" | "streams">, name: string, principal: Principal) {
     const { totals } = yield* findStream(node, name)
     const open = node.requestLimits.openRanges
     const share = shareOf(principal)
     if (admitsPrincipal(open, share, node.currentSettings.http.maxStreams)) return open.add(share.name, 1)
     totals.readersRefused++
     const fields = { stream: name, caller: principal.name, limit: "http.max_streams" }
-    node.services.log.about(
+    node.log.about(
       principal.name,
       "warning",
       "stream: request refused, too many readers",
@@ -96,7 +98,7 @@ const takeShare = Effect.fnUntraced(
 
 /** Opens a cursor until the scope ends. It takes no share, so the caller has to limit its requests. */
 export const openCursor = (
-  { services: { streams } }: Parts<"services">,
+  { streams }: Parts<"streams">,
   { principal, ...options }: Omit<CursorOptions, "owner"> & { readonly principal: string }
 ) =>
   Effect.acquireRelease(
@@ -105,7 +107,11 @@ export const openCursor = (
   )
 
 export const openRange = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: MessagesQuery) {
+  function* (
+    node: Parts<"currentSettings" | "log" | "requestLimits" | "rules" | "streams" | "tenants">,
+    name: string,
+    query: MessagesQuery
+  ) {
     yield* findStream(node, name)
     const { filter = allTopics } = query
     if (query.filter !== undefined && !validateTopicFilter(filter)) {

@@ -40,7 +40,12 @@ function* add(intervals: Intervals, messages: ReadonlyArray<StreamMessage>, from
 
 /** Returns no states if the field has been a number, or if the store has lost messages that may have changed it. */
 const statesBefore = Effect.fnUntraced(
-  function* (node: Parts<"services">, name: string, query: ChartQuery, since: number) {
+  function* (
+    node: Parts<"rules" | "scheduler" | "services" | "streams" | "tenants">,
+    name: string,
+    query: ChartQuery,
+    since: number
+  ) {
     const cursor = yield* openCursor(node, {
       ...yield* locate(node, name, query.topic),
       position: new Position(0, earlierMessages),
@@ -65,7 +70,13 @@ const statesBefore = Effect.fnUntraced(
 )
 
 export const reduceRange = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "requestLimits" | "services">, name: string, query: ChartQuery) {
+  function* (
+    node: Parts<
+      "currentSettings" | "log" | "requestLimits" | "rules" | "scheduler" | "services" | "streams" | "tenants"
+    >,
+    name: string,
+    query: ChartQuery
+  ) {
     const { intervals: most = defaultIntervals, since, topic, until } = query
     yield* findStream(node, name)
     if (!validateTopicName(topic)) return yield* new Invalid({ message: "topic: expected a topic without wildcards" })

@@ -5,7 +5,7 @@ import { parts } from "../feature/parts.ts"
 import { streamFamilies } from "./metrics.ts"
 
 const layer = Layer.effectDiscard(
-  Effect.flatMap(parts("services"), ({ services: { streams } }) =>
+  Effect.flatMap(parts("streams"), ({ streams }) =>
     addHooks({
       apply: (settings) => streams.apply(settings),
       metrics: () => streamFamilies(streams)

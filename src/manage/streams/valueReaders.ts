@@ -29,7 +29,12 @@ export const costOfReading = (bytes: number): number => 3 + bytes / 30
 
 /** Returns a function that gives the reader for the messages from a time on. */
 export const valueReaders = Effect.fnUntraced(
-  function* (node: Parts<"services">, name: string, query: ChartQuery, until: number) {
+  function* (
+    node: Parts<"rules" | "services" | "streams" | "tenants">,
+    name: string,
+    query: ChartQuery,
+    until: number
+  ) {
     const { alias, datatype, field = "", topic } = query
     const filter = sparkplugTopic(topic)?.birthTopic
     if (filter === undefined) {

@@ -16,7 +16,7 @@ import { atMost, pageResponse } from "../server/pageResponse.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { ListedSubscription, SubscriptionsApi } from "./api.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "services" | "sessions">
+type Needs = Parts<"auditLog" | "builtIn" | "currentSettings" | "log" | "rules" | "scheduler" | "services" | "sessions">
 
 export const handlers: Handlers<typeof SubscriptionsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {

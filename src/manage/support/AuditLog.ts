@@ -13,7 +13,7 @@ import { CurrentPrincipal } from "../Principal.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import { AuditEntry, maxAuditEntries } from "./AuditEntry.ts"
 
-type Needs = Parts<"clusteredNode" | "engine" | "losses" | "services">
+type Needs = Parts<"clusteredNode" | "currentSettings" | "engine" | "losses" | "services">
 
 export const auditKind = "audit"
 /** A change does not wait longer for a slow store to read the former entries. */

@@ -58,7 +58,10 @@ const containing = (search: string, isLoose: boolean): Matcher => {
   }
 }
 
-export const handlers: Handlers<typeof TopicTreeApi, Parts<"currentSettings" | "services" | "trafficWatch">> = (
+export const handlers: Handlers<
+  typeof TopicTreeApi,
+  Parts<"currentSettings" | "rules" | "scheduler" | "services" | "trafficWatch">
+> = (
   node
 ) => {
   const { publish: { hooks }, retainer, scheduler, settings, streams } = node.services

@@ -16,7 +16,10 @@ import { atMost, pageResponse } from "../server/pageResponse.ts"
 import { subscriptionsOf } from "../subscriptions/handlers.ts"
 import type { ListedTopic, TopicsApi } from "./api.ts"
 
-export const handlers: Handlers<typeof TopicsApi, Parts<"builtIn" | "services" | "sessions">> = (node) => {
+export const handlers: Handlers<
+  typeof TopicsApi,
+  Parts<"builtIn" | "currentSettings" | "scheduler" | "services" | "sessions">
+> = (node) => {
   const { services: { router, topics }, sessions } = node
   return {
     list: Effect.fnUntraced(function* ({ query }) {

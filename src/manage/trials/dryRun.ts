@@ -13,7 +13,7 @@ import type { Parts } from "../server/NodeParts.ts"
 import { dryRunWait } from "../timeLimits.ts"
 import type { ChannelDraft } from "./api.ts"
 
-type Needs = Parts<"currentSettings" | "nodeSettings" | "requestLimits" | "services">
+type Needs = Parts<"currentSettings" | "log" | "nodeSettings" | "requestLimits" | "scheduler">
 
 const maxDryRuns = 16
 
@@ -22,14 +22,14 @@ export const longestStepMillis = 10_000
 
 /** Limits the number of concurrent dry runs, and their duration. */
 export const bounded = <A, E, R>(
-  node: Parts<"api" | "services">,
+  node: Parts<"api" | "counters" | "log">,
   dryRun: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E | Refused, R> => {
   const running = node.api.dryRuns
   const refused = (message: string) =>
     Effect.suspend(() => {
-      node.services.counters.trials_refused_total++
-      node.services.log.warning("dry run refused: a limit was reached", { reason: message }, harmlessLimit)
+      node.counters.trials_refused_total++
+      node.log.warning("dry run refused: a limit was reached", { reason: message }, harmlessLimit)
       return refuse(message)
     })
   const inTime = Effect.timeoutOrElse(dryRun, {

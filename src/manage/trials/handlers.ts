@@ -5,7 +5,21 @@ import type { Parts } from "../server/NodeParts.ts"
 import type { TokenDraft, TrialsApi } from "./api.ts"
 import { bounded, settingsOf } from "./dryRun.ts"
 
-type Needs = Parts<"api" | "auditLog" | "builtIn" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
+type Needs = Parts<
+  | "api"
+  | "auditLog"
+  | "authentication"
+  | "bans"
+  | "builtIn"
+  | "counters"
+  | "currentSettings"
+  | "log"
+  | "nodeSettings"
+  | "requestLimits"
+  | "rules"
+  | "scheduler"
+  | "services"
+>
 
 const dryRunToken = Effect.fnUntraced(function* (node: Needs, draft: TokenDraft) {
   const settings = yield* settingsOf(node, draft)

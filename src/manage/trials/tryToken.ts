@@ -25,7 +25,11 @@ import type { TokenDraft, TokenDryRun } from "./api.ts"
 const maxRules = 100
 
 export const tryToken = Effect.fnUntraced(
-  function* (node: Parts<"builtIn" | "currentSettings" | "services">, settings: Settings, draft: TokenDraft) {
+  function* (
+    node: Parts<"authentication" | "bans" | "builtIn" | "currentSettings" | "rules" | "scheduler" | "services">,
+    settings: Settings,
+    draft: TokenDraft
+  ) {
     const { client_id: clientId, token: text, topic = "#" } = draft
     if (!validateTopicFilter(topic)) return yield* new Invalid({ message: "topic: expected a topic or a topic filter" })
     const warnings = asksForTokens(settings) ? [] : [`no client can use a token, because ${notAsked}`]
@@ -105,7 +109,7 @@ const ruleText = ({ action, effect, topics }: Rule): string =>
     .replace(/ for all clients$/, "")
 
 /** The access rules of the token, and the built-in ones that concern its client. */
-const rulesOf = (node: Parts<"builtIn" | "services">, subject: Subject): ReadonlyArray<string> => {
+const rulesOf = (node: Parts<"builtIn" | "rules" | "services">, subject: Subject): ReadonlyArray<string> => {
   const isConcerned = ({ effect, who }: Rule) => concerns(who, subject, effect === "deny")
   const own = (subject.rules?.rules ?? []).filter(isConcerned).map((rule) => `token: ${ruleText(rule)}`)
   const stored = (asksBuiltInRules(node) ? node.builtIn.rules.list : []).filter(({ rule }) => isConcerned(rule))
@@ -113,7 +117,11 @@ const rulesOf = (node: Parts<"builtIn" | "services">, subject: Subject): Readonl
   return [...own, ...stored].slice(0, maxRules)
 }
 
-const decisionsOf = (node: Parts<"builtIn" | "services">, subject: Subject, topic: string) => {
+const decisionsOf = (
+  node: Parts<"authentication" | "bans" | "builtIn" | "rules" | "scheduler" | "services">,
+  subject: Subject,
+  topic: string
+) => {
   const actions = validateTopicName(topic) ? ["publish", "subscribe"] as const : ["subscribe"] as const
   return Effect.forEach(actions, (action) =>
     Effect.map(

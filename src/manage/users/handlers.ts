@@ -33,7 +33,18 @@ import { limitToOwnTopics } from "./limitToOwnTopics.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 
 type Needs = Parts<
-  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "requestLimits" | "services"
+  | "auditLog"
+  | "budget"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "journal"
+  | "listeners"
+  | "log"
+  | "requestLimits"
+  | "scheduler"
 >
 
 export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
@@ -272,7 +283,7 @@ export const removeUser = Effect.fnUntraced(
     const user = users.find(name)
     const olderMembers = node.clusteredNode?.guard?.restrictions.membersWithout(sessionHolders) ?? []
     if (user !== undefined && olderMembers.length === 0) {
-      const { clock } = node.services.scheduler
+      const { clock } = node.scheduler
       deletions.add({
         name,
         ...user.tenant && { tenant: user.tenant },
@@ -305,7 +316,7 @@ const kickOn = Effect.fnUntraced(
       const reason = "reason" in response ? response.reason : response.status < 300 ? undefined : whyRefused(response)
       if (reason === undefined) continue
       const fields = { user_name: name, node: members[at], reason }
-      node.services.log.warning(
+      node.log.warning(
         "clients of a deleted user may still be connected to an older node",
         fields,
         setupProblem

@@ -7,7 +7,7 @@ import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ApiHandler, Principal } from "../Principal.ts"
-import type { NodeParts } from "../server/NodeParts.ts"
+import type { FeatureParts } from "../server/NodeParts.ts"
 
 export interface SiteRequest {
   readonly request: Request
@@ -32,7 +32,7 @@ export interface SiteServices {
   readonly log: EventLog
   readonly loginLinks: LoginLinks
   readonly logins: Logins
-  readonly node: NodeParts
+  readonly node: FeatureParts
   /** Returns the settings in force. */
   readonly settings: () => Settings
 }

@@ -9,6 +9,7 @@ import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { type ApiHandler, closedToTenants, type Principal } from "../Principal.ts"
 import { allNodes } from "../server/allNodes.ts"
 import { showsPayloads } from "../server/NodeParts.ts"
+import type { NodeParts } from "../server/NodeParts.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
 import { type IdentifyParts, identifyPrincipal } from "./identifyPrincipal.ts"
@@ -23,7 +24,9 @@ import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
 import { checkMillis, whileAllowed } from "./whileAllowed.ts"
 
-export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api">): HttpHandler => {
+export const site = (
+  parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api"> & { readonly node: NodeParts }
+): HttpHandler => {
   const { clientHooks } = parts.node.services
   const identify = identifyPrincipal({ ...parts, clientHooks })
   const api = allNodes(parts.node.api.handler, parts.node)
@@ -31,7 +34,7 @@ export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServic
   const siteParts = [
     metricsPart(host),
     docsPart(parts.node.api, () => parts.settings().http),
-    dashboardPart(host),
+    dashboardPart({ ...host, node: parts.node }),
     manualPart(parts),
     publishPart(host),
     apiPart(api),

@@ -248,7 +248,7 @@ it("an expiring certificate raises an alert while it is in use, also after its e
     const node = {
       builtIn: { clientCertificates: records },
       listeners: { open: [{ connections }] },
-      services: { scheduler: { clock } }
+      scheduler: { clock }
     }
     const work = ownCaChecks.flatMap((check) => "scan" in check ? check.scan(node as unknown as NodeParts) : [])[0]!
     for (;;) {

@@ -13,7 +13,7 @@ const withPeers = (count) => {
     return { response: { now: 0, systemNow: 0, entries: [] } }
   }
   const node = { requests: { ask, serve() {} }, cluster: { add() {} }, membership: { self: "self" } }
-  const sync = new DeviceSync(node, { peers: { set() {} } }, { scheduler, settings: defaultSettings })
+  const sync = new DeviceSync(node, { peers: { set() {} } }, { currentSettings: defaultSettings, scheduler })
   for (let number = 0; number < count; number++) sync.linkUp({ name: `peer-${number}` })
   let ids = 0
   const run = async ({ idsPerTick, ticks }) => {

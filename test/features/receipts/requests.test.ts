@@ -174,7 +174,7 @@ it("requests that wait take no slot of others, and have a bound of their own", a
   assert.strictEqual((await post("request?wait=0.01", command, as.user)).status, 504)
   gone.abort()
   await Promise.allSettled(waiting)
-  await until("nothing waits", () => overload.parkedRequests === 0 && node.broker.streams.size === 0)
+  await until("nothing waits", () => overload.parkedRequests === 0 && node.broker.eventStreams.size === 0)
 })
 
 it("a request leaves only when the device's node has the subscription", async () => {

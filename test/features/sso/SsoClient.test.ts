@@ -51,7 +51,7 @@ const startStrictProvider = async (registered: string, secret = "right") => {
   const issuer = `http://127.0.0.1:${server.address().port}`
   const sso = { ...defaultSettings.sso, issuer, clientId: "dashboard", clientSecret: Redacted.make(secret) }
   const clock = { at: 0, now: () => clock.at }
-  const client = ssoClientOf({ currentSettings: { ...defaultSettings, sso }, services: { scheduler: { clock } } })
+  const client = ssoClientOf({ currentSettings: { ...defaultSettings, sso }, scheduler: { clock } })
   const refresh = async (token = "valid") => (await client()).refresh({ sub: "ann" }, token)
   return { client, clock, methods, refresh }
 }

@@ -1,8 +1,8 @@
 // A channel brings notifications to a person: by e-mail, through a webhook, or on an MQTT topic. It formats and sends
 // one notification. Grouping, throttling and retries of a whole notification are not its job.
 import { Data, type Effect } from "effect"
-import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
 import type { Settings } from "../../../config/Settings.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { AlertRow } from "../../../metrics/AlertRow.ts"
 import type { DeferredMails } from "./DeferredMails.ts"
 
@@ -57,11 +57,11 @@ export interface Channel {
   readonly deferred?: DeferredMails
 }
 
-/** The node of a channel. A `NodeParts` is one. */
+/** The node of a channel. */
 export interface ChannelHost {
   readonly currentSettings: Pick<Settings, "alerts" | "cluster">
   /** `emqttd check` has none, and sends nothing. */
-  readonly services?: ConnectionServices
+  readonly core?: Parts<"counters" | "log" | "publish" | "scheduler">
   /** The channel that the new one replaces. */
   readonly former?: Channel | undefined
 }

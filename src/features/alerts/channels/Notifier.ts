@@ -9,7 +9,6 @@ import type { Supervisor } from "../../../base/otp/Supervisor.ts"
 import { until } from "../../../base/otp/until.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import type { Signal } from "../../../base/std/hooks.ts"
-import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { failIfAny } from "../../../manage/feature/Extension.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
@@ -62,7 +61,7 @@ const wantedBy = ({ kinds, minSeverity, name }: ChannelSettings) => ({ kind, sev
 export class Notifier {
   /** The broker's clock. */
   clock: () => number
-  private readonly services: ConnectionServices
+  private readonly core: Parts<"counters" | "currentSettings" | "log" | "publish" | "scheduler">
   private readonly stored: StoredLogs
   private readonly outlets = new Map<string, Outlet>()
   private readonly results = new Map<string, Set<RuleResults>>()
@@ -72,20 +71,26 @@ export class Notifier {
   private running: { readonly node: StartedNode; readonly own: OwnAlerts; readonly peers?: PeerViews } | undefined
   private isStopping = false
 
-  static readonly prepare = Effect.fnUntraced(function* (host: Parts<"engine" | "services">) {
-    const made = new Notifier(host.services, yield* StoredLogs.load(host))
-    yield* Effect.addFinalizer(() =>
-      Effect.forEach(made.outlets.values(), ({ scope }) => Scope.close(scope, Exit.void))
-    )
-    // A broker that exits because of a failure has no shutdown.
-    yield* Effect.addFinalizer(() => Effect.interruptible(made.stop))
-    return made
-  })
+  static readonly prepare = Effect.fnUntraced(
+    function* (
+      host:
+        & Notifier["core"]
+        & Parts<"counters" | "currentSettings" | "engine" | "journal" | "log" | "publish" | "scheduler">
+    ) {
+      const made = new Notifier(host, yield* StoredLogs.load(host))
+      yield* Effect.addFinalizer(() =>
+        Effect.forEach(made.outlets.values(), ({ scope }) => Scope.close(scope, Exit.void))
+      )
+      // A broker that exits because of a failure has no shutdown.
+      yield* Effect.addFinalizer(() => Effect.interruptible(made.stop))
+      return made
+    }
+  )
 
-  private constructor(services: ConnectionServices, stored: StoredLogs) {
-    this.clock = services.scheduler.clock.now
-    this.services = services
-    this.settings = services.settings
+  private constructor(core: Notifier["core"], stored: StoredLogs) {
+    this.clock = core.scheduler.clock.now
+    this.core = core
+    this.settings = core.currentSettings
     this.stored = stored
   }
 
@@ -109,7 +114,7 @@ export class Notifier {
       if (error === undefined) continue
       // A missing file of an unchanged channel must not undo a change of other settings.
       if (!Equal.equals(one, before.get(one.name))) errors.push(error)
-      else this.services.log.error("channel not loaded", { fault: error }, upkeepFailed)
+      else this.core.log.error("channel not loaded", { fault: error }, upkeepFailed)
     }
     this.stored.keepOnly(this.outlets)
     this.wake()
@@ -157,7 +162,7 @@ export class Notifier {
     this.compare()
     const sendLast = (outlet: Outlet, name: string) =>
       Effect.andThen(until(() => outlet.sender.readiness !== "sending"), () => this.sendDue(name, outlet))
-    const limit = Math.min(lastAttemptMillis, this.services.settings.node.shutdownTimeoutMillis / 4)
+    const limit = Math.min(lastAttemptMillis, this.core.currentSettings.node.shutdownTimeoutMillis / 4)
     return Effect.forEach(this.outlets, ([name, outlet]) => sendLast(outlet, name), { concurrency: "unbounded" }).pipe(
       Effect.timeoutOption(limit),
       Effect.andThen(Effect.sync(() => this.stored.save(this.outlets))),
@@ -166,14 +171,14 @@ export class Notifier {
     )
   })
 
-  private readonly timeOf = (time: number): number => Math.round(this.services.scheduler.clock.toSystemTime(time))
+  private readonly timeOf = (time: number): number => Math.round(this.core.scheduler.clock.toSystemTime(time))
 
   private get now(): number {
     return this.clock()
   }
 
   private follow(node: StartedNode): void {
-    const { alerts } = this.services.log
+    const { alerts } = this.core.log
     const own = new OwnAlerts(alerts, node.rowOf, node.startedAt)
     const peers = node.peers && new PeerViews(node.peers, (view, isNew) => this.takeView(view, isNew))
     this.running = { node, own, ...peers && { peers } }
@@ -185,7 +190,7 @@ export class Notifier {
   private readonly open = Effect.fnUntraced({ self: this }, function* (this: Notifier, one: ChannelSettings) {
     const former = this.outlets.get(one.name)
     const scope = Scope.makeUnsafe()
-    const host = { currentSettings: this.settings, services: this.services, former: former?.channel }
+    const host = { currentSettings: this.settings, core: this.core, former: former?.channel }
     const { channel, error } = yield* Effect.match(Scope.provide(openChannel(one, host), scope), {
       onSuccess: (channel) => ({ channel, error: undefined }),
       onFailure: (failure) => ({ channel: { send: () => Effect.fail(failure) } as Channel, error: failure.message })
@@ -194,7 +199,8 @@ export class Notifier {
       yield* Scope.close(scope, Exit.void)
       return error
     }
-    const sender = former?.sender ?? new Sender(one.name, this.services.settings.node.name, this.resultsFor(one.name))
+    const sender = former?.sender ??
+      new Sender(one.name, this.core.currentSettings.node.name, this.resultsFor(one.name))
     if (former === undefined) this.stored.restore(one.name, sender.log, this.now)
     sender.isWanted = wantedBy(one)
     sender.refreshMillis = channel.refreshMillis ?? Infinity
@@ -214,7 +220,7 @@ export class Notifier {
       if (this.isStopping) continue
       for (const [name, outlet] of this.outlets) fork(this.sendDue(name, outlet))
       this.stored.save(this.outlets)
-      this.services.log.alerts.update([channelFailing], this.failures())
+      this.core.log.alerts.update([channelFailing], this.failures())
       const began = this.now
       const millis = this.sleepMillis(began)
       yield* millis === Infinity ? this.woken.await : Effect.timeoutOption(this.woken.await, millis)
@@ -327,7 +333,7 @@ export class Notifier {
   }
 
   private ended(channel: string, sender: Sender, attempt: Attempt, error: ChannelFailed | undefined): void {
-    const { log } = this.services
+    const { log } = this.core
     const hasFailed = sender.failure !== undefined
     sender.end(attempt, error, this.now, Math.random())
     if (error !== undefined && !hasFailed) {

@@ -26,7 +26,7 @@ export class StoredLogs {
   }
 
   static readonly load = Effect.fnUntraced(
-    function* ({ engine, services: { journal, log } }: Parts<"engine" | "services">) {
+    function* ({ engine, journal, log }: Parts<"engine" | "journal" | "log">) {
       const logs = new StoredLogs(journal)
       const notRead = (reason: string) =>
         Effect.sync(() => log.warning("the store does not say what the channels were told", { reason }, raisedBeside))

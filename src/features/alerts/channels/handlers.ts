@@ -10,7 +10,16 @@ import { dryRunChannel } from "./dryRun/handlers.ts"
 import { NotifierService } from "./NotifierService.ts"
 
 type Needs = Parts<
-  "api" | "auditLog" | "currentSettings" | "extensions" | "nodeSettings" | "requestLimits" | "services"
+  | "api"
+  | "auditLog"
+  | "counters"
+  | "currentSettings"
+  | "extensions"
+  | "log"
+  | "nodeSettings"
+  | "publish"
+  | "requestLimits"
+  | "scheduler"
 >
 
 const targetOf = ({ chatId, to, topic, url }: ChannelSettings): string =>

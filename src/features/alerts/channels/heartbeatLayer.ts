@@ -10,17 +10,18 @@ import { runHeartbeat } from "./types/heartbeat.ts"
 const provingMillis = 30_000
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
-  const { program, services } = yield* parts("program", "services")
+  const node = yield* parts("currentSettings", "log", "program", "scheduler")
+  const { log, program } = node
   const running = yield* FiberHandle.make<void, never>()
   yield* addHooks({
     apply: Effect.fnUntraced(function* ({ alerts }, change) {
       if (isDeepStrictEqual(change?.former.alerts, alerts)) return
       yield* FiberHandle.clear(running)
-      if (alerts.heartbeatUrl === "") return services.log.alerts.update([heartbeatFailing], [])
+      if (alerts.heartbeatUrl === "") return log.alerts.update([heartbeatFailing], [])
       const delayMillis = change === undefined ? Math.min(alerts.heartbeatMillis / 2, provingMillis) : 0
       yield* FiberHandle.run(
         running,
-        Effect.delay(runHeartbeat(alerts, services, program.isWorkerFailing), delayMillis)
+        Effect.delay(runHeartbeat(alerts, node, program.isWorkerFailing), delayMillis)
       )
     })
   })

@@ -23,8 +23,20 @@ const peersOf = (clusteredNode: ClusteredNode): Peers => {
 }
 
 export const layer = Layer.effect(NotifierService)(Effect.gen(function* () {
-  const node = yield* parts("builtIn", "clusteredNode", "engine", "monitor", "services", "supervise")
-  const { clusteredNode, services: { log } } = node
+  const node = yield* parts(
+    "builtIn",
+    "clusteredNode",
+    "counters",
+    "currentSettings",
+    "engine",
+    "journal",
+    "log",
+    "monitor",
+    "publish",
+    "scheduler",
+    "supervise"
+  )
+  const { clusteredNode, log } = node
   const notifier = yield* Notifier.prepare(node)
   const supervisor = yield* node.supervise("notifications")
   const report = ({ errors }: ExtensionFailed) =>
@@ -45,7 +57,7 @@ export const layer = Layer.effect(NotifierService)(Effect.gen(function* () {
         })
       ),
     metrics: () => channelFamilies(notifier.list()),
-    flush: notifier.stop
+    beforeStop: notifier.stop
   })
   return notifier
 }))

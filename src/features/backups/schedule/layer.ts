@@ -1,7 +1,7 @@
 // The loop of the scheduled backups. It sleeps until one is due or the settings change.
 import { Effect, Latch, Layer } from "effect"
 import { addHooks } from "../../../manage/feature/Extension.ts"
-import { parts } from "../../../manage/feature/parts.ts"
+import { parts, withParts } from "../../../manage/feature/parts.ts"
 import { checks } from "../checks.ts"
 import { backupGauges } from "../metrics.ts"
 import { BackupSchedule } from "./BackupSchedule.ts"
@@ -12,14 +12,18 @@ import { hasLostSchedule } from "./lostSchedule.ts"
 const maxSleepMillis = 86_400_000
 
 export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
-  const { engine, live, monitor, nodeSettings, services } = yield* parts(
+  const node = yield* parts(
+    "currentSettings",
     "engine",
+    "journal",
     "live",
+    "log",
     "monitor",
     "nodeSettings",
-    "services"
+    "scheduler"
   )
-  const { journal, log, scheduler: { clock }, settings } = services
+  const { currentSettings: settings, engine, journal, live, log, monitor, nodeSettings, scheduler } = node
+  const { clock } = scheduler
   const loaded = () => nodeSettings.inForce.base
   const schedule = new BackupSchedule({ clock, loaded, log, settings }, { engine, journal })
   const changed = Latch.makeUnsafe()
@@ -36,7 +40,7 @@ export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
     yield* Effect.timeoutOption(changed.await, Math.min(waitMillis, maxSleepMillis))
   })))
   const status = () => isOn() || hasLostSchedule(loaded()) ? schedule.status(live.current.backup) : undefined
-  monitor.add({ services, status }, checks)
+  monitor.add(withParts(node, { status }), checks)
   yield* addHooks({
     metrics: () => backupGauges(status()),
     status: () => {

@@ -13,7 +13,17 @@ import type { BridgeDraft, BridgeDryRun, BridgeTrialApi } from "./api.ts"
 import { adviceFor, certificateText, stepText } from "./stepText.ts"
 import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "./tryRemote.ts"
 
-type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services" | "sessions">
+type Needs = Parts<
+  | "api"
+  | "auditLog"
+  | "counters"
+  | "currentSettings"
+  | "log"
+  | "nodeSettings"
+  | "requestLimits"
+  | "scheduler"
+  | "sessions"
+>
 
 const dryRunBridge = Effect.fnUntraced(function* (node: Needs, draft: BridgeDraft) {
   if (draft.publish !== undefined && !validateTopicName(draft.publish)) {

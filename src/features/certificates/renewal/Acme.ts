@@ -102,7 +102,7 @@ export class Acme {
 
   constructor(node: RenewingNode) {
     this.node = node
-    this.schedule = new RenewalSchedule(node.services.log, () => node.services.scheduler.clock.now())
+    this.schedule = new RenewalSchedule(node.log, () => node.scheduler.clock.now())
     this.inService = nameInService(node.currentSettings.node)
     this.attempts = readAttempts(node.currentSettings.node.dataDir)
     node.clusteredNode?.requests.serve(peerState, () => ({
@@ -187,7 +187,7 @@ export class Acme {
   }
 
   private noteInService(): void {
-    const { builtIn: { uploads }, currentSettings, services: { log } } = this.node
+    const { builtIn: { uploads }, currentSettings, log } = this.node
     const name = servedCertificate(uploads.all(), currentSettings, Date.now())?.name
     if (name === undefined || name === this.inService) return
     this.inService = name
@@ -229,7 +229,7 @@ export class Acme {
     if (binding === this.port?.binding) return undefined
     yield* this.closePort
     if (binding === undefined) return undefined
-    return yield* Effect.match(serveChallenges(acme, this.node.services, () => this.thumbprint()), {
+    return yield* Effect.match(serveChallenges(acme, this.node, () => this.thumbprint()), {
       onSuccess: (scope) => void (this.port = { binding, scope }),
       onFailure: ({ detail }) => new OrderFailed("http_port", `acme.http_port cannot be opened: ${detail}`)
     })
@@ -237,7 +237,7 @@ export class Acme {
 
   /** The broker orders nothing that it cannot date or store. */
   private findObstacle(): OrderFailed | undefined {
-    const { builtIn: { uploads }, clusteredNode, services: { budget, journal, scheduler } } = this.node
+    const { budget, builtIn: { uploads }, clusteredNode, journal, scheduler } = this.node
     if (!scheduler.clock.isSystemSet) return new OrderFailed("clock", "the system clock is not set")
     const ofStore = journal.failing?.message ?? budget.refusal ??
       (uploads.size + 2 > maxUploads ? "there are too many uploads. Delete those that no setting uses" : undefined)
@@ -248,7 +248,7 @@ export class Acme {
 
   private noteObstacle(obstacle: OrderFailed | undefined): void {
     if (obstacle !== undefined && obstacle.message !== this.obstacle?.message) {
-      this.node.services.log.error("this node cannot order certificates", { reason: obstacle.message }, renewalFailing)
+      this.node.log.error("this node cannot order certificates", { reason: obstacle.message }, renewalFailing)
     }
     this.obstacle = obstacle
   }
@@ -281,7 +281,7 @@ export class Acme {
   })
 
   private readonly attempt = Effect.fnUntraced({ self: this }, function* (this: Acme, acme: AcmeSettings) {
-    const { builtIn: { records, uploads }, currentSettings: settings, services: { log } } = this.node
+    const { builtIn: { records, uploads }, currentSettings: settings, log } = this.node
     const domains = domainsOf(acme).join(", ")
     yield* this.record(() => begun(this.attempts, Date.now()))
     const { newAccountKey, orderCertificate } = yield* loadOrder
@@ -360,7 +360,7 @@ export class Acme {
 
   private noteFailure(acme: AcmeSettings, { code, message: reason, waitMillis }: OrderFailed): void {
     this.keep({ ...this.attempts, at: Date.now(), leastMillis: waitMillis, failure: { code, reason } })
-    this.node.services.log.error("certificate not obtained", {
+    this.node.log.error("certificate not obtained", {
       domains: domainsOf(acme).join(", "),
       reason,
       next_attempt: new Date(nextAttemptAt(this.attempts, Date.now())).toISOString()

@@ -27,13 +27,17 @@ export class RenewalStatus extends Context.Service<RenewalStatus, {
 }>()("emqttd/RenewalStatus") {}
 
 export type RenewingNode = Parts<
+  | "budget"
   | "builtIn"
   | "catchUp"
   | "clusteredNode"
+  | "counters"
   | "currentSettings"
   | "httpAddresses"
+  | "journal"
   | "listeners"
   | "live"
+  | "log"
   | "reloadCertificates"
-  | "services"
+  | "scheduler"
 >

@@ -8,7 +8,7 @@ import { bind } from "../../../broker/listener/bind.ts"
 import { plainTransport } from "../../../broker/listener/transport.ts"
 import { type AcmeSettings } from "../../../config/sections/acme.ts"
 import { defaultListener } from "../../../config/Settings.ts"
-import type { NodeParts } from "../../../manage/server/NodeParts.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { defect as defectAlert } from "../../../metrics/generalAlerts.ts"
 
 export class OrderFailed extends Error {
@@ -53,7 +53,7 @@ const limits = {
 /** Returns the scope whose end closes the port. */
 export const serveChallenges = Effect.fnUntraced(function* (
   { httpAddress: address, httpPort: port }: AcmeSettings,
-  { counters, log, settings }: NodeParts["services"],
+  { counters, currentSettings: settings, log }: Parts<"counters" | "currentSettings" | "log">,
   thumbprint: () => string | undefined
 ) {
   const respond = ({ method, url }: Request): Response => {

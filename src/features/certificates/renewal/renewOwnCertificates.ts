@@ -21,7 +21,7 @@ import type { RenewalFailure, RenewingNode } from "./RenewalStatus.ts"
 
 /** Returns the certificates that are due and could not be renewed. */
 export const renewOwnCertificates = Effect.fnUntraced(function* (node: RenewingNode, now: number) {
-  const { builtIn: { uploads }, services: { log } } = node
+  const { builtIn: { uploads }, log } = node
   const renew = (file: string, text: string): string | undefined => {
     const inUse = renewedCertificate(uploads.all(), text, now) ?? issuedOf({ name: file, text })
     if (inUse === undefined) return undefined

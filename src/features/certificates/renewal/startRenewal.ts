@@ -20,7 +20,7 @@ const lookMillis = 10_000
 export const startRenewal = Effect.fnUntraced(
   function* (node: RenewingNode): Effect.fn.Return<RenewalStatus["Service"], never, Scope.Scope> {
     const { live } = node
-    const { log, scheduler: { clock }, settings } = node.services
+    const { currentSettings: settings, log, scheduler: { clock } } = node
     const [changed, uploaded] = [Latch.makeUnsafe(), Latch.makeUnsafe()]
     let acme: Acme | undefined
     let ownAt = -Infinity

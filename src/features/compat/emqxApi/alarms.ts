@@ -11,7 +11,7 @@ import { nodeNames } from "./nodeNames.ts"
 import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
 import { invalidParameter, textParameter } from "./parameters.ts"
 
-const asEmqx = (node: Parts<"clusteredNode" | "services">) => (row: AlertRow) => ({
+const asEmqx = (node: Parts<"clusteredNode" | "scheduler">) => (row: AlertRow) => ({
   node: nodeNames(node)(row.node),
   ...alarmOf(row),
   duration: Math.max(0, (row.ended_at ?? systemNow(node)) - row.started_at),
@@ -19,7 +19,7 @@ const asEmqx = (node: Parts<"clusteredNode" | "services">) => (row: AlertRow) =>
   deactivate_at: row.ended_at === null ? undefined : new Date(row.ended_at).toISOString()
 })
 
-export const alarmsRoutes = (node: Parts<"clusteredNode" | "services">, ask: AskApi): EmqxRoutes => ({
+export const alarmsRoutes = (node: Parts<"clusteredNode" | "scheduler">, ask: AskApi): EmqxRoutes => ({
   "/alarms": {
     GET: Effect.fnUntraced(function* ({ principal, query }) {
       const asked = yield* pageAsked(query)

@@ -14,7 +14,9 @@ import { badRequest, EmqxError, type EmqxRoutes, noContent, notFound, readBody }
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter, timeOf } from "./parameters.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "services">
+type Needs = Parts<
+  "auditLog" | "bans" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "journal" | "scheduler"
+>
 
 const Time = Schema.Union([Schema.String, Schema.Finite])
 const NewBan = Schema.Struct({
@@ -108,7 +110,7 @@ const filters = [...banKinds.keys()].flatMap((as) => [as, `${like}${as}`])
  * Applies the filters of `GET /api/v5/banned`. The filters `like_…` are regular expressions, as in EMQX. An expression
  * takes time in proportion to the names, and the broker serves its clients meanwhile.
  */
-const filteredBans = Effect.fnUntraced(function* (node: Parts<"services">, query: URLSearchParams) {
+const filteredBans = Effect.fnUntraced(function* (node: Parts<"bans" | "scheduler">, query: URLSearchParams) {
   const [filter, other] = filters.filter((name) => query.has(name))
   if (filter === undefined) return bansInForce(node)
   if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)

@@ -40,7 +40,7 @@ export const askAboutClient = <A>(
 }
 
 export const clientsRoutes = (
-  node: Parts<"clusteredNode" | "services">,
+  node: Parts<"clusteredNode" | "currentSettings">,
   ask: AskApi,
   settings: () => Settings
 ): EmqxRoutes => {

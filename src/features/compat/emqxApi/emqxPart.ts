@@ -1,5 +1,5 @@
 // The endpoints below /api/v5 that existing tools call, with the requests and responses of EMQX. They have no logic of
-// their own: each asks NodeParts or /api/v1. docs/reference/api.md lists them.
+// their own: each asks the parts of the node or /api/v1. docs/reference/api.md lists them.
 // The same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect, Schema } from "effect"
 import packageJson from "../../../../package.json" with { type: "json" }

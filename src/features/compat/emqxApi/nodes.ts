@@ -9,7 +9,10 @@ import type { AskApi } from "./askApi.ts"
 import { type EmqxRequest, type EmqxRoutes, notFound } from "./EmqxRoute.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
 
-export const nodesRoutes = (node: Parts<"clusteredNode" | "recorders" | "services">, ask: AskApi): EmqxRoutes => {
+export const nodesRoutes = (
+  node: Parts<"clusteredNode" | "currentSettings" | "recorders">,
+  ask: AskApi
+): EmqxRoutes => {
   const nameOf = nodeNames(node)
   const all = ({ principal }: EmqxRequest) =>
     Effect.map(ask<JointStatus>(principal, "GET", "/status"), ({ body }) => {

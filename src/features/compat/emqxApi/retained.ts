@@ -37,7 +37,21 @@ const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Ef
 
 const noMessage = (topic: string): EmqxError => notFound(`There is no retained message for ${quoted(topic)}.`)
 
-export const retainedRoutes = (node: Parts<"auditLog" | "currentSettings" | "services">, ask: AskApi): EmqxRoutes => ({
+export const retainedRoutes = (
+  node: Parts<
+    | "auditLog"
+    | "counters"
+    | "currentSettings"
+    | "journal"
+    | "log"
+    | "publish"
+    | "retainer"
+    | "rules"
+    | "scheduler"
+    | "topics"
+  >,
+  ask: AskApi
+): EmqxRoutes => ({
   "/mqtt/retainer/messages": {
     GET: Effect.fnUntraced(function* ({ principal, query }) {
       const asked = yield* pageAsked(query)

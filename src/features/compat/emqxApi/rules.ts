@@ -25,7 +25,20 @@ import {
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter } from "./parameters.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "reloadRules" | "services">
+type Needs = Parts<
+  | "auditLog"
+  | "authentication"
+  | "bans"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "currentSettings"
+  | "journal"
+  | "log"
+  | "reloadRules"
+  | "rules"
+  | "scheduler"
+>
 
 /** EMQX has these further conditions. Without them a rule would apply to more clients. */
 const conditions = {
@@ -206,7 +219,7 @@ const ownedRoutes = (
 }
 
 /** The HTTP client must learn that a rule has no effect, or it would rely on the rule. */
-const ifAsked = (node: Parts<"services">, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute =>
+const ifAsked = (node: Parts<"rules">, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute =>
   Record.map(methods, (handler): EmqxHandler => (asked) => asksBuiltInRules(node) ? handler(asked) : noSource)
 
 /** Returns the rules of each user or client that has some. */

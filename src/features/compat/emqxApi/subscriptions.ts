@@ -14,7 +14,7 @@ import { choiceParameter, invalidParameter, quoted, refuseParameters, textParame
 /** The list of one client has no pages. */
 const maxOfClient = 10_000
 
-export const subscriptionsRoutes = (node: Parts<"clusteredNode" | "services">, ask: AskApi): EmqxRoutes => {
+export const subscriptionsRoutes = (node: Parts<"clusteredNode" | "currentSettings">, ask: AskApi): EmqxRoutes => {
   const nameOf = nodeNames(node)
   const asEmqx = (one: ListedSubscription) => ({
     node: nameOf(one.node ?? nodeName(node)),

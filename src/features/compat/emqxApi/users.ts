@@ -11,7 +11,18 @@ import { booleanParameter, textParameter } from "./parameters.ts"
 import { type ImportedUser, NewUser, readImport } from "./readImport.ts"
 
 type Needs = Parts<
-  "auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "listeners" | "requestLimits" | "services"
+  | "auditLog"
+  | "budget"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "journal"
+  | "listeners"
+  | "log"
+  | "requestLimits"
+  | "scheduler"
 >
 
 const path = "/authentication/password_based:built_in_database"

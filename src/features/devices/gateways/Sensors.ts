@@ -17,7 +17,7 @@ import { Sensor } from "./Sensor.ts"
 import { sparkplugReader } from "./sparkplug.ts"
 import { zigbee2mqttReader } from "./zigbee2mqtt.ts"
 
-type Needs = Parts<"clusteredNode" | "services">
+type Needs = Parts<"clusteredNode" | "currentSettings" | "retainer" | "scheduler" | "startedAt">
 
 const presets = { zigbee2mqtt: zigbee2mqttReader, sparkplug: sparkplugReader }
 
@@ -76,7 +76,7 @@ export class Sensors implements Reports {
   *seed(): Work<void> {
     for (const reader of this.readers) {
       for (const filter of reader.retained) {
-        for (const cursor = this.node.services.retainer.cursor(filter); !cursor.done; yield 10) {
+        for (const cursor = this.node.retainer.cursor(filter); !cursor.done; yield 10) {
           const message = cursor.next(20)
           if (message) reader.read(message, this)
         }
@@ -102,7 +102,7 @@ export class Sensors implements Reports {
   }
 
   private outageOf(report: Report): Sensor["unreachable"] {
-    const { clusteredNode, services: { scheduler } } = this.node
+    const { clusteredNode, scheduler } = this.node
     const gateway = report.gateway === undefined ? undefined : this.get(report.gateway)
     if (gateway?.is_online === false) return { cause: "gateway_down", since: gateway.offline_at }
     const { node } = gateway ?? report
@@ -117,7 +117,7 @@ export class Sensors implements Reports {
   }
 
   put(id: string, { isHeard = false, isPublisher = false, ...fields }: Change): void {
-    const { publisher, node: { services: { scheduler: { clock, now } } } } = this
+    const { publisher, node: { scheduler: { clock, now } } } = this
     const key = sensorKey(id)
     const row = this.topics.all.get(key)
     const isLive = publisher !== undefined
@@ -162,7 +162,7 @@ export class Sensors implements Reports {
       // An edge node has to announce each device again after its own birth.
       else if (is_online && birth !== undefined && birth < (this.get(gateway)?.birth ?? 0)) {
         this.put(id, { is_online: false })
-      } else if (is_online && node === nodeName(this.node) && message_at < this.node.services.startedAt) {
+      } else if (is_online && node === nodeName(this.node) && message_at < this.node.startedAt) {
         // Its connection has ended with the former process, which may have sent no will.
         this.put(id, { is_online: false, cause: "broker_stopped" satisfies Cause, drops: 0, order: order + 1 })
       }

@@ -38,7 +38,19 @@ import type { ImportPlan, ImportRequest, NewDevice, OnboardingApi, PlannedRow, P
 import { batchesOf } from "./importFiles.ts"
 import { readDevices } from "./readDevices.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "catchUp" | "clusteredNode" | "extensions" | "requestLimits" | "services">
+type Needs = Parts<
+  | "auditLog"
+  | "budget"
+  | "builtIn"
+  | "catchUp"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "extensions"
+  | "journal"
+  | "log"
+  | "requestLimits"
+>
 
 export const handlers: Handlers<typeof OnboardingApi, Needs> = (node) => ({
   plan: Effect.fnUntraced(function* ({ payload }) {

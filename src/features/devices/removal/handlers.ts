@@ -38,14 +38,23 @@ import { takeStep } from "./takeStep.ts"
 
 type Needs = Parts<
   | "auditLog"
+  | "bans"
   | "builtIn"
   | "catchUp"
   | "clusteredNode"
+  | "counters"
   | "currentSettings"
+  | "delayed"
   | "extensions"
+  | "journal"
   | "listeners"
-  | "services"
+  | "log"
+  | "publish"
+  | "retainer"
+  | "rules"
+  | "scheduler"
   | "sessions"
+  | "topics"
 >
 
 export const handlers: Handlers<typeof DeviceRemovalApi, Needs> = (node) => ({
@@ -163,7 +172,7 @@ const removeDevice = Effect.fnUntraced(function* (node: Needs, clientId: string,
     yield* everywhere("drop_will")
     // This does not wait for the store, so a full disk cannot keep the device in.
     for (const name of credentials.users) users.remove(name)
-    const { clock } = node.services.scheduler
+    const { clock } = node.scheduler
     const now = clock.toSystemTime(clock.now())
     for (const one of credentials.certificates) clientCertificates.put({ ...one, revoked_at: now })
   }

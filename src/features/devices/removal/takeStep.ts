@@ -15,7 +15,7 @@ import { keyIn } from "../DeviceLogins.ts"
 import { devicesOn } from "../DevicesService.ts"
 import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 
-type Needs = Parts<"extensions" | "listeners" | "services" | "sessions">
+type Needs = Parts<"delayed" | "extensions" | "listeners" | "scheduler" | "sessions">
 
 /** A node names this many other devices for each name. */
 const maxOthers = 5
@@ -50,7 +50,7 @@ export const takeStep = Effect.fnUntraced(
           : one.subject.tenant === scope.tenant && names.some((name) => name === one.subject.userName)
     )
     yield* runInSlices(node, function* () {
-      for (const one of delayedOf(node, clientId)) yield one !== undefined && node.services.delayed.cancel(one) ? 8 : 1
+      for (const one of delayedOf(node, clientId)) yield one !== undefined && node.delayed.cancel(one) ? 8 : 1
     })
     return traces
   }
@@ -73,7 +73,7 @@ const ownClient = (node: Needs, key: string): string => {
 
 /** Yields undefined for each message of another client. */
 function* delayedOf(
-  { services: { delayed } }: Parts<"services">,
+  { delayed }: Parts<"delayed">,
   clientId: string
 ): Iterable<DelayedMessage | undefined> {
   for (const one of atMost(delayed.size, delayed.values())) {

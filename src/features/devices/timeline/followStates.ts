@@ -2,7 +2,7 @@
 import { Effect, FiberSet, type Scope } from "effect"
 import { inSlices } from "../../../base/otp/inSlices.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
-import type { SessionServices } from "../../../broker/session/SessionServices.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { defect } from "../../../metrics/generalAlerts.ts"
 import type { Devices } from "../Devices.ts"
 
@@ -12,7 +12,7 @@ const pauseMillisPerDevice = 1
 /** Returns the function that starts a round if one is due. Call it about once a minute. */
 export const followStates = (
   devices: Devices,
-  { log, scheduler }: Pick<SessionServices, "log" | "scheduler">
+  { log, scheduler }: Parts<"log" | "scheduler">
 ): Effect.Effect<() => void, never, Scope.Scope> =>
   Effect.map(FiberSet.makeRuntime(), (fork) => {
     let dueAt = 0

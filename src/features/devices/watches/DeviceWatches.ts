@@ -22,7 +22,7 @@ import { relist } from "./relist.ts"
 import { Roster } from "./Roster.ts"
 import { deviceSelector, isPattern } from "./selection.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "services">
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "scheduler" | "tenants">
 
 /** What all nodes know of a device that may be late. */
 export interface Suspect {
@@ -250,7 +250,7 @@ export class DeviceWatches {
   /** With a tenant "acme", the name "acme/meter" expects its device. It also covers a listed device of that client id. */
   private namedBy(name: string): ReadonlyArray<string> {
     if (isPattern(name)) return []
-    const { tenants } = this.node.services
+    const { tenants } = this.node
     const tenant = tenants.claimedBy(name)
     if (tenant === undefined) return [name].filter(isDeviceId)
     const ofTenant = sessionIdOf(name.slice(tenant.length + 1), tenants.keyOf(tenant))
@@ -276,7 +276,7 @@ export class DeviceWatches {
         }`
     }
     const traits = () => {
-      const { clusteredNode, services: { settings } } = node
+      const { clusteredNode, currentSettings: settings } = node
       const own = settings.node.worker > 0 || clusteredNode === undefined ? "" : nodeName(node)
       return [
         ...label?.tags.map((value) => ({ by: "tag", value })) ?? [],

@@ -7,8 +7,8 @@ import type { WatchSettings } from "../settings/watches.ts"
 import type { Failure } from "./Failures.ts"
 
 /** Messages have UTC. Channels and the dashboard rewrite it for their readers (base/std/replaceUtcTimes.ts). */
-export const timeText = ({ services }: Parts<"services">, at: number): string =>
-  `${new Date(services.scheduler.clock.toSystemTime(at)).toISOString().slice(0, 19).replace("T", " ")} UTC`
+export const timeText = ({ scheduler }: Parts<"scheduler">, at: number): string =>
+  `${new Date(scheduler.clock.toSystemTime(at)).toISOString().slice(0, 19).replace("T", " ")} UTC`
 
 export interface Moment {
   readonly now: number

@@ -9,7 +9,7 @@ import { atMost } from "../../../manage/server/pageResponse.ts"
 import { rosterRequest } from "./peerRequests.ts"
 import type { Roster, RosterRow } from "./Roster.ts"
 
-type Needs = Parts<"clusteredNode" | "services">
+type Needs = Parts<"clusteredNode" | "currentSettings" | "scheduler">
 type Link = { readonly name: string }
 
 const rowsPerRequest = 500
@@ -30,7 +30,7 @@ export class RosterSync {
 
   *follow(all: ReadonlyArray<Link>): Work<void> {
     const { node, roster } = this
-    const isWorker = node.services.settings.node.worker > 0
+    const isWorker = node.currentSettings.node.worker > 0
     const links = all.filter(({ name }) => !isWorker || nodeOfWorker(name) !== nodeOfWorker(nodeName(node)))
     for (const link of this.links) if (!links.includes(link)) yield* roster.strand(link.name)
     for (const peer of this.heard) if (!links.some(({ name }) => name === peer)) yield* roster.strand(peer)
@@ -42,7 +42,7 @@ export class RosterSync {
 
   take(peer: string, rows: ReadonlyArray<RosterRow>): void {
     this.heard.add(peer)
-    this.roster.take(peer, rows, this.node.services.scheduler.now)
+    this.roster.take(peer, rows, this.node.scheduler.now)
   }
 
   readonly send: Effect.Effect<unknown> = Effect.suspend(() =>
@@ -53,7 +53,7 @@ export class RosterSync {
 
   /** A node that leaves withdraws nothing, so the receivers of its devices learn which ones are late. */
   private async sendTo(link: Link, signal: AbortSignal): Promise<void> {
-    const { node: { clusteredNode, services: { scheduler } }, roster } = this
+    const { node: { clusteredNode, scheduler }, roster } = this
     const unsent = roster.unsentTo(link.name)
     while (clusteredNode?.state === "member" && (unsent.size > 0 || !this.greeted.has(link))) {
       const ids = [...atMost(rowsPerRequest, unsent.keys())]

@@ -27,7 +27,21 @@ import { StoredWatches } from "./StoredWatches.ts"
 import { Uptime } from "./Uptime.ts"
 import { type TopicRow, topicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "losses" | "services">
+type Needs = Parts<
+  | "builtIn"
+  | "clusteredNode"
+  | "counters"
+  | "currentSettings"
+  | "engine"
+  | "extensions"
+  | "journal"
+  | "log"
+  | "losses"
+  | "retainer"
+  | "scheduler"
+  | "startedAt"
+  | "tenants"
+>
 
 /** The pause after a scan, for each of its steps. A million devices are scanned every few minutes. */
 const pausePerStep = 0.05
@@ -72,7 +86,7 @@ export class Watcher implements DeviceWatcher {
   private messagesAtSave = 0
 
   private constructor(node: Needs) {
-    const { counters, journal, log, scheduler, startedAt } = node.services
+    const { counters, journal, log, scheduler, startedAt } = node
     this.node = node
     this.topics = new WatchedTopics(scheduler, (watch, reason) => {
       counters.watched_topics_refused_total++
@@ -88,11 +102,11 @@ export class Watcher implements DeviceWatcher {
   /** Without its records it still works, as on a new node. */
   static readonly restore = Effect.fnUntraced(function* (node: Needs, onFailure: (reason: string) => void) {
     const watcher = new Watcher(node)
-    const { services: { scheduler, startedAt } } = node
+    const { scheduler, startedAt } = node
     watcher.topics.configure(node.currentSettings.watches)
     const { devices, failedTopics, lateDevices, lateTopics } = watcher
     // Alerts are stored more often than the lists, so the lists may lack a failure that has an alert of its own.
-    for (const { clientId, kind, subject } of node.services.log.alerts.active) {
+    for (const { clientId, kind, subject } of node.log.alerts.active) {
       const failures = [devices.failures, failedTopics].find((one) => one.kind === kind)
       failures?.placements.set(clientId ?? subject, { isInSummary: false, sequence: startedAt })
     }
@@ -211,7 +225,7 @@ export class Watcher implements DeviceWatcher {
 
   /** Returns false if the store fails. It takes no turn, because two nodes that leave could wait for each other. */
   readonly saveNow: Effect.Effect<boolean> = Effect.suspend(() => {
-    const { journal } = this.node.services
+    const { journal } = this.node
     atOnce(this.save())
     return Effect.isSuccess(awaitBatch(journal, journal.barrier()))
   })
@@ -222,7 +236,7 @@ export class Watcher implements DeviceWatcher {
   }
 
   private get now(): number {
-    return this.node.services.scheduler.now
+    return this.node.scheduler.now
   }
 
   private get isRested(): boolean {
@@ -230,7 +244,7 @@ export class Watcher implements DeviceWatcher {
   }
 
   private get messages(): number {
-    const { counters } = this.node.services
+    const { counters } = this.node
     return counters.messagesReceived
   }
 
@@ -243,14 +257,14 @@ export class Watcher implements DeviceWatcher {
 
   private readonly scan: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     const { devices, node, topics, uptime } = this
-    const now = node.services.scheduler.refresh()
+    const now = node.scheduler.refresh()
     this.scans++
     this.steps = 0
     uptime.beat(now)
     this.followLinks()
     if (this.needsSeed) {
       this.needsSeed = false
-      yield* this.inSlices(topics.seed(node.services.retainer))
+      yield* this.inSlices(topics.seed(node.retainer))
       yield* this.inSlices(this.sensors.seed())
     }
     const [lateDevices, lateTopics] = [new Lateness(this.lateDevices.foundAt), new Lateness(this.lateTopics.foundAt)]
@@ -309,7 +323,7 @@ export class Watcher implements DeviceWatcher {
     const hasChanged = yield* failures.update(found.failures.values(), {
       now,
       isSilenced: (subject) => isSilenced(node, { kind: failures.kind, subject }),
-      toSystemTime: (time) => node.services.scheduler.clock.toSystemTime(time)
+      toSystemTime: (time) => node.scheduler.clock.toSystemTime(time)
     })
     this.stored.isStateUnsaved ||= hasChanged
   }
@@ -317,7 +331,7 @@ export class Watcher implements DeviceWatcher {
   /** An alert that ends with `affected` is told as "is back". That is wrong for one that is only no longer watched. */
   private detachUnwatched(): void {
     const { devices, lateDevices, removed, topics } = this
-    for (const alert of this.node.services.log.alerts.active) {
+    for (const alert of this.node.log.alerts.active) {
       const { clientId, kind, own: { affected: [one] = [], ...rest } = {} } = alert
       if (one === undefined || rest.outage !== undefined) continue
       const isUnwatched = kind === topicSilent

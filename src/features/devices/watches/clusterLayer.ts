@@ -11,7 +11,7 @@ import { WatcherService } from "./WatcherService.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const { lifecycle, requests } = yield* ownCluster
-  const { extensions, services: { scheduler } } = yield* parts("extensions", "services")
+  const { extensions, scheduler } = yield* parts("extensions", "scheduler")
   const run = Effect.runPromiseWith(yield* Effect.context<never>())
   const loaded = () => extensions.get(WatcherService)
   const load = () => run(extensions.load(WatcherService))

@@ -11,7 +11,7 @@ import type { WatchesApi } from "./api.ts"
 import { deviceSelector, topicSelector } from "./selection.ts"
 import { WatcherService } from "./WatcherService.ts"
 
-type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "services">
+type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "journal" | "log" | "scheduler">
 
 const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
 
@@ -61,7 +61,7 @@ export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
         topic,
         watches: watcher?.topics.covering(topic).map(({ settings }) => settings.name),
         late: isLate(topic, at),
-        silent_since: Math.round(node.services.scheduler.clock.toSystemTime(at))
+        silent_since: Math.round(node.scheduler.clock.toSystemTime(at))
       })
     }))
   }),

@@ -17,16 +17,22 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts(
     "builtIn",
     "clusteredNode",
+    "counters",
     "currentSettings",
     "engine",
     "extensions",
+    "journal",
+    "log",
     "losses",
     "monitor",
-    "services"
+    "retainer",
+    "scheduler",
+    "startedAt",
+    "tenants"
   )
   const watcher = yield* Watcher.restore(
     node,
-    (reason) => node.services.log.warning("the store does not say what the watches have seen", { reason }, storeTrouble)
+    (reason) => node.log.warning("the store does not say what the watches have seen", { reason }, storeTrouble)
   )
   devicesOn(node).watcher.set(watcher)
   node.monitor.add({ node, watcher }, checks)

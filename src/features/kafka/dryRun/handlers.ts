@@ -6,7 +6,9 @@ import type { ChannelDraft } from "../../../manage/trials/api.ts"
 import { bounded, limited, named, settingsOf } from "../../../manage/trials/dryRun.ts"
 import type { KafkaTrialApi } from "./api.ts"
 
-type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
+type Needs = Parts<
+  "api" | "auditLog" | "counters" | "currentSettings" | "log" | "nodeSettings" | "requestLimits" | "scheduler"
+>
 
 const dryRunKafkaSource = Effect.fnUntraced(function* (node: Needs, draft: ChannelDraft) {
   const settings = yield* settingsOf(node, draft)

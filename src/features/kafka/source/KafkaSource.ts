@@ -14,9 +14,7 @@ import { type ReaderParts, TopicReader } from "./TopicReader.ts"
 import { TopicRequests } from "./TopicRequests.ts"
 
 export interface SourceParts
-  extends
-    Pick<PublisherParts, "current" | "obstacle" | "reconnectedAt" | "services">,
-    Pick<ReaderParts, "checkpoints"> {
+  extends Pick<PublisherParts, "current" | "obstacle" | "reconnectedAt" | "core">, Pick<ReaderParts, "checkpoints"> {
   readonly deadLetters: DeadLetters
   readonly scope: Scope.Scope
 }
@@ -56,7 +54,7 @@ export class KafkaSource {
     return Effect.gen({ self: this }, function* () {
       if (this.fiber !== undefined) return
       const { name, topic } = this.settings
-      this.parts.services.log.info("kafka source: this node reads", { source: name, topic })
+      this.parts.core.log.info("kafka source: this node reads", { source: name, topic })
       this.fiber = yield* Effect.forkIn(Effect.delay(Effect.forever(this.read), delayMillis), this.parts.scope)
     })
   }
@@ -81,13 +79,13 @@ export class KafkaSource {
       this.reader = undefined
       this.onError(this.failure = reason)
       const fields = { source: this.settings.name, reason, ...Cause.hasDies(cause) && { stack: Cause.pretty(cause) } }
-      this.parts.services.log.error("kafka source: it cannot read", fields, kafkaSourceDown)
+      this.parts.core.log.error("kafka source: it cannot read", fields, kafkaSourceDown)
       return Effect.sleep(restartMillis)
     })
   )
 
   private readonly onError = (reason: string): void => {
-    const { clock, now } = this.parts.services.scheduler
+    const { clock, now } = this.parts.core.scheduler
     this.tally.errors++
     this.lastError = { at: Math.round(clock.toSystemTime(now)), reason }
   }
@@ -112,7 +110,7 @@ export class KafkaSource {
   })
 
   status(node: string | undefined): SourceStatus {
-    const { filter, lastError, letters, parts: { services: { scheduler } }, settings, tally } = this
+    const { filter, lastError, letters, parts: { core: { scheduler } }, settings, tally } = this
     const partitions = (this.reader?.partitions ?? []).map(({ end, index, offset }) => ({
       partition: index,
       offset,
@@ -136,9 +134,9 @@ export class KafkaSource {
   }
 
   private stateOn(node: string | undefined): Pick<SourceStatus, "reason" | "state"> {
-    const { parts: { obstacle, services }, publisher, reader } = this
+    const { parts: { obstacle, core }, publisher, reader } = this
     if (!this.settings.enabled) return { state: "disabled", reason: "" }
-    if (node !== services.settings.node.name) {
+    if (node !== core.currentSettings.node.name) {
       return { state: "elsewhere", reason: node === undefined ? "no node runs it" : `it runs on ${node}` }
     }
     const error = this.failure ?? reader?.error

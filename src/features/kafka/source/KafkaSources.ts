@@ -3,10 +3,10 @@
 // subscribers are gone.
 import { Effect, Result, Semaphore } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
 import { entriesOf, pathsOf, revealed } from "../../../config/guard/tablesOf.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { failIfAny } from "../../../manage/feature/Extension.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { kafkaSources, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { checkSource } from "./checkSource.ts"
 import { KafkaSource, type SourceParts } from "./KafkaSource.ts"
@@ -15,7 +15,19 @@ import type { SourceStatus } from "./SourceStatus.ts"
 import type { Placement } from "../../../manage/cluster/Placement.ts"
 
 export interface SourcesParts extends Pick<SourceParts, "checkpoints" | "deadLetters"> {
-  readonly services: ConnectionServices
+  readonly core: Parts<
+    | "counters"
+    | "currentSettings"
+    | "journal"
+    | "log"
+    | "memory"
+    | "publish"
+    | "retainer"
+    | "rewriter"
+    | "router"
+    | "scheduler"
+    | "topics"
+  >
   /** Undefined if the node is in no cluster. */
   readonly placement: Placement | undefined
   readonly isMemoryHigh: () => boolean
@@ -63,7 +75,7 @@ export class KafkaSources {
       obstacle: () => this.obstacle(),
       reconnectedAt: () => Math.max(this.disturbedAt, parts.servingSince() ?? -Infinity)
     }
-    this.settings = parts.services.settings
+    this.settings = parts.core.currentSettings
   }
 
   get(name: string): KafkaSource | undefined {
@@ -75,7 +87,7 @@ export class KafkaSources {
   }
 
   private obstacle(): string | undefined {
-    const { closedBecause, isMemoryHigh, services: { journal, memory, scheduler } } = this.parts
+    const { closedBecause, isMemoryHigh, core: { journal, memory, scheduler } } = this.parts
     const closed = closedBecause()
     if (closed !== undefined) this.disturbedAt = scheduler.clock.now()
     if (journal.failing !== null) return "the store fails"
@@ -84,8 +96,8 @@ export class KafkaSources {
   }
 
   private nodeOf(name: string): string | undefined {
-    const { placement, services } = this.parts
-    return placement === undefined ? services.settings.node.name : placement.nodeOf(placedName(name))
+    const { placement, core } = this.parts
+    return placement === undefined ? core.currentSettings.node.name : placement.nodeOf(placedName(name))
   }
 
   /** A source with an error keeps its former settings. */
@@ -119,13 +131,13 @@ export class KafkaSources {
   /** Starts the sources that belong to this node, and stops the others. */
   readonly place: Effect.Effect<void> = Effect.suspend(() =>
     this.turn.withPermit(Effect.forEach(this.byName, ([name, source]) => {
-      const { services, servingSince } = this.parts
+      const { core, servingSince } = this.parts
       const node = this.nodeOf(name)
-      const isHere = node === services.settings.node.name
+      const isHere = node === core.currentSettings.node.name
       if (!isHere && node !== undefined) this.wereElsewhere.add(name)
       if (!isHere || !source.settings.enabled || servingSince() === undefined) return source.stop
       if (!this.wereElsewhere.delete(name)) return source.start(0)
-      this.disturbedAt = services.scheduler.clock.now()
+      this.disturbedAt = core.scheduler.clock.now()
       return source.start(takeoverMillis)
     }, { concurrency: "unbounded", discard: true }))
   )

@@ -4,12 +4,12 @@
 import { Effect, Semaphore } from "effect"
 import { until } from "../../../base/otp/until.ts"
 import { InputError } from "../../../base/std/InputError.ts"
-import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../../../broker/publish/messageLimits.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../../broker/publish/publish.ts"
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource, type Source } from "../../../broker/publish/Source.ts"
 import type { Settings } from "../../../config/Settings.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import {
   crossingOf,
@@ -39,7 +39,19 @@ export interface SourceRecord extends Place {
 }
 
 export interface PublisherParts {
-  readonly services: ConnectionServices
+  readonly core: Parts<
+    | "counters"
+    | "currentSettings"
+    | "journal"
+    | "log"
+    | "memory"
+    | "publish"
+    | "retainer"
+    | "rewriter"
+    | "router"
+    | "scheduler"
+    | "topics"
+  >
   readonly settings: KafkaSourceSettings
   /** The settings in force. */
   readonly current: () => Settings
@@ -89,12 +101,12 @@ export class RecordPublisher {
   private slice: Slice | undefined
 
   constructor(parts: PublisherParts) {
-    const { services, settings } = parts
+    const { core, settings } = parts
     this.parts = parts
-    this.subscribers = new SlowSubscribers(services.router, settings.subscriberWaitMillis)
-    const publish = Object.assign(this.publishOne, { hooks: services.publish.hooks })
+    this.subscribers = new SlowSubscribers(core.router, settings.subscriberWaitMillis)
+    const publish = Object.assign(this.publishOne, { hooks: core.publish.hooks })
     const source = { ...brokerSource, ackMode: AckMode.ReasonCode }
-    this.queue = new PublishQueue({ ...services, publish }, source, sliceLength)
+    this.queue = new PublishQueue({ ...core, publish }, source, sliceLength)
   }
 
   /** A slice outlives an interruption of `publish`. */
@@ -103,7 +115,7 @@ export class RecordPublisher {
   /** Waits for as long as the broker has no room. */
   publish(entries: ReadonlyArray<SourceRecord>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
-      const { journal, memory } = this.parts.services
+      const { journal, memory } = this.parts.core
       for (let rest = entries; rest.length > 0;) {
         yield* until(() => this.parts.obstacle() === undefined, lookMillis)
         // Dead letters have no acknowledgement that could slow the source down. A failure is the next obstacle.
@@ -125,7 +137,7 @@ export class RecordPublisher {
 
   /** A subscriber that is back early, such as a monitor of all topics, must not end the wait for the devices at once. */
   private isEarly({ retain, topicName }: Message): boolean {
-    const { reconnectedAt, services: { router, scheduler }, settings: { startWaitMillis } } = this.parts
+    const { reconnectedAt, core: { router, scheduler }, settings: { startWaitMillis } } = this.parts
     const passed = Math.max(0, scheduler.clock.now() - reconnectedAt())
     return passed < startWaitMillis && (passed < startWaitMillis / 3 || !(retain || router.concerns(topicName)))
   }
@@ -145,7 +157,7 @@ export class RecordPublisher {
         this.slice = undefined
         resume(Effect.succeed({ done: this.finish(slice), slow: slice.slow, early: slice.early }))
       }
-      const { scheduler } = this.parts.services
+      const { scheduler } = this.parts.core
       const task = {
         run: () => {
           let isOver = true
@@ -166,7 +178,7 @@ export class RecordPublisher {
 
   /** Returns false if its time is over before the slice is. */
   private continue(slice: Slice, onOutcome: () => void): boolean {
-    const { current, services } = this.parts
+    const { current, core } = this.parts
     const { entries, outcomes } = slice
     const { connection } = current()
     const limits = { ...messageLimitsOf(current()), retainAvailable: connection.retainAvailable }
@@ -184,28 +196,28 @@ export class RecordPublisher {
         if (slice.early !== undefined || slice.slow !== undefined) break
         outcomes.push("again")
         slice.open++
-        publishAcknowledged(services, this.queue, message, (acknowledgement) => {
+        publishAcknowledged(core, this.queue, message, (acknowledgement) => {
           outcomes[index] = outcomeOf(acknowledgement, message)
           if (acknowledgement.reasonCode < 0x80) this.parts.tally.headersLeftOut += leftOut
           onOutcome()
         })
       }
       const bytes = entry.record instanceof InputError ? 0 : entry.record?.value?.length ?? 0
-      if (services.scheduler.spend(stepsPerRecord + (bytes >> 6))) return false
+      if (core.scheduler.spend(stepsPerRecord + (bytes >> 6))) return false
     }
     return true
   }
 
   /** Topic rewriting is left out, because it could lead out of the source's filter. */
   private readonly publishOne = (message: Message, source: Source): PublishResult => {
-    const { slice, parts: { services: { retainer, rewriter } } } = this
+    const { slice, parts: { core: { retainer, rewriter } } } = this
     if (slice === undefined || slice.isRefused) return unstorable
     let result = defect
     try {
       result = rewriter.direct(message, source)
     } catch (error) {
       // The scheduler reports the defect. The record becomes a dead letter, or it would stop the source for good.
-      this.parts.services.scheduler.enqueue({
+      this.parts.core.scheduler.enqueue({
         run: () => {
           throw error
         }
@@ -225,7 +237,7 @@ export class RecordPublisher {
     const { letter, record } = entry
     if (record === undefined) return "nothing"
     if (record instanceof InputError) return record
-    const { mapping, services: { router, scheduler, topics }, settings } = this.parts
+    const { mapping, core: { router, scheduler, topics }, settings } = this.parts
     const mapped = mapping.map(record, entry)
     if (mapped instanceof InputError) return mapped
     const { leftOut, payload, qos, retain, topic } = mapped
@@ -264,7 +276,7 @@ export class RecordPublisher {
 
   /** The time that is left of `max_age`. A record without a timestamp, or with one in the future, counts as new. */
   private lifeOf({ timestamp }: KafkaRecord): number {
-    const { services: { scheduler }, settings: { maxAgeMillis } } = this.parts
+    const { core: { scheduler }, settings: { maxAgeMillis } } = this.parts
     if (maxAgeMillis === Infinity || timestamp < 0) return maxAgeMillis
     return maxAgeMillis - Math.max(0, scheduler.clock.toSystemTime(scheduler.now) - timestamp)
   }
@@ -287,7 +299,7 @@ export class RecordPublisher {
   }
 
   private reportExpired({ offset, partition }: Place): void {
-    const { services: { log }, settings: { name }, tally } = this.parts
+    const { core: { log }, settings: { name }, tally } = this.parts
     tally.expired++
     log.alerts.report(kafkaRecordsExpired, name, `offset ${offset} of partition ${partition}`)
     const fields = { source: name, partition, offset }
@@ -296,7 +308,7 @@ export class RecordPublisher {
 
   /** QoS 0 promises no delivery, so it is only counted. */
   private reportUnreceived({ offset, partition }: Place, { qos, topic }: Message): void {
-    const { services: { log }, settings: { name }, tally } = this.parts
+    const { core: { log }, settings: { name }, tally } = this.parts
     tally.published++
     tally.unreceived++
     if (qos === 0) return
@@ -306,7 +318,7 @@ export class RecordPublisher {
   }
 
   private refuse({ letter, offset, partition, record: given }: SourceRecord, reason: string): void {
-    const { letters, services: { log, scheduler }, settings: { name, topic }, tally } = this.parts
+    const { letters, core: { log, scheduler }, settings: { name, topic }, tally } = this.parts
     if (letter !== undefined) return void letters.add({ ...letter, reason })
     const record = given instanceof InputError ? undefined : given
     // A topic that is made again has the same offsets.

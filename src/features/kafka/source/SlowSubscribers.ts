@@ -3,11 +3,12 @@
 import { Effect } from "effect"
 import { until } from "../../../base/otp/until.ts"
 import { queuedBytesOf } from "../../../broker/consumer/WaitingMessages.ts"
+import type { Router } from "../../../broker/router/Router.ts"
 import { GroupQueue } from "../../../broker/session/groups/GroupQueue.ts"
 import { costOf } from "../../../broker/session/outgoing/MemoryHolder.ts"
 import { burstBytes } from "../../../broker/session/outgoing/queueCapacity.ts"
 import { Session } from "../../../broker/session/Session.ts"
-import type { SessionServices } from "../../../broker/session/SessionServices.ts"
+import { queueLimitsOf } from "../../../broker/session/SessionServices.ts"
 import { storedCapacity } from "../../../config/sections/queue.ts"
 import type { TopicName } from "../../../mqtt/TopicTable.ts"
 
@@ -23,19 +24,19 @@ const lengthOf = (receiver: Receiver): number =>
 const isFilling = (receiver: Receiver): boolean => {
   const messages = lengthOf(receiver)
   if (messages === 0) return false
-  const { memory, settings: { queue: { capacity, maxBytes } } } = receiver.services
+  const { capacity, maxBytes, memoryLimit } = queueLimitsOf(receiver)
   const bytes = receiver instanceof Session ? queuedBytesOf(receiver) : receiver.subQueues.bytes
   return 2 * messages >= (capacity || storedCapacity) || 2 * bytes >= maxBytes ||
-    4 * costOf(bytes, messages) >= Math.min(burstBytes, memory.limit)
+    4 * costOf(bytes, messages) >= Math.min(burstBytes, memoryLimit)
 }
 
 export class SlowSubscribers {
-  private readonly router: SessionServices["router"]
+  private readonly router: Router
   private readonly waitMillis: number
   /** With the length of its queue at that time. */
   private readonly leftBehind = new WeakMap<Receiver, number>()
 
-  constructor(router: SessionServices["router"], waitMillis: number) {
+  constructor(router: Router, waitMillis: number) {
     this.router = router
     this.waitMillis = waitMillis
   }

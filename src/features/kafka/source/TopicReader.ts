@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
 import { until } from "../../../base/otp/until.ts"
 import { backoffMillis } from "../../../base/std/backoff.ts"
-import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { crossingOf } from "../../../mqtt/kafkaPath.ts"
 import type { NamedRecords } from "../../../store/ReplicatedRecords.ts"
@@ -31,7 +31,7 @@ import {
 } from "./TopicRequests.ts"
 
 export interface ReaderParts {
-  readonly services: ConnectionServices
+  readonly core: Parts<"journal" | "log">
   readonly settings: KafkaSourceSettings
   readonly requests: TopicRequests
   readonly publisher: RecordPublisher
@@ -117,7 +117,7 @@ export class TopicReader {
   }
 
   private report(reason: string): void {
-    const { onError, services: { log }, settings: { name } } = this.parts
+    const { onError, core: { log }, settings: { name } } = this.parts
     onError(reason)
     log.about(
       `${name} ${reason}`,
@@ -167,7 +167,7 @@ export class TopicReader {
   /** Returns offsets if the source has to go on at others than its present ones. */
   private commit(layout: Layout) {
     return Effect.gen({ self: this }, function* () {
-      const { requests, services: { journal } } = this.parts
+      const { requests, core: { journal } } = this.parts
       const { leaders, topicId } = layout
       const committed = yield* requests.committed(leaders.length)
       const planned = () => {
@@ -247,13 +247,13 @@ export class TopicReader {
   }
 
   private changed(what: string, fields: { readonly [name: string]: number } = {}): void {
-    const { services: { log }, settings } = this.parts
+    const { core: { log }, settings } = this.parts
     const all = { source: settings.name, group: groupOf(settings), ...fields }
     log.about(settings.name, "warning", `kafka source: ${what}`, all, kafkaOffsetsChanged)
   }
 
   private missed(count: number, cause: string): void {
-    const { services: { log }, settings: { name }, tally } = this.parts
+    const { core: { log }, settings: { name }, tally } = this.parts
     tally.missed += count
     log.alerts.report(kafkaRecordsMissed, name, cause, count)
     log.about(name, "warning", "kafka source: records are missed", { source: name, count, cause }, raisedBeside)
@@ -272,7 +272,7 @@ export class TopicReader {
   }
 
   private readonly saveCheckpoint = Effect.suspend(() => {
-    const { layout, partitions, parts: { services: { journal } } } = this
+    const { layout, partitions, parts: { core: { journal } } } = this
     if (layout === undefined) return Effect.void
     this.last.checkpoint = performance.now()
     const offsets = partitions.map(({ offset }) => offset)
@@ -344,7 +344,7 @@ export class TopicReader {
     Effect.timeout(lastCommitMillis),
     Effect.catch(({ message }) =>
       Effect.sync(() => {
-        const { services: { log }, settings: { name } } = this.parts
+        const { core: { log }, settings: { name } } = this.parts
         log.info("kafka source: its last commit has failed, so some records may come again", {
           source: name,
           reason: message

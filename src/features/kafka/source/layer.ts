@@ -14,17 +14,27 @@ export const layer = Layer.effect(KafkaSourcesService)(Effect.gen(function* () {
   const node = yield* parts(
     "builtIn",
     "catchUp",
+    "counters",
+    "currentSettings",
     "extensions",
+    "journal",
+    "log",
     "losses",
+    "memory",
     "monitor",
     "overload",
     "placement",
-    "services"
+    "publish",
+    "retainer",
+    "rewriter",
+    "router",
+    "scheduler",
+    "topics"
   )
   const { deadLetters } = yield* node.extensions.load(MessageRulesService)
   let servingSince: number | undefined
   const sources = yield* KafkaSources.prepare({
-    services: node.services,
+    core: node,
     placement: node.placement?.("kafka sources"),
     deadLetters,
     checkpoints: node.builtIn.records.of(checkpointKind),
@@ -44,7 +54,7 @@ export const layer = Layer.effect(KafkaSourcesService)(Effect.gen(function* () {
     onReady: serve,
     metrics: () => kafkaSourceFamilies(sources.list()),
     // The sources commit their offsets while subscribers can still get their messages.
-    stopPublishing: serve(undefined)
+    beforeStop: serve(undefined)
   })
   return sources
 }))

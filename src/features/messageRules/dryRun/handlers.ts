@@ -12,7 +12,18 @@ import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } fro
 import type { NewTable, RuleTrialApi } from "./api.ts"
 
 type Needs = Parts<
-  "api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services" | "trafficWatch"
+  | "api"
+  | "auditLog"
+  | "counters"
+  | "currentSettings"
+  | "log"
+  | "nodeSettings"
+  | "publish"
+  | "requestLimits"
+  | "retainer"
+  | "scheduler"
+  | "streams"
+  | "trafficWatch"
 >
 
 const createTable = Effect.fnUntraced(function* (node: Needs, draft: NewTable) {

@@ -50,7 +50,7 @@ export class ReplyListener implements Subscriber {
   readonly ready: Promise<boolean>
   /** The number of requests that use it, including those that are not published yet. */
   users = 0
-  private readonly node: Parts<"clusteredNode" | "services">
+  private readonly node: Parts<"clusteredNode" | "router">
   private readonly topic: string
   private readonly byCorrelation = new Index()
   /** The waiters that take a message without Correlation Data, by the field that has to match. */
@@ -58,11 +58,11 @@ export class ReplyListener implements Subscriber {
   private hearsRequests = false
 
   /** `clientId` is the publisher in the caller's messages. `topic` has the mount point. */
-  constructor(node: Parts<"clusteredNode" | "services">, clientId: string, topic: string) {
+  constructor(node: Parts<"clusteredNode" | "router">, clientId: string, topic: string) {
     this.node = node
     this.clientId = clientId
     this.topic = topic
-    const { router } = node.services
+    const { router } = node
     // With QoS 0, a congested link would drop the reply.
     const subscriptions = [ownSubscription(topic, { qos: 1 })]
     router.others.set(this, subscriptions)
@@ -90,7 +90,7 @@ export class ReplyListener implements Subscriber {
   }
 
   close(): void {
-    const { router } = this.node.services
+    const { router } = this.node
     router.others.delete(this)
     router.removeSubscriber(this, [this.topic])
   }

@@ -15,7 +15,7 @@ import type { ReceiptView } from "../api.ts"
 import { countsText, statusTexts } from "../texts.ts"
 import { ReplyListener, type Waiter } from "./ReplyListener.ts"
 
-type Needs = Parts<"clusteredNode" | "currentSettings" | "services" | "streams">
+type Needs = Parts<"clusteredNode" | "currentSettings" | "eventStreams" | "router">
 type Outcome = RequestOutcome<ReceiptView>
 
 export interface Plan extends Omit<Waiter, "onReply"> {
@@ -98,7 +98,7 @@ export class Requests {
     const timer = setTimeout(() => resolve("timeout"), plan.waitMillis)
     const state: { isOver: boolean; isSent: boolean; id?: string } = { isOver: false, isSent: false }
     listener.users++
-    node.streams.add(stream)
+    node.eventStreams.add(stream)
     signal?.addEventListener("abort", onGone)
     const ready = Promise.race([listener.ready, ended]).then((isListening) => {
       if (isListening === false) {
@@ -121,7 +121,7 @@ export class Requests {
       state.isOver = true
       clearTimeout(timer)
       signal?.removeEventListener("abort", onGone)
-      node.streams.delete(stream)
+      node.eventStreams.delete(stream)
       listener.remove(waiter)
       if (--listener.users === 0 && listeners.delete(key)) listener.close()
     }

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import { refused, statusOf } from "../../../manage/messages/handlers.ts"
 import { payloadFields, propertyFields } from "../../../manage/messages/messageFields.ts"
-import { StreamReader } from "../../../manage/messages/openStream.ts"
+import { type EventStreamParts, StreamReader } from "../../../manage/messages/openStream.ts"
 import { sessionIdOfPrincipal } from "../../../manage/messages/PrincipalPermissions.ts"
 import { type MessageError, mountOf, settingsFor } from "../../../manage/messages/publishMessages.ts"
 import { FieldInvalid, readMessage } from "../../../manage/messages/readMessages.ts"
@@ -18,7 +18,7 @@ import { findReceipt, type Needs as ReceiptsNeeds, publishWithReceipt, questionO
 import { defaultWaitSeconds, type RequestsApi } from "./api.ts"
 import { planOf, Requests } from "./Requests.ts"
 
-type Needs = ReceiptsNeeds & Parts<"overload" | "streams">
+type Needs = ReceiptsNeeds & EventStreamParts & Parts<"overload">
 
 const refusal = (error: MessageError): Response => refused(statusOf(error.reasonCode, error.retryAfterSeconds), error)
 const invalid = (message: string): Response => refusal({ reasonCode: ReasonCode.MalformedPacket, message })

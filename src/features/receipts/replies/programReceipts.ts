@@ -9,7 +9,7 @@ import { planOf, Requests } from "./Requests.ts"
 
 const principal = { name: "library", role: "administrator" } as const
 
-export const programReceipts = (node: Needs & Parts<"streams">): ProgramReceipts => {
+export const programReceipts = (node: Needs & Parts<"eventStreams" | "router">): ProgramReceipts => {
   const requests = new Requests(node)
 
   const publish = (properties: PublishProperties | null, send: SendMessage, ready?: Promise<boolean>) =>
@@ -23,13 +23,13 @@ export const programReceipts = (node: Needs & Parts<"streams">): ProgramReceipts
   const read = async (id: string, wait: ReceiptWait) => {
     const stop = new AbortController()
     const stream = { end: () => stop.abort() }
-    node.streams.add(stream)
+    node.eventStreams.add(stream)
     try {
       // The handlers load the HTTP modules of Effect, which most programs never need.
       const { findReceipt } = await import("../handlers.ts")
       return await findReceipt(node, { id, principal, ...wait }, stop.signal)
     } finally {
-      node.streams.delete(stream)
+      node.eventStreams.delete(stream)
     }
   }
 

@@ -5,12 +5,12 @@ import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 export const makeChecks = () => {
   let logged: ReadonlyArray<string> = []
-  const find = (node: Parts<"builtIn" | "currentSettings" | "features" | "services">) => {
+  const find = (node: Parts<"builtIn" | "currentSettings" | "features" | "log">) => {
     const findings = listSources(node.currentSettings, node.builtIn.clientCas, node.features)
       .filter(({ missing_line }) => missing_line !== undefined)
       .map((source) => ({ kind: grantMissing, subject: source.who, message: missingGrantText(source) }))
     for (const { message: reason, subject } of findings.filter(({ message }) => !logged.includes(message))) {
-      node.services.log.about(subject, "warning", "a source of logins lacks a grant", { reason }, grantMissing)
+      node.log.about(subject, "warning", "a source of logins lacks a grant", { reason }, grantMissing)
     }
     logged = findings.map(({ message }) => message)
     return findings

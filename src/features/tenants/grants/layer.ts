@@ -4,7 +4,7 @@ import { parts } from "../../../manage/feature/parts.ts"
 import { makeChecks } from "./checks.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
-  const node = yield* parts("builtIn", "currentSettings", "features", "monitor", "services")
+  const node = yield* parts("builtIn", "currentSettings", "features", "log", "monitor")
   const checks = makeChecks()
   node.monitor.add(node, checks)
   // The log of the start has the missing lines, also if the monitor runs already.

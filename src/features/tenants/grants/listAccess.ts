@@ -5,10 +5,12 @@ import { operator } from "../../../config/grants.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 
 export const listAccess = (
-  { builtIn, currentSettings, features, services }: Parts<"builtIn" | "currentSettings" | "features" | "services">
+  { authentication, builtIn, currentSettings, features }: Parts<
+    "authentication" | "builtIn" | "currentSettings" | "features"
+  >
 ): ReadonlyArray<ListedSource> => {
   const sources = [...listSources(currentSettings, builtIn.clientCas, features)]
-  if (services.authentication.chain.has(byLibrary)) {
+  if (authentication.chain.has(byLibrary)) {
     sources.push(declaredSource("the library's authenticate", grantOf(currentSettings, { by: byLibrary })))
   }
   for (const [kind, all] of [["account", builtIn.accounts.all()], ["key", builtIn.keys.all()]] as const) {

@@ -13,7 +13,19 @@ import { byteLimits } from "../../../manage/server/shareCheck.ts"
 import { type Owner, tenantOwner } from "../../../metrics/ledger/Owner.ts"
 import type { QuotasApi, QuotaUse } from "./api.ts"
 
-type Needs = Parts<"builtIn" | "services" | "sessions">
+type Needs = Parts<
+  | "budget"
+  | "builtIn"
+  | "counters"
+  | "currentSettings"
+  | "ledger"
+  | "log"
+  | "ownerRates"
+  | "scheduler"
+  | "sessions"
+  | "streams"
+  | "tallies"
+>
 
 export const handlers: Handlers<typeof QuotasApi, Needs> = (node) => ({
   show: Effect.fnUntraced(function* ({ query }) {
@@ -21,7 +33,7 @@ export const handlers: Handlers<typeof QuotasApi, Needs> = (node) => ({
     if (tenant === undefined) return yield* new NotFound({ message: "this login has no tenant, so name one" })
     const owner = tenantOwner(tenant)
     const ofSessions = yield* runInSlices(node, () => countSessions(node, owner))
-    const { ledger, ownerRates, scheduler } = node.services
+    const { ledger, ownerRates, scheduler } = node
     const quotas = quotaNames.map((name): QuotaUse => {
       const limit = ledger.wholeQuotaOf(name, owner)
       const used = name === "message_rate" || name === "byte_rate"
@@ -35,7 +47,7 @@ export const handlers: Handlers<typeof QuotasApi, Needs> = (node) => ({
 })
 
 /** The ledger has these amounts only under a quota or at a limit. */
-function* countSessions({ services: { tallies }, sessions }: Needs, owner: Owner): Work<{ [Name in Quota]?: number }> {
+function* countSessions({ sessions, tallies }: Needs, owner: Owner): Work<{ [Name in Quota]?: number }> {
   const sums = { connections: 0, sessions: 0, subscriptions: 0 }
   for (const usage of atMost(tallies.reservedCount + sessions.size, tallies.usages())) {
     if (usage.owner === owner) { for (const name of sessionResources) sums[name] += usage[name] }
@@ -54,7 +66,7 @@ const recordUse = (node: Needs, tenant: TenantKey): ReadonlyArray<QuotaUse> => {
 }
 
 /** This quota holds for each stream. */
-const historyUse = ({ builtIn, services: { settings, streams } }: Needs, tenant: TenantKey): QuotaUse => {
+const historyUse = ({ builtIn, currentSettings: settings, streams }: Needs, tenant: TenantKey): QuotaUse => {
   const limit = builtIn.tenants.find(tenantNameOf(tenant))?.quotas.history_bytes || null
   const largest = Math.max(0, ...Array.from(streams.ofTenants.of(tenant), ({ bytes }) => bytes))
   const quota_used = largest * Math.max(1, settings.node.workers) / (limit ?? Infinity)

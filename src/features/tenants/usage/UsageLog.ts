@@ -10,7 +10,7 @@ import type { StoreFailure } from "../../../store/Engine.ts"
 import { usageKind, usageStoreKind } from "../../../store/StoredState.ts"
 import { type Day, dayOfKey, decodeUsage, encodeUsage, type UsageRecord } from "./UsageRecord.ts"
 
-type Needs = Parts<"currentSettings" | "engine" | "services">
+type Needs = Parts<"currentSettings" | "engine" | "journal" | "log">
 
 const rowsAtOnce = 1_000
 /** For a node without a store, or whose store fails for days. The oldest days go first. */
@@ -37,7 +37,7 @@ export class UsageLog {
   readonly storeId: Effect.Effect<string, StoreFailure> = Effect.gen({ self: this }, function* () {
     const [known] = yield* this.node.engine?.readRecords(usageStoreKind, "", 1) ?? Effect.succeed([])
     const id = known?.key ?? randomId()
-    if (known === undefined) this.node.services.journal.putRecordLazily(usageStoreKind, id, Buffer.from("1"))
+    if (known === undefined) this.node.journal.putRecordLazily(usageStoreKind, id, Buffer.from("1"))
     return id
   })
 
@@ -47,7 +47,7 @@ export class UsageLog {
 
   /** Gives the changes to the journal. A full store takes them too. False: it fails, and a later call catches up. */
   save(): boolean {
-    const { engine, services: { journal } } = this.node
+    const { engine, journal } = this.node
     if (engine === undefined) return true
     if (!journal.takesLazyRecords) return false
     for (const [key, one] of this.recent) {
@@ -60,7 +60,7 @@ export class UsageLog {
   remove(records: ReadonlyArray<UsageRecord>): void {
     for (const { key } of records) {
       this.recent.delete(key)
-      this.node.services.journal.deleteRecordLazily(usageKind, key)
+      this.node.journal.deleteRecordLazily(usageKind, key)
     }
   }
 
@@ -79,7 +79,7 @@ export class UsageLog {
 
   /** The records whose keys begin with `prefix`, which has a day at least. */
   readonly read = Effect.fnUntraced(function* (this: UsageLog, prefix: string) {
-    const { engine, services: { log } } = this.node
+    const { engine, log } = this.node
     const found = new Map<string, UsageRecord>()
     // A record may leave the memory while the store is read.
     for (const [key, { record }] of this.recent) if (key.startsWith(prefix)) found.set(key, { ...record })
@@ -99,7 +99,7 @@ export class UsageLog {
 
   /** Applies the retention. The present day always stays. */
   readonly prune = Effect.fnUntraced(function* (this: UsageLog, today: Day) {
-    const { currentSettings: { usage: { retentionDays } }, services: { log } } = this.node
+    const { currentSettings: { usage: { retentionDays } }, log } = this.node
     const days = (yield* this.days()).filter((day) => day !== today)
     for (const day of days.slice(0, 1 - retentionDays)) this.remove(yield* this.read(day))
     for (const day of days) {

@@ -14,7 +14,19 @@ import { UsageCalendar } from "./UsageCalendar.ts"
 import { randomId, type UsageLog } from "./UsageLog.ts"
 import { addTraffic, type Day, emptyRecord, type UsageRecord } from "./UsageRecord.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "monitor" | "services" | "sessions">
+type Needs = Parts<
+  | "builtIn"
+  | "clusteredNode"
+  | "currentSettings"
+  | "journal"
+  | "ledger"
+  | "log"
+  | "monitor"
+  | "scheduler"
+  | "sessions"
+  | "streams"
+  | "tallies"
+>
 
 /** The monitor's rounds come every 10 s while there is traffic, and can be a little early. */
 const saveMillis = 55_000
@@ -22,7 +34,7 @@ const saveMillis = 55_000
 const tenantsPerMillisecond = 10
 
 export const recordUsage = Effect.fnUntraced(function* (node: Needs, usageLog: UsageLog) {
-  const { journal, log, scheduler } = node.services
+  const { journal, log, scheduler } = node
   const warn = ({ message: reason }: { readonly message: string }) =>
     Effect.sync(() => log.warning("store: the usage of tenants cannot be read", { reason }, upkeepFailed))
   const store = yield* Effect.catch(usageLog.storeId, (failure) => Effect.as(warn(failure), randomId()))
@@ -69,13 +81,13 @@ class UsageRecorder implements TrafficRecorder {
     this.node = node
     this.store = store
     this.log = log
-    this.calendar = new UsageCalendar(node.services.scheduler.clock)
+    this.calendar = new UsageCalendar(node.scheduler.clock)
     this.day = this.calendar.today()
     this.totals = new TenantMetrics(node)
   }
 
   connectionsOf(tenant: TenantKey): number {
-    const { services: { tallies }, sessions: { admission: { remote } } } = this.node
+    const { sessions: { admission: { remote } }, tallies } = this.node
     const owner = tenantOwner(tenant)
     return tallies.tallyOf("connections").of(owner) + (remote.value?.countOf("connections", owner) ?? 0)
   }
@@ -87,7 +99,7 @@ class UsageRecorder implements TrafficRecorder {
 
   /** Takes the traffic since the last call. It counts for the day of that call. */
   collect(): void {
-    for (const [tenant, traffic] of this.node.services.ledger.traffic.take()) {
+    for (const [tenant, traffic] of this.node.ledger.traffic.take()) {
       addTraffic(this.change(tenant), traffic)
       this.totals.add(tenant, traffic)
     }
@@ -125,13 +137,13 @@ class UsageRecorder implements TrafficRecorder {
 
   private change(tenant: TenantKey): UsageRecord {
     const record = getOrInsert(this.open, tenant, () => emptyRecord(`${this.day} ${tenant} ${this.run}`, this.store))
-    record.at = Math.max(record.at + 1, this.node.services.scheduler.now)
+    record.at = Math.max(record.at + 1, this.node.scheduler.now)
     this.log.put(record)
     return record
   }
 
   private holdings(): Holdings {
-    const { ledger: { hasTenants, held }, streams, tallies } = this.node.services
+    const { ledger: { hasTenants, held }, streams, tallies } = this.node
     const { records, tenants } = this.node.builtIn
     const history = new Map(
       Array.from(streams.ofTenants.keys(), (key) => [tenantOwner(key), streams.ofTenants.bytesOf(key)])

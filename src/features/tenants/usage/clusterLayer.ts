@@ -20,7 +20,7 @@ type Failing<A> = Effect.Effect<A, { readonly message: string }>
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const { membership, requests, routes } = yield* ownCluster
-  const broker = yield* parts("builtIn", "clusteredNode", "engine", "extensions", "services")
+  const broker = yield* parts("builtIn", "clusteredNode", "engine", "extensions", "journal", "log", "scheduler")
   const onAbsent = (name: string) => {
     // A store with a lease is still adopted.
     if (leaseOf(broker.engine)?.watch.row(name) === undefined) noteGap(broker, name)
@@ -37,7 +37,7 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
   requests.serve(movedUsage, served(takeOver))
 
   const afterHandOvers = Effect.fnUntraced(function* (receivers: () => ReadonlyArray<string>) {
-    const { log, scheduler: { clock } } = broker.services
+    const { log, scheduler: { clock } } = broker
     usage.beforeMove.emit()
     const today = dayOf(clock.toSystemTime(clock.now()))
     yield* Effect.gen(function* () {
@@ -59,7 +59,7 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
 }))
 
 const noteGap = (
-  { builtIn, services: { scheduler: { clock } } }: Parts<"builtIn" | "services">,
+  { builtIn, scheduler: { clock } }: Parts<"builtIn" | "scheduler">,
   name: string
 ): void => {
   if (!builtIn.tenants.wereUsed) return
@@ -72,8 +72,8 @@ const noteGap = (
 }
 
 const takeOver = Effect.fnUntraced(
-  function* (broker: Parts<"clusteredNode" | "extensions" | "services">, records: ReadonlyArray<UsageRecord>) {
-    const { clusteredNode, services: { journal } } = broker
+  function* (broker: Parts<"clusteredNode" | "extensions" | "journal">, records: ReadonlyArray<UsageRecord>) {
+    const { clusteredNode, journal } = broker
     if (clusteredNode?.state !== "member") return yield* Effect.fail({ message: "it leaves too" })
     const usage = yield* broker.extensions.load(UsageLogService)
     for (const record of records) usage.put(record)

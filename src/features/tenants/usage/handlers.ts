@@ -16,7 +16,7 @@ import { usageGapKind } from "./UsageGap.ts"
 import { type DailyUsage, type Day, dayOf, isDay, sumsByTenant } from "./UsageRecord.ts"
 import { ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "services">
+type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "scheduler">
 
 /** A page ends with the day that reaches this number. It is above the days of one tenant. */
 const rowsPerPage = 5_000
@@ -56,7 +56,7 @@ interface Selection {
 }
 
 const selectionOf = Effect.fnUntraced(function* (
-  { services: { scheduler: { clock } } }: Parts<"services">,
+  { scheduler: { clock } }: Parts<"scheduler">,
   { from, tenant, until }: UsageQuery
 ) {
   for (const [name, day] of Object.entries({ from, until })) {
@@ -126,7 +126,7 @@ interface Question<Request, Item> {
 
 /** Joins the responses of all members. One that fails joins `missing`, and is not asked again. */
 const askAll = <Request, Item>(
-  node: Parts<"clusteredNode" | "extensions" | "services">,
+  node: Parts<"clusteredNode" | "currentSettings" | "extensions">,
   missing: Array<Missing>,
   { kind, own, request }: Question<Request, Item>
 ): Effect.Effect<ReadonlyArray<Item>> => {

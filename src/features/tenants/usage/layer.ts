@@ -11,9 +11,14 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
     "clusteredNode",
     "currentSettings",
     "extensions",
+    "journal",
+    "ledger",
+    "log",
     "monitor",
-    "services",
-    "sessions"
+    "scheduler",
+    "sessions",
+    "streams",
+    "tallies"
   )
   const recorder = yield* recordUsage(node, yield* node.extensions.load(UsageLogService))
   yield* addHooks({ onStop: () => recorder.sample() })

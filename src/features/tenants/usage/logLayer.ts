@@ -5,5 +5,5 @@ import { UsageLog } from "./UsageLog.ts"
 import { UsageLogService } from "./UsageLogService.ts"
 
 export const layer = Layer.effect(UsageLogService)(
-  Effect.map(parts("currentSettings", "engine", "losses", "services"), (node) => new UsageLog(node))
+  Effect.map(parts("currentSettings", "engine", "journal", "log", "losses"), (node) => new UsageLog(node))
 )

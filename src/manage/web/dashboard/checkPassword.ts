@@ -12,7 +12,7 @@ export const checkPassword = async (
   given: { readonly name: string; readonly password: string },
   { remote: { address }, request: { signal } }: SiteRequest
 ): Promise<Account | Response> => {
-  const banned = refuseBannedAccount(node.services.bans, address)
+  const banned = refuseBannedAccount(node.bans, address)
   if (banned !== undefined) return banned
   // A browser that has gone leaves the queue.
   const result = await Effect.runPromise(verifyAccount(node, given, address), { signal })

@@ -6,6 +6,7 @@ import { gunzipSync } from "node:zlib"
 import type { Status } from "../../node/api.ts"
 import { nodeStatus } from "../../node/nodeStatus.ts"
 import { type Principal, type PrincipalRole, refusalOf, rolesOfMethod } from "../../Principal.ts"
+import type { NodeParts } from "../../server/NodeParts.ts"
 import { type Html, html } from "../htmlPage.ts"
 import { acceptsGzip, errorResponse, frameAncestorsOf, isCached } from "../responses.ts"
 import { type Handler, routes } from "../routes.ts"
@@ -38,7 +39,7 @@ async (asked) => {
   return refusal === undefined ? respond(asked, principal) : errorResponse(403, "Forbidden", refusal)
 }
 
-export const dashboardPart = (parts: SiteServices): SitePart => {
+export const dashboardPart = (parts: SiteServices & { readonly node: NodeParts }): SitePart => {
   const page: Handler = async (asked) => {
     const refused = refuseFrame(parts, asked)
     if (refused !== undefined) return refused

@@ -10,7 +10,7 @@ import type { Parts } from "../../server/NodeParts.ts"
  * It also works while the store fails: then the operator needs the dashboard most. Returns false in that case.
  */
 export const settle = async (
-  { clusteredNode, services: { journal, log } }: Parts<"clusteredNode" | "services">
+  { clusteredNode, journal, log }: Parts<"clusteredNode" | "journal" | "log">
 ): Promise<boolean> => {
   const stored = awaitBatch(journal, journal.barrier()).pipe(Effect.timeout(2_000), Effect.isSuccess)
   const [isStored] = await Promise.all([Effect.runPromise(stored), awaitReplicas(clusteredNode)])

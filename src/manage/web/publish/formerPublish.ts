@@ -12,6 +12,7 @@ import {
   maxPublishList,
   type MessageError,
   type PublishedResult,
+  type PublishingParts,
   publishMessages
 } from "../../messages/publishMessages.ts"
 import {
@@ -23,12 +24,11 @@ import {
   utf8Of
 } from "../../messages/readMessages.ts"
 import type { Principal } from "../../Principal.ts"
-import type { Parts } from "../../server/NodeParts.ts"
 import { BodyError, deepestMessages, type Fields, isObject, jsonOfBody } from "../../server/readJsonBody.ts"
 import { textResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 
-type Needs = Parts<"builtIn" | "clusteredNode" | "listeners" | "requestLimits" | "services">
+type Needs = PublishingParts
 
 /** The first error or refusal, or the results. */
 type Outcome = { readonly refused: MessageError | undefined; readonly results: ReadonlyArray<PublishedResult> }

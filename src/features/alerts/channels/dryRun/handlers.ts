@@ -12,7 +12,16 @@ import { unknownKinds } from "../unknownKinds.ts"
 import type { ChannelTrialApi } from "./api.ts"
 
 type Needs = Parts<
-  "api" | "auditLog" | "currentSettings" | "extensions" | "nodeSettings" | "requestLimits" | "services"
+  | "api"
+  | "auditLog"
+  | "counters"
+  | "currentSettings"
+  | "extensions"
+  | "log"
+  | "nodeSettings"
+  | "publish"
+  | "requestLimits"
+  | "scheduler"
 >
 
 export const dryRunChannel = Effect.fnUntraced(function* (node: Needs, draft: ChannelDraft) {
@@ -24,7 +33,7 @@ export const dryRunChannel = Effect.fnUntraced(function* (node: Needs, draft: Ch
   const unknown = unknownKinds(node.currentSettings, [channel])
   if (unknown.length > 0) return yield* invalid(unknown)
   yield* logChange(node, "channel tested", { channel: channel.name })
-  const host = { currentSettings: settings, services: node.services }
+  const host = { currentSettings: settings, core: node }
   if (hasChange(draft)) {
     return yield* tryChannel(nodeName(node), host, { ...channel, dialLimits: dialLimitsOf(settings) })
   }

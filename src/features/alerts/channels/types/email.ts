@@ -186,7 +186,7 @@ const failureOf = (channel: ReadChannel, error: Error): ChannelFailed => {
 export const open: OpenChannel = Effect.fnUntraced(function* (channel, host) {
   const server = serverOf(channel)
   const address = hostPort(server.host, server.port)
-  const log = host.services?.log
+  const log = host.core?.log
   const deferred = host.former?.deferred ?? new DeferredMails()
   /** The recipients whose last mail the server has refused for good. */
   const refused = new Set<string>()

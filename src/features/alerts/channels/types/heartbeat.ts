@@ -2,10 +2,10 @@
 // outside tells the operator when the requests stop. It needs neither the store nor a channel.
 import { Effect, Redacted } from "effect"
 import { nextRound, quietMillis } from "../../../../base/otp/beats.ts"
-import type { ConnectionServices } from "../../../../broker/connection/ConnectionServices.ts"
 import { isAddressOf } from "../../../../config/settingCodecs.ts"
 import type { Settings } from "../../../../config/Settings.ts"
 import { nodeOfWorker } from "../../../../config/workerSettings.ts"
+import type { Parts } from "../../../../manage/server/NodeParts.ts"
 import { thisNode } from "../../../../metrics/Alerts.ts"
 import { raisedBeside } from "../../../../metrics/generalAlerts.ts"
 import type { AlertsSettings } from "../../settings/channels.ts"
@@ -29,7 +29,7 @@ export const readHeartbeatUrl = Effect.fnUntraced(function* ({ heartbeatUrl }: A
 /** Each request reads the address again, so a file that was missing needs no reload. */
 export const runHeartbeat = Effect.fnUntraced(function* (
   alerts: AlertsSettings,
-  { log, scheduler, settings }: ConnectionServices,
+  { currentSettings: settings, log, scheduler }: Parts<"currentSettings" | "log" | "scheduler">,
   isWorkerFailing: () => boolean
 ) {
   const { dialLimits, heartbeatMillis } = alerts

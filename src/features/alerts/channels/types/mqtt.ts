@@ -20,10 +20,10 @@ const properties = { payloadFormatIndicator: 1, contentType: "application/json" 
 
 export const open: OpenChannel = ({ name, topic }, host) =>
   Effect.sync(() => {
-    const { services } = host
-    if (services === undefined) return { send: () => Effect.fail(wrongSetting(`channels.${name}`, "no broker runs")) }
-    const { scheduler } = services
-    const queue = new PublishQueue(services, brokerSource, queueCapacity)
+    const { core } = host
+    if (core === undefined) return { send: () => Effect.fail(wrongSetting(`channels.${name}`, "no broker runs")) }
+    const { scheduler } = core
+    const queue = new PublishQueue(core, brokerSource, queueCapacity)
     const publish = (notification: Notification) =>
       Effect.callback<void, ChannelFailed>((resume) => {
         const payload = wellFormedJson(notificationJson(notification, host, maxBytes))

@@ -10,7 +10,9 @@ import { fullReason, type SinkFailed, type SinkHost } from "../../Sink.ts"
 import type { TemplateInvalid } from "../../template.ts"
 import type { SinkDraft, SinkTrialApi } from "./api.ts"
 
-type Needs = Parts<"api" | "auditLog" | "currentSettings" | "nodeSettings" | "requestLimits" | "services">
+type Needs = Parts<
+  "api" | "auditLog" | "counters" | "currentSettings" | "log" | "nodeSettings" | "requestLimits" | "scheduler"
+>
 
 const dryRunSink = Effect.fnUntraced(function* (node: Needs, draft: SinkDraft) {
   const settings = yield* settingsOf(node, draft)
