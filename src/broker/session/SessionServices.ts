@@ -88,6 +88,13 @@ export interface SessionServices {
   readonly drops: DropCounts | undefined
 }
 
+/** The limits of the queue of a session or a shared group, which are those of its zone. */
+export const queueLimitsOf = ({ services: { memory, settings } }: { readonly services: SessionServices }) => ({
+  capacity: settings.queue.capacity,
+  maxBytes: settings.queue.maxBytes,
+  memoryLimit: memory.limit
+})
+
 /**
  * Asks the plugins about subscriptions. `done` gets the positions of those that are refused, now or later.
  * `isUndecided`: one of them is refused only because a plugin had no result.

@@ -109,7 +109,7 @@ const ofRestore = (others?: ReadonlyArray<string>): AlertCheck<Parts<"clusteredN
   }, Effect.catchTag("StoreFailure", () => Effect.succeed([])))
 })
 
-const ofRecords: AlertCheck<Parts<"clusteredNode" | "services">> = {
+const ofRecords: AlertCheck<Parts<"clusteredNode" | "currentSettings" | "services">> = {
   kinds: [memberBehind],
   *find(node) {
     for (const { cause, records: { isFull, kind: { title }, limit } } of node.clusteredNode?.records.lags ?? []) {
@@ -125,7 +125,7 @@ const ofRecords: AlertCheck<Parts<"clusteredNode" | "services">> = {
   }
 }
 
-const ofClocks: AlertCheck<Parts<"clusteredNode" | "services">> = {
+const ofClocks: AlertCheck<Parts<"clusteredNode" | "currentSettings" | "services">> = {
   kinds: [clocksDiffer],
   *find(node) {
     const clocks = node.clusteredNode?.clocks
@@ -175,5 +175,5 @@ const ofBounds = (reported: Map<string, number>): AlertCheck<Parts<"services">> 
 })
 
 export const makeChecks = (): ReadonlyArray<
-  AlertCheck<Parts<"builtIn" | "clusteredNode" | "engine" | "services">>
+  AlertCheck<Parts<"builtIn" | "clusteredNode" | "currentSettings" | "engine" | "services">>
 > => [ofMembers, ofRestore(), ofRecords, ofClocks, ofBounds(new Map())]

@@ -35,7 +35,9 @@ import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "
 import { localRecords } from "./localRecords.ts"
 import { isVacant, openVacancies, vacancyKind } from "./Vacancy.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "services">
+type Needs = Parts<
+  "auditLog" | "builtIn" | "clusteredNode" | "currentSettings" | "engine" | "extensions" | "log" | "services"
+>
 
 export const handlers: Handlers<typeof ClusterApi, Needs> = (node) => {
   const clustered = node.clusteredNode === undefined ? Effect.fail(noCluster) : Effect.succeed(node.clusteredNode)

@@ -28,8 +28,11 @@ type Needs = Parts<
   | "currentSettings"
   | "engine"
   | "isClosing"
+  | "journal"
+  | "log"
   | "nodeSettings"
   | "requestLimits"
+  | "scheduler"
   | "services"
   | "settingsPeers"
 >

@@ -33,7 +33,7 @@ function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): 
   }
 }
 
-function* ofNotInForce(node: Parts<"nodeSettings" | "services">): Iterable<Finding> {
+function* ofNotInForce(node: Parts<"currentSettings" | "nodeSettings" | "services">): Iterable<Finding> {
   const { inForce, mode, needRestart, revisions: { latest } } = node.nodeSettings
   const kind = settingsNotInForce
   if (needRestart.length > 0) {
@@ -61,14 +61,14 @@ function* ofExtensions({ currentSettings, extensions }: Needs): Iterable<Finding
   }
 }
 
-function* ofReload(node: Parts<"nodeSettings" | "services">): Iterable<Finding> {
+function* ofReload(node: Parts<"currentSettings" | "nodeSettings" | "services">): Iterable<Finding> {
   const { reloadErrors: errors } = node.nodeSettings
   if (errors.length === 0) return
   const message = `The last reload has failed: ${errors.slice(0, 3).join("; ")}`
   yield { kind: reloadFailed, subject: `reload of ${nodeName(node)}`, message, count: errors.length }
 }
 
-function* ofWarnings(node: Parts<"nodeSettings" | "services">): Iterable<Finding> {
+function* ofWarnings(node: Parts<"currentSettings" | "nodeSettings" | "services">): Iterable<Finding> {
   const { warnings } = node.nodeSettings.inForce.loaded
   if (warnings.length === 0) return
   const subject = `warnings of ${nodeName(node)}`

@@ -44,7 +44,7 @@ export const readOnlyBecause = ({ nodeSettings: { inForce, mode } }: Parts<"node
 
 /** `restored` replaces all stored values, before `change` applies. */
 export const draftChange = Effect.fnUntraced(function* (
-  node: Parts<"nodeSettings" | "requestLimits" | "services">,
+  node: Parts<"log" | "nodeSettings" | "requestLimits" | "scheduler">,
   change: Change,
   restored?: StoredValues
 ): Effect.fn.Return<Draft, Invalid | Refused, CurrentPrincipal> {
@@ -102,10 +102,10 @@ const salt = randomBytes(32)
  * a stored secret counts as a guess, whether it is right or not.
  */
 const limitGuesses = Effect.fnUntraced(
-  function* (node: Parts<"nodeSettings" | "requestLimits" | "services">, { setKeys, values }: ChangedValues) {
+  function* (node: Parts<"log" | "nodeSettings" | "requestLimits" | "scheduler">, { setKeys, values }: ChangedValues) {
     const principal = yield* CurrentPrincipal
     if (principal === ctlPrincipal) return
-    const { log, scheduler: { now } } = node.services
+    const { log, scheduler: { now } } = node
     const guard = node.requestLimits.secretGuesses
     const { catalog, latest } = node.nodeSettings.revisions
     for (const key of setKeys) {
