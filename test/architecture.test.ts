@@ -6,6 +6,7 @@ import { authenticatorModules } from "../src/access/authenticators/authenticator
 import { texts } from "../src/dashboard/texts.ts"
 import { sinkModules } from "../src/features/messageRules/openSink.ts"
 import { features } from "../src/app/features.ts"
+import { coreFieldsSetByFeatures } from "./support/coreFieldsSetByFeatures.ts"
 
 /** Each folder imports only itself and those before it. */
 const topFolders = [
@@ -297,6 +298,35 @@ describe("features", () => {
       optional.map((name) => `app/features.ts -> features/${name}/feature.ts`)
     )
   })
+
+  it("a feature names the parts that it needs, and never gets `services` or all parts", () => {
+    const isOfFeature = (file: string) => featureOf(file) !== undefined
+    // The importer of EMQX reads the `services` of a Compose file.
+    const isChecked = (file: string) => isOfFeature(file) && !file.startsWith("features/compat/import/")
+    const bag = /\b(?:services|(?:Connection|Session)Services|(?:Store|Core|Cluster|Node|Feature)Parts|PartsOfPhase)\b/
+    assert.deepStrictEqual(linesWith(bag, isChecked), [])
+    assert.deepStrictEqual(files.filter((file) => isChecked(file) && textOf(file).includes('"services"')), [])
+  })
+
+  it("a feature sets no field of the core: it uses `observe` or `decide`", async () => {
+    /** These are no parts of the node, but values that the feature makes, or objects that only it works with. */
+    const ofOwnObjects = [
+      /mqtt\/(?:Message|Packet)\.ts: /,
+      // Their results for a topic or a client, which would cost a look-up for each packet.
+      /mqtt\/TopicTable\.ts: (?:hooked|namesSender)$/,
+      /metrics\/Observers\.ts: unfollowed$/,
+      /metrics\/Alerts\.ts: (?:lastAt|own|startedAt)$/,
+      /metrics\/ledger\/TenantTraffic\.ts: peak_connections$/,
+      // The sessions and the outlets of its own clients.
+      /broker\/session\/bridges\/BridgeSpread\.ts: (?:connections|onTurn)$/,
+      /broker\/session\/outgoing\/Outlet\.ts: congested$/,
+      /broker\/session\/rules\/RuleSession\.ts: takesBatches$/,
+      /manage\/mqttClient\/BrokerClient\.ts: onDelivery$/
+    ]
+    const set = await coreFieldsSetByFeatures(root, files.filter((file) => featureOf(file) && !isPage(file)))
+    assert.deepStrictEqual(set.filter((line) => !ofOwnObjects.some((own) => own.test(line))), [])
+    assert.deepStrictEqual(ofOwnObjects.filter((own) => !set.some((line) => own.test(line))), [])
+  }, 300_000)
 
   it("the start loads only declarations of features", () => {
     const declaration = /\/(?:feature|management|alerts|metrics|settings|declaration|\w+Service)\.ts$|\/settings\//

@@ -3,10 +3,13 @@ import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { LiveSettings } from "../../../src/manage/config/LiveSettings.ts"
+import { decide, Deciders } from "../../../src/manage/feature/Deciders.ts"
 import { addHooks, failIfAny } from "../../../src/manage/feature/Extension.ts"
 import { Extensions } from "../../../src/manage/feature/Extensions.ts"
+import { observe, observerPlace } from "../../../src/manage/feature/observe.ts"
 import { parts } from "../../../src/manage/feature/parts.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
+import { Observers } from "../../../src/metrics/Observers.ts"
 import { storeFailure } from "../../../src/store/Engine.ts"
 import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 
@@ -33,7 +36,10 @@ const start = async (declared, isRecovery = false) => {
   onTestFinished(close)
   const log = new EventLog(() => {}, () => 0, 0)
   const live = new LiveSettings(defaultSettings, log)
+  const [observers, hooks] = [new Observers(), { sender: null }]
   const node = {
+    observers,
+    deciders: new Deciders({ publish: { hooks } }),
     live,
     log,
     clock: { now: () => 0 },
@@ -45,7 +51,14 @@ const start = async (declared, isRecovery = false) => {
   for (const phase of ["store", "core", "restored", "cluster", "joined", "listening", "ready"]) {
     await run(Scope.provide(extensions.enter(phase, node), scope))
   }
-  return { close, log, extensions, reload: (settings = switchedOn) => run(live.change(settings, true)) }
+  return {
+    close,
+    log,
+    extensions,
+    hooks,
+    observers,
+    reload: (settings = switchedOn) => run(live.change(settings, true))
+  }
 }
 
 it("extensions load in their phases, take settings in the order of the list, and end in reverse", async () => {
@@ -86,7 +99,7 @@ it("a recovery broker runs only the extensions that ask for it, and is never rea
 it("an extension that loads during the stop does not begin its work", async () => {
   const events = []
   const { extensions } = await start([noting(events, "a", { isNeeded: isOn })])
-  await run(Effect.andThen(extensions.stopPublishing, extensions.load(Toy)))
+  await run(Effect.andThen(extensions.beforeStop, extensions.load(Toy)))
   expect(events).toEqual(["load a"])
 })
 
@@ -101,7 +114,7 @@ it.each(["stop", "end"])("the %s of a node interrupts a load, and then frees wha
   const { close, extensions } = await start([toy(make, { isNeeded: isOn })])
   Effect.runFork(extensions.load(Toy))
   await run(Deferred.await(begun))
-  await (event === "stop" ? run(extensions.stopPublishing) : close())
+  await (event === "stop" ? run(extensions.beforeStop) : close())
   expect(events).toEqual(["interrupted", "freed"])
 })
 
@@ -162,4 +175,51 @@ it("a renewal that nobody waits for logs its error", async () => {
   errors.push("no such file")
   renew()
   expect((await logged).slice(0, 2)).toEqual(["toy not changed", { fault: "no such file" }])
+})
+
+it("two extensions get the same event, until their scopes end", async () => {
+  const events = []
+  let setLater
+  const observer = (name) => ({ unsubscribed: (sessionId) => void events.push(`${name} ${sessionId}`) })
+  const { close, observers } = await start([
+    toy(observe(observer("a"))),
+    toy(Effect.map(observerPlace, (set) => setLater = set))
+  ])
+  observers.unsubscribed("1")
+  setLater(observer("b"))
+  observers.unsubscribed("2")
+  expect(events).toEqual(["a 1", "a 2", "b 2"])
+  await close()
+  expect(observers.unsubscribed).toBeNull()
+  setLater(observer("b"))
+  expect(observers.unsubscribed).toBeNull()
+})
+
+it("a question has one decider, which stays after the end of its scope", async () => {
+  const sender = (message) => message
+  const { close, hooks } = await start([toy(decide("sender", sender))])
+  await close()
+  expect(hooks.sender).toBe(sender)
+  await expect(start([toy(decide("sender", sender)), toy(decide("sender", null))])).rejects.toThrow(
+    "one extension decides sender"
+  )
+})
+
+it("a load that fails leaves no observer, and the next one can decide again", async () => {
+  let isFailing = true
+  const end = Effect.suspend(() => isFailing ? Effect.fail("no store") : Effect.void)
+  const make = Effect.all([observe({ unsubscribed: () => {} }), decide("sender", null), end])
+  const { extensions, observers } = await start([toy(make, { isNeeded: () => false })])
+  expect([await run(Effect.flip(extensions.load(Toy))), observers.unsubscribed]).toEqual(["no store", null])
+  isFailing = false
+  await run(extensions.load(Toy))
+  expect(observers.unsubscribed).not.toBeNull()
+})
+
+it("at a stop, the last extension goes first", async () => {
+  const events = []
+  const stopping = (name) => toy(addHooks({ beforeStop: Effect.sync(() => void events.push(name)) }))
+  const { extensions } = await start([stopping("a"), stopping("b")])
+  await run(extensions.beforeStop)
+  expect(events).toEqual(["b", "a"])
 })
