@@ -13,10 +13,9 @@ const settings = { ...kafkaSourceDefaults, name: "s", topic: "t", publishTopic: 
 
 /** The key of a record is its MQTT topic. Returns the dead letters. */
 export const publishRecords = async (broker: Broker, records: ReadonlyArray<Pick<KafkaRecord, "key" | "value">>) => {
-  const { services } = broker
-  const letters = new SourceLetters(new DeadLetters(services.journal), settings)
+  const letters = new SourceLetters(new DeadLetters(broker.journal), settings)
   const publisher = new RecordPublisher({
-    services,
+    core: broker,
     settings,
     letters,
     current: () => broker.currentSettings,
