@@ -36,7 +36,7 @@ export const recordWeek = Effect.fnUntraced(function* (dataDirectory: string) {
   const now = Date.now()
   const curves = new Curves({ behind: 0, now: () => now }, { warning: () => {} })
   yield* curves.restore(engine, {
-    takesOptionalRecords: true,
+    admission: { takesOptionalRecords: true },
     putRecordLazily: (kind, key, value) => changes.records.push({ kind, key, value }),
     deleteRecordLazily: () => 0
   })

@@ -74,7 +74,7 @@ export const commitLastBatches = (
 ): Effect.Effect<unknown> =>
   until(() => !scheduler.busy, 0).pipe(
     // The broker's clock continues from this commit, and a step of the system clock does not count as downtime.
-    Effect.andThen(Effect.sync(() => journal.forceCommit())),
-    Effect.andThen(Effect.callback<void>((resume) => journal.whenIdle(() => resume(Effect.void)))),
+    Effect.andThen(Effect.sync(() => journal.commits.force())),
+    Effect.andThen(Effect.callback<void>((resume) => journal.commits.whenIdle(() => resume(Effect.void)))),
     Effect.timeoutOption(lastCommitMillis)
   )

@@ -224,7 +224,7 @@ export class DelayedHandOver implements BusPart {
     const { isMember, journal, post } = this.options
     const id = reader.text()
     if (this.acks.get(sender) !== id) {
-      if (!isMember() || !journal.takesReserveWrites) this.refusals.set(sender, id)
+      if (!isMember() || !journal.admission.takesReserveWrites) this.refusals.set(sender, id)
       if (this.refusals.get(sender) === id) return this.respond(sender, id, false)
       this.unpack(sender, reader)
       this.acks.set(sender, id)

@@ -8,7 +8,7 @@ import { BodyReader } from "./frameBody.ts"
 
 export type PeerStores = Pick<StoreStates, "down" | "full">
 
-type OwnStore = Pick<Journal, "failing" | "isOverQuota" | "isReserveLow">
+type OwnStore = Pick<Journal, "admission" | "failing">
 
 /** The second byte of the frame. */
 const Fullness = { Roomy: 0, Full: 1, ReserveLow: 2 } as const
@@ -57,7 +57,7 @@ export class StoreStates implements BusPart {
   }
 
   private tell(name: string): void {
-    const { failing, isOverQuota, isReserveLow } = this.journal
+    const { admission: { isOverQuota, isReserveLow }, failing } = this.journal
     const down = failing === null ? 0 : 1
     const fullness = isReserveLow ? Fullness.ReserveLow : isOverQuota ? Fullness.Full : Fullness.Roomy
     const cutOff = this.isCutOff.value?.() === true ? 1 : 0

@@ -1,6 +1,6 @@
 // Deferred writes. A QoS 1 message for connected clients is safe when it is on disk, or when all of them have
 // acknowledged it. So the commit may wait a moment for their PUBACKs, and the message is then never written. Plain
-// state of the Journal.
+// state of DeferredWrites.ts.
 // Invariants: only a PUBACK counts. After a drop or a move of a delivery, its publisher waits for the commit. A PUBACK
 // does not count while a crash could bring back a delivery that has ended, because that one would then come last.
 // An unsettled cluster commits all messages from other nodes, because a session recognizes a second copy only by what
@@ -12,7 +12,7 @@ export const promptMillis = 1
 
 /** The deliveries of one PUBLISH, or of one frame from a peer. */
 export class Deferral {
-  /** `Journal.changes` before the first of them. */
+  /** `Batches.changes` before the first of them. */
   readonly from: number
   readonly madeAt: number
   unacknowledged = 0

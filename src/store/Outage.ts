@@ -2,7 +2,7 @@
 // counts in ticks of the journal, so a pause of the whole process is no outage of the store.
 import { type StoreFailure, storeFailure } from "./Engine.ts"
 
-/** The time between two calls of `Journal.tick`. */
+/** The time between two calls of `JournalTicks.tick`. */
 export const tickMillis = 100
 
 /** A server that restarts or fails over causes these failures, and so does a program that locks the file. */
@@ -14,6 +14,8 @@ export class Outage {
   private waitedMillis = 0
   /** The failure of the last attempt. Null if no attempt of this batch has failed. */
   failure: StoreFailure | null = null
+  /** The verdict that has been reported (Commits.ts). */
+  failing: StoreFailure | null = null
 
   constructor(timeoutMillis: number) {
     this.timeoutMillis = timeoutMillis
@@ -26,7 +28,7 @@ export class Outage {
 
   end(): void {
     this.waitedMillis = 0
-    this.failure = null
+    this.failure = this.failing = null
   }
 
   get isStalled(): boolean {

@@ -62,7 +62,7 @@ export class SpaceBudget {
 
   /** True while the store takes messages above its limit, because queues are giving way. */
   get isOverdrawn(): boolean {
-    return this.usedBytes >= this.limitBytes && !this.parts.journal.isOverQuota
+    return this.usedBytes >= this.limitBytes && !this.parts.journal.admission.isOverQuota
   }
 
   get isLimitedByDisk(): boolean {
@@ -71,7 +71,7 @@ export class SpaceBudget {
 
   /** Why messages are refused. Undefined if they are not. */
   get refusal(): string | undefined {
-    if (!this.parts.journal.isOverQuota) return undefined
+    if (!this.parts.journal.admission.isOverQuota) return undefined
     return this.isLimitedByDisk ? "the disk is full" : "store.max_size is reached"
   }
 
@@ -105,8 +105,8 @@ export class SpaceBudget {
     for (const batch of this.ended.keys()) if (batch <= committed) this.ended.delete(batch)
     if (engine?.space === undefined || engine.usedBytes === undefined) return
     const { space: { isReserveLow, limitBytes, maxWriteBytes }, usedBytes } = engine
-    journal.maxWriteBytes = maxWriteBytes
-    journal.isReserveLow = isReserveLow
+    journal.admission.maxWriteBytes = maxWriteBytes
+    journal.admission.isReserveLow = isReserveLow
     if (usedBytes < limitBytes || !this.isLimitedByDisk) this.largestLimit = Math.max(this.largestLimit, limitBytes)
     this.storeLargestLimit()
     const excess = usedBytes - highWatermarkOf(limitBytes)
@@ -119,10 +119,10 @@ export class SpaceBudget {
     if (excess >= 0 && excess < endedBytes && !isReserveLow) return
     const leavingBytes = excess < 0 || isReserveLow ? 0 : sumOf(this.users, ({ evictableBytes = 0 }) => evictableBytes)
     const isFull =
-      usedBytes - leavingBytes >= limitBytes - (journal.isOverQuota ? recoveryPart * this.headroomBytes : 0)
-    if (isFull === journal.isOverQuota) return
+      usedBytes - leavingBytes >= limitBytes - (journal.admission.isOverQuota ? recoveryPart * this.headroomBytes : 0)
+    if (isFull === journal.admission.isOverQuota) return
     // A full store still takes wills, due delayed messages, settings and the retained messages of other nodes.
-    journal.isOverQuota = isFull
+    journal.admission.isOverQuota = isFull
     this.report()
   }
 
@@ -162,7 +162,7 @@ export class SpaceBudget {
       ? ["disk", "the disk is full", "the disk has space again"]
       : ["store.max_size", "store.max_size reached", "below store.max_size again"]
     const fields = { store: engine?.description, bytes: engine?.usedBytes, limit }
-    if (!journal.isOverQuota) return log.warning(`store: ${recovered}, messages are stored`, fields, goodNews)
+    if (!journal.admission.isOverQuota) return log.warning(`store: ${recovered}, messages are stored`, fields, goodNews)
     counters.store_quota_reached_total++
     log.error(`store: ${full}, messages that must be stored are rejected`, fields, storeFull)
   }

@@ -46,7 +46,7 @@ export const writing = (
     timed(caught("writer", () => Effect.flatMap(Clock.currentTimeMillis, (now) => engine.commit(changes, now))), times)
   const failed = (failure: StoreFailure) =>
     Effect.suspend(() => {
-      journal.batchFailed(failure)
+      journal.commits.batchFailed(failure)
       return Effect.sleep(journal.failing === null ? quickRetryMillis : options.retryMillis)
     })
   const commit = (changes: Changes, failures: number): Effect.Effect<void> =>
@@ -55,7 +55,9 @@ export const writing = (
       return Effect.andThen(
         failed(failure),
         Effect.suspend(() =>
-          lasting < failuresOfAPart ? commit(journal.underWay, lasting) : inParts(partsOf(journal.underWay))
+          lasting < failuresOfAPart
+            ? commit(journal.commits.underWay, lasting)
+            : inParts(partsOf(journal.commits.underWay))
         )
       )
     })
@@ -87,7 +89,7 @@ export const writing = (
           commit(changes, 0),
           Effect.sync(() => {
             options.onCommitted?.()
-            journal.batchCommitted()
+            journal.commits.batchCommitted()
           })
         )
     )
@@ -97,8 +99,8 @@ export const writing = (
 /** After an interruption the journal still has the batch and returns it again. */
 const nextBatch = (journal: Journal): Effect.Effect<Changes> =>
   Effect.callback<Changes>((resume) => {
-    journal.park((changes) => resume(Effect.succeed(changes)))
-    return Effect.sync(() => journal.unpark())
+    journal.commits.park((changes) => resume(Effect.succeed(changes)))
+    return Effect.sync(() => journal.commits.unpark())
   }).pipe(Effect.tap(Effect.yieldNow))
 
 /** A defect of the engine counts as a failure, so that it does not end the reader or the writer. */

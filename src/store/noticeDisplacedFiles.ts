@@ -20,7 +20,7 @@ export const noticeDisplacedFiles = Effect.fnUntraced(function* (engine: Engine 
     Effect.ensuring(Effect.sync(() => asked.delete(engine))),
     // The commit fails for the same reason, and the journal reports that.
     Effect.catch(() => {
-      journal.forceCommit()
+      journal.commits.force()
       return Effect.ignore(awaitBatch(journal, journal.barrier()))
     }),
     Effect.forkDetach

@@ -15,7 +15,7 @@ export const whenCommitted = (journal: Journal, batch: number, callback: () => v
 /** Like `whenCommitted`, but paced changes keep their delay. */
 export const whenCommittedPaced = (journal: Journal, batch: number, callback: () => void): void => {
   if (batch <= journal.committed) return callback()
-  journal.waitPaced({ wake: () => whenCommittedPaced(journal, batch, callback) })
+  journal.pacing.wait({ wake: () => whenCommittedPaced(journal, batch, callback) })
 }
 
 /** Like `whenCommitted`, but it does not wait for a store that stalls. */

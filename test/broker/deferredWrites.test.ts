@@ -48,7 +48,7 @@ describe("a deferred message that its subscriber does not acknowledge", () => {
     const taken: Array<Buffer> = []
     // The filler is retained, so it waits for its commit. The small messages between are deferred.
     const filler = await broker.connect(5)
-    while (!broker.broker.services.journal.isOverQuota) {
+    while (!broker.broker.services.journal.admission.isOverQuota) {
       if (await publish(binary) === 0) taken.push(binary)
       await filler.publish(`filler/${taken.length}`, large, { qos: 1, retain: true })
     }

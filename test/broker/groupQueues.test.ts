@@ -51,7 +51,7 @@ const end = async (clientId: string) => {
   await eventually(`${clientId} has ended`, () => broker.broker.sessions.get(clientId) === undefined)
 }
 
-const committed = () => new Promise<void>((resolve) => services().journal.whenIdle(resolve))
+const committed = () => new Promise<void>((resolve) => services().journal.commits.whenIdle(resolve))
 
 const crash = async () => {
   await committed()

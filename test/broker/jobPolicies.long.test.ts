@@ -52,7 +52,7 @@ const crashAt = async (payload: string, version: Version = 5) => {
 }
 
 const kill = async () => {
-  await new Promise<void>((resolve) => services().journal.whenIdle(resolve))
+  await new Promise<void>((resolve) => services().journal.commits.whenIdle(resolve))
   await broker.crash()
 }
 

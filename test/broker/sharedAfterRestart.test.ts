@@ -44,7 +44,7 @@ it("they go to a member that is connected, in their order, and what is not share
   const { counters, journal } = broker.broker.services
   expect(counters.shared_redispatched_total).toBe(30)
   expect(counters.deliveries_dropped_session_ended_total).toBe(1)
-  await new Promise<void>((resolve) => journal.whenIdle(resolve))
+  await new Promise<void>((resolve) => journal.commits.whenIdle(resolve))
   // Nothing is left of it in the store, and nothing comes twice.
   await broker.crash()
   expect(broker.broker.sessions.get("a")).toBeUndefined()
@@ -60,7 +60,7 @@ it("a clean start of their client is an end too", async () => {
   expect(a.connack.sessionPresent).toBe(false)
   await receives(b, 1, 3)
   await a.expectNothing()
-  await new Promise<void>((resolve) => broker.broker.services.journal.whenIdle(resolve))
+  await new Promise<void>((resolve) => broker.broker.services.journal.commits.whenIdle(resolve))
   await broker.crash()
   const again = await broker.durable(5, "a")
   expect(again.connack.sessionPresent).toBe(true)
@@ -86,7 +86,7 @@ it("nobody else is there: they end with their session", async () => {
   await endOf("a", other)
   const { counters, journal } = broker.broker.services
   while (counters.deliveries_dropped_session_ended_total < 3) await other.ping()
-  await new Promise<void>((resolve) => journal.whenIdle(resolve))
+  await new Promise<void>((resolve) => journal.commits.whenIdle(resolve))
   await broker.crash()
   expect(broker.broker.sessions.get("a")).toBeUndefined()
 })

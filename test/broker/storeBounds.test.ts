@@ -109,8 +109,8 @@ describe("while the store is slow", () => {
       publisher.send(publishBytes(5, 0x32, "q", { messageId, payload }))
     }
     while (counters.connections_held_total === 0) await other.ping()
-    expect(services.journal.pendingBytes).toBeGreaterThan(MIB)
-    expect(services.journal.pendingBytes).toBeLessThan(2 * MIB)
+    expect(services.journal.admission.pendingBytes).toBeGreaterThan(MIB)
+    expect(services.journal.admission.pendingBytes).toBeLessThan(2 * MIB)
     // Nothing is to be acknowledged here: the first goes in, the second waits.
     for (const topic of ["r/1", "r/2"]) retaining.send(publishBytes(5, 0x31, topic, { payload: "kept" }))
     while (counters.connections_held_total === 1) await other.ping()
@@ -185,7 +185,7 @@ describe("while the store fails", () => {
     expect(services.retainer.get("r/1")?.payload.length).toBe(payload.length)
     expect(services.retainer.count).toBeGreaterThan(5)
     expect(services.retainer.count + counters.retained_rejected_total).toBe(22)
-    expect(services.journal.pendingBytes).toBeLessThan(2 * MIB)
+    expect(services.journal.admission.pendingBytes).toBeLessThan(2 * MIB)
     // All were delivered.
     await subscriber.receivePublishes(22)
     failure = undefined

@@ -173,7 +173,7 @@ describe("while the store is full", () => {
     await first.disconnect()
     const publisher = await broker.connect(5, { clientId: "p" })
     while (sessions.get("there")?.connected !== false) await publisher.ping()
-    await new Promise<void>((resolve) => services.journal.whenIdle(resolve))
+    await new Promise<void>((resolve) => services.journal.commits.whenIdle(resolve))
     full = true
     // The attempt: its batch fails, and then it is refused.
     const attempts = [await broker.open(5), await broker.open(5)]

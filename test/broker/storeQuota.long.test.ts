@@ -48,7 +48,7 @@ describe("a store that has reached store.max_size", () => {
     await publisher.publish("nobody", "x", { qos: 1 })
     const back = await broker.durable(5, "s")
     for (let count = 0; count < taken; count++) await back.acknowledge(await back.receive("publish", { topic: "q" }))
-    while (broker.broker.services.journal.isOverQuota) await publisher.ping()
+    while (broker.broker.services.journal.admission.isOverQuota) await publisher.ping()
     await publisher.publish("q", "again", { qos: 1 })
     await back.receive("publish", { payload: "again" })
     assert.strictEqual(counters.store_quota_reached_total, 1)
@@ -68,7 +68,7 @@ describe("a store that has reached store.max_size", () => {
       const back = await broker.durable(5, "s")
       if (round === 1) await back.acknowledge(await back.receive("publish", { topic: "old" }))
       for (let count = 0; count < taken; count++) await back.acknowledge(await back.receive("publish", { topic: "q" }))
-      while (broker.broker.services.journal.isOverQuota) await publisher.ping()
+      while (broker.broker.services.journal.admission.isOverQuota) await publisher.ping()
       await back.disconnect()
       assert.isAtLeast(broker.broker.counters.store_quota_reached_total, round)
     }

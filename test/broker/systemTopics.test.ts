@@ -49,7 +49,7 @@ describe("$SYS", () => {
   it("a new subscriber gets what is retained at once, then uptime and datetime, then statistics and counters", async () => {
     const { broker, connect } = await startWith({ intervalMillis: 2_000 })
     const client = await connect(4)
-    const changes = broker.services.journal.changes
+    const span = broker.services.journal.beginSpan()
     await client.subscribe("$SYS/brokers/#")
     const retained = await replayed(client, 3)
     assert.strictEqual(retained.get("$SYS/brokers"), node)
@@ -73,7 +73,7 @@ describe("$SYS", () => {
     assert.strictEqual(metrics("packets/publish/sent"), "0")
     assert.strictEqual(broker.services.retainer.count, 0)
     // Nothing of it is stored.
-    assert.strictEqual(broker.services.journal.changes, changes)
+    assert.strictEqual(broker.services.journal.batchOf(span), 0)
   })
 
   it("wildcards at the first level do not find it [MQTT-4.7.2-1]", async () => {

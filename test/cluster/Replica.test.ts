@@ -51,12 +51,12 @@ class Node {
     const scheduler = new Scheduler({ clock: now, onDefect: (defect) => assert.fail(String(defect)) })
     const journal = new Journal({ scheduler, counters: new Counters(), enabled: true })
     const park = () =>
-      journal.park(({ records }: Changes) => {
+      journal.commits.park(({ records }: Changes) => {
         for (const { key, value } of records) {
           if (value === null) this.records.delete(key)
           else this.records.set(key, value)
         }
-        journal.batchCommitted()
+        journal.commits.batchCommitted()
         park()
       })
     park()
@@ -76,11 +76,11 @@ class Node {
     this.kept.replica = this.replica
     if (before !== undefined) {
       for (const [topic, message] of before.kept.messages) this.kept.messages.set(topic, message)
-      journal.run()
+      journal.commits.run()
       for (const [topic, value] of before.records) this.replica.restore(topic, value)
     }
     bus.add(this.replica)
-    this.flushJournal = () => journal.run()
+    this.flushJournal = () => journal.commits.run()
   }
 
   readonly flushJournal: () => void

@@ -131,11 +131,11 @@ class Node {
 
   /** Commits all changes. */
   commit(): void {
-    this.journal.park((changes) => {
+    this.journal.commits.park((changes) => {
       this.apply(changes)
-      this.journal.batchCommitted()
+      this.journal.commits.batchCommitted()
     })
-    this.journal.run()
+    this.journal.commits.run()
     if (this.flushDue) this.forwarder.flush()
     this.flushDue = false
   }
@@ -393,7 +393,7 @@ describe("Forwarder", () => {
     assert.strictEqual(a.rows(outboxKind).size, 2)
     a.forwarder.memberChanged("b", "forgotten")
     settle(network, a)
-    a.journal.tick()
+    a.journal.ticks.tick()
     a.commit()
     assert.strictEqual(a.rows(outboxKind).size, 0)
     assert.strictEqual(a.forwarder.stream("b").size, 0)
@@ -449,7 +449,7 @@ describe("Forwarder", () => {
     after.publish("b", 1, "4")
     settle(network, after, b)
     assert.deepStrictEqual(b.got, ["p 1 1", "p 1 2", "p 2 3", "p 1 4"])
-    after.journal.tick()
+    after.journal.ticks.tick()
     after.commit()
     assert.strictEqual(after.rows(outboxKind).size, 0)
   })
@@ -631,7 +631,7 @@ describe("Forwarder", () => {
       // After a crash, a QoS 1 message may arrive twice. The first arrivals are in order.
       const first = [...new Set(lines.filter((line) => line.startsWith("p 1")))]
       assert.deepStrictEqual(first, [...first].sort(), `seed ${seed}: order of QoS 1`)
-      a.journal.tick()
+      a.journal.ticks.tick()
       a.commit()
       assert.strictEqual(a.rows(outboxKind).size, 0, `seed ${seed}: outbox`)
       a.close()

@@ -139,15 +139,15 @@ class Node implements LocalRouter {
     const { tasks } = this
     this.tasks = []
     for (const task of tasks) task()
-    this.journal.park((changes) => {
+    this.journal.commits.park((changes) => {
       for (const { key, kind, value } of changes.records) {
         if (value === null) this.rows(kind).delete(key)
         else this.rows(kind).set(key, value)
       }
-      this.journal.batchCommitted()
+      this.journal.commits.batchCommitted()
     })
-    this.journal.run()
-    this.journal.unpark()
+    this.journal.commits.run()
+    this.journal.commits.unpark()
   }
 
   hears(filter: string, of: Node): boolean {
@@ -210,7 +210,7 @@ class Three {
   atRest(): void {
     this.run()
     for (const node of this.nodes) {
-      node.journal.tick()
+      node.journal.ticks.tick()
       node.turn()
       for (const name of names) {
         assert.strictEqual(node.cluster.forwarder.pendingFor(name).messages, 0, `${node.name} ${name}`)

@@ -44,7 +44,7 @@ it("a dead letter for a node that is down survives a kill of its own node", asyn
   member.drop()
   const { counters, journal } = a.broker.services
   await until("the job is given up", () => counters.shared_dead_letters_total === 1)
-  await new Promise<void>((resolve) => journal.whenIdle(resolve))
+  await new Promise<void>((resolve) => journal.commits.whenIdle(resolve))
   await cluster.kill("a")
   const [first, second] = await cluster.start("a", "b")
   await (await second.durable("undertaker")).receive("publish", { topic: "$dead/workers/disconnected/1/jobs" })

@@ -30,7 +30,7 @@ it.skipIf(missingPostgres !== undefined)("durable clients and bridges wait for t
   await behindBridge.acknowledge(await behindBridge.receive("publish", { payload: "before" }))
 
   server.pause()
-  await until("the lease lapses", () => node.broker.services.journal.lacksLease)
+  await until("the lease lapses", () => node.broker.services.journal.lease.hasLapsed)
   const publisher = await node.connect(5)
   await publisher.publish("down", "QoS 0")
   publisher.send(publishBytes(5, 0x32, "down", { messageId: 1, payload: "QoS 1" }))

@@ -89,7 +89,7 @@ it("a member without a disk gets sessions only by force", async () => {
 it("a member with a full store gets nothing", async () => {
   const [a, b] = await start({ a: {}, b: {} })
   await a.durable("meter")
-  vi.spyOn(b.broker.services.journal, "isOverQuota", "get").mockReturnValue(true)
+  vi.spyOn(b.broker.services.journal.admission, "isOverQuota", "get").mockReturnValue(true)
   await until("a knows it", () => a.remote.parts.stores.full.has("b"))
   expect(await leave(a)).toContainEqual(leftover("sessions", "b has a full store"))
 })

@@ -186,9 +186,9 @@ describe("while a store of a cluster is down", () => {
     }
     await subscriber.acknowledge(await subscriber.receive("publish", { payload: "gone" }))
     const { journal } = b.broker.services
-    const before = journal.pendingBytes
+    const before = journal.admission.pendingBytes
     for (let count = 0; count < 50; count++) await (await b.connect(5, options)).disconnect()
-    expect(journal.pendingBytes - before).toBeLessThan(50 * 256)
+    expect(journal.admission.pendingBytes - before).toBeLessThan(50 * 256)
     await unlock()
   })
 })

@@ -19,7 +19,7 @@ const setUp = (messagesPerStep = 10) => {
   const clock = { behind: 0, now: () => scheduler.now, toSystemTime: (at) => at + clock.behind }
   const scheduler = { now: 20_000 * day, clock }
   const journal = {
-    takesOptionalRecords: true,
+    admission: { takesOptionalRecords: true },
     putRecordLazily: (_, key, value) => {
       records.set(key, value)
       written.bytes += key.length + value.length
@@ -117,11 +117,11 @@ it.each([
 
 it("a full store gets no write, and later all that it has missed", () => {
   const { journal, records, restart, run, shape, warnings } = setUp()
-  journal.takesOptionalRecords = false
+  journal.admission.takesOptionalRecords = false
   run(hour)
   assert.lengthOf(warnings, 1)
   assert.strictEqual(records.size, 0)
-  journal.takesOptionalRecords = true
+  journal.admission.takesOptionalRecords = true
   restart(0)
   assert.strictEqual(shape("hour"), "360×1")
 })

@@ -54,7 +54,7 @@ const pass = (days: number) => {
   const { scheduler, journal } = node.broker.services
   jumpClock(node.broker, days * day)
   scheduler.refresh()
-  journal.forceCommit()
+  journal.commits.force()
 }
 
 describe("ctl sessions delete", () => {

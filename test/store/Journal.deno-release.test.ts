@@ -8,6 +8,7 @@ import { type Changes, DeliveryState, type SessionRow, type StoreFailure } from 
 import { Journal } from "../../src/store/Journal.ts"
 import { recordedId, setMessageId } from "../../src/store/messageId.ts"
 import { messageOf } from "../../src/store/storedMessage.ts"
+import { WriteAdmission } from "../../src/store/WriteAdmission.ts"
 import { settle } from "../base/otp/turns.ts"
 
 const messageOn = (topic: string, payload = "x") =>
@@ -43,7 +44,7 @@ const setup = (enabled = true, maxPendingBytes = Infinity) => {
     onAlarm: (failure) => alarms.push(failure?.message)
   })
   const batches: Array<Changes> = []
-  const park = () => journal.park((changes) => batches.push(changes))
+  const park = () => journal.commits.park((changes) => batches.push(changes))
   let sequence = 0
   const deliver = (message: Message, session = 1) =>
     journal.deliver(session, ++sequence, message, 1, false, "a/+", undefined)
@@ -73,7 +74,7 @@ describe("Journal", () => {
       [1, 3, 2]
     ])
     assert.strictEqual(journal.committed, 0)
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     assert.strictEqual(journal.committed, 1)
   })
 
@@ -89,7 +90,7 @@ describe("Journal", () => {
     deliver(message)
     await settle()
     assert.strictEqual(batches.length, 1)
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     park()
     await settle()
     assert.strictEqual(batches.length, 2)
@@ -158,7 +159,7 @@ describe("Journal", () => {
     journal.exchange(one, DeliveryState.AwaitingPuback, 7)
     await settle()
     assert.deepStrictEqual(batches[0]?.deliveries.map((row) => [row.state, row.packetIdentifier]), [[1, 7], [0, 0]])
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     park()
     journal.exchange(other, DeliveryState.AwaitingPuback, 8)
     journal.done(one)
@@ -166,7 +167,7 @@ describe("Journal", () => {
     // Nobody waits for these: they go with the tick.
     await settle()
     assert.strictEqual(batches.length, 1)
-    journal.tick()
+    journal.ticks.tick()
     await settle()
     assert.deepStrictEqual(batches[1]?.deliveryStates, [{ session: 1, sequence: 2, state: 1, packetIdentifier: 8 }])
     assert.deepStrictEqual(batches[1]?.deliveriesDone, [{ session: 1, sequence: 1 }])
@@ -202,10 +203,10 @@ describe("Journal", () => {
     journal.subscription(row)
     journal.subscription({ ...row, topicFilter: "b" })
     journal.unsubscription(1, "b")
-    journal.retain("r", messageOn("r", "old"))
-    journal.retain("r", messageOn("r", "new"))
-    journal.retain("gone", messageOn("gone"))
-    journal.retain("gone", null)
+    journal.retained.put("r", messageOn("r", "old"))
+    journal.retained.put("r", messageOn("r", "new"))
+    journal.retained.put("gone", messageOn("gone"))
+    journal.retained.put("gone", null)
     journal.putRecord("user", "a", Uint8Array.of(1))
     journal.putRecordLazily("user", "b", Uint8Array.of(1))
     journal.deleteRecord("user", "a")
@@ -234,8 +235,8 @@ describe("Journal", () => {
     await settle()
     const waiting = waiter()
     journal.wait(waiting)
-    journal.batchFailed(full)
-    journal.batchFailed(full)
+    journal.commits.batchFailed(full)
+    journal.commits.batchFailed(full)
     assert.strictEqual(waiting.woken, 1)
     assert.strictEqual(journal.failing, full)
     assert.strictEqual(journal.committed, 0)
@@ -243,7 +244,7 @@ describe("Journal", () => {
     park()
     assert.strictEqual(batches.length, 2)
     assert.strictEqual(batches[1], batches[0])
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     assert.strictEqual(journal.failing, null)
     assert.deepStrictEqual(alarms, ["no space", undefined])
   })
@@ -257,18 +258,18 @@ describe("Journal", () => {
     const recorded = messages.map((message) => message.recorded)
     await settle()
     const inOpenBatch = deliver(messageOn("a/4"))
-    journal.batchFailed(full)
+    journal.commits.batchFailed(full)
     if (recorded[1] === undefined || recorded[2] === undefined) throw new Error("not recorded")
     journal.withdraw(recorded[1])
     journal.withdraw(inOpenBatch.recorded)
-    assert.deepStrictEqual(journal.underWay.deliveries.map(({ sequence }) => sequence), [1, 3])
-    assert.deepStrictEqual(journal.underWay.messages.map(({ message }) => message), [1, 3])
-    assert.deepStrictEqual(journal.underWay.deliveriesDone.map(({ sequence }) => sequence), [2])
+    assert.deepStrictEqual(journal.commits.underWay.deliveries.map(({ sequence }) => sequence), [1, 3])
+    assert.deepStrictEqual(journal.commits.underWay.messages.map(({ message }) => message), [1, 3])
+    assert.deepStrictEqual(journal.commits.underWay.deliveriesDone.map(({ sequence }) => sequence), [2])
     // Refused while the attempt is under way that succeeds.
     journal.withdraw(recorded[2])
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     park()
-    journal.tick()
+    journal.ticks.tick()
     await settle()
     assert.deepStrictEqual(batches[1]?.deliveries, [])
     assert.deepStrictEqual(batches[1]?.messages, [])
@@ -283,9 +284,9 @@ describe("Journal", () => {
       park()
       clock.now += 100
       scheduler.refresh()
-      journal.tick()
+      journal.ticks.tick()
       await settle()
-      journal.batchCommitted()
+      journal.commits.batchCommitted()
     }
     const ended = batches.map(({ sessionsEnded }) => sessionsEnded)
     assert.deepStrictEqual(ended.map(({ length }) => length), [257, 256, 88])
@@ -294,36 +295,37 @@ describe("Journal", () => {
       Array.from({ length: 600 }, (_, at) => at + 1)
     )
     let idle = 0
-    journal.whenIdle(() => idle++)
+    journal.commits.whenIdle(() => idle++)
     assert.strictEqual(idle, 1)
   })
 
   it("whenIdle calls back when all changes are committed", async () => {
     const { deliver, batches, journal, park, settle } = setup()
     let idle = 0
-    journal.whenIdle(() => idle++)
+    journal.commits.whenIdle(() => idle++)
     assert.strictEqual(idle, 1)
     park()
     const delivery = deliver(messageOn("a/b"))
     await settle()
     journal.done(delivery)
-    journal.whenIdle(() => idle++)
-    journal.batchCommitted()
+    journal.commits.whenIdle(() => idle++)
+    journal.commits.batchCommitted()
     park()
     await settle()
     assert.strictEqual(batches.length, 2)
     assert.strictEqual(idle, 1)
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     assert.strictEqual(idle, 2)
   })
 
   it("without a store nothing is recorded and nobody waits", () => {
     const { journal } = setup(false)
+    const span = journal.beginSpan()
     assert.strictEqual(journal.committed, Infinity)
-    assert.strictEqual(journal.retain("a", messageOn("a")), 0)
+    assert.strictEqual(journal.retained.put("a", messageOn("a")), 0)
     assert.strictEqual(journal.putRecord("user", "a", Uint8Array.of(1)), 0)
     assert.strictEqual(journal.deleteRecord("user", "a"), 0)
-    assert.strictEqual(journal.changes, 0)
+    assert.strictEqual(journal.batchOf(span), 0)
   })
 })
 
@@ -339,8 +341,8 @@ it("after a busy commit, the next batch waits for as many changes, but not for e
     await settle(scheduler)
   }
   const commit = () => {
-    journal.batchCommitted()
-    journal.park((changes) => sizes.push(changes.sessions.length))
+    journal.commits.batchCommitted()
+    journal.commits.park((changes) => sizes.push(changes.sessions.length))
   }
   commit()
   await change(64)
@@ -363,13 +365,13 @@ it("the timestamp of a gathered retained message is in the batch of that message
   const scheduler = new Scheduler({ clock: () => 1 })
   const journal = new Journal({ scheduler, counters: new Counters(), enabled: true, gather: 1_000 })
   const batches: Array<Changes> = []
-  journal.retainLazily("t", messageOn("t"), new Map())
-  journal.putRecordOfRetained("timestamp", "t", Uint8Array.of(1))
+  journal.retained.putLazily("t", messageOn("t"), new Map())
+  journal.retained.putRecord("timestamp", "t", Uint8Array.of(1))
   for (const change of [() => journal.session(rowOf(1)), () => journal.barrier()]) {
-    journal.park((changes) => batches.push(changes))
+    journal.commits.park((changes) => batches.push(changes))
     change()
     await settle(scheduler)
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
   }
   assert.deepStrictEqual(batches.map(({ records, retained }) => [retained.length, records.length]), [[0, 0], [1, 1]])
 })
@@ -378,12 +380,12 @@ it("the timestamp of a new retained topic starts no commit, and is in the batch 
   const scheduler = new Scheduler({ clock: () => 1 })
   const journal = new Journal({ scheduler, counters: new Counters(), enabled: true, gather: "auto" })
   const batches: Array<Changes> = []
-  journal.park((changes) => batches.push(changes))
-  journal.retainLazily("t", messageOn("t"), new Map())
-  journal.putRecordOfRetained("timestamp", "t", Uint8Array.of(1))
+  journal.commits.park((changes) => batches.push(changes))
+  journal.retained.putLazily("t", messageOn("t"), new Map())
+  journal.retained.putRecord("timestamp", "t", Uint8Array.of(1))
   await settle(scheduler)
   assert.isEmpty(batches)
-  journal.tick()
+  journal.ticks.tick()
   await settle(scheduler)
   assert.deepStrictEqual(batches.map(({ records, retained }) => [retained.length, records.length]), [[1, 1]])
 })
@@ -406,17 +408,17 @@ describe("deferred writes on a broker that is never idle", () => {
     const { batches, clock, deliver, journal, park, scheduler, settle } = setup(true, maxPendingBytes)
     Object.defineProperty(scheduler, "idleMillis", { value: 0 })
     park()
-    journal.forceCommit()
+    journal.commits.force()
     await settle()
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     park()
     batches.length = 0
     /** Returns the function for the subscriber's PUBACK. That says whether it has released the publisher. */
     const publish = (payload?: string) => {
-      const { changes } = journal
+      const span = journal.beginSpan()
       const delivery = deliver(messageOn("a/b", payload))
-      journal.expectPuback(delivery)
-      journal.defer(changes, 25, waiter())
+      journal.deferred.expectPuback(delivery)
+      journal.deferred.defer(span, 25, waiter())
       return () => {
         journal.done(delivery, true)
         return delivery.deferral?.unacknowledged === 0
@@ -425,7 +427,7 @@ describe("deferred writes on a broker that is never idle", () => {
     const tick = () => {
       clock.now += 100
       scheduler.refresh()
-      journal.tick()
+      journal.ticks.tick()
       return settle()
     }
     return { batches, journal, publish, settle, tick }
@@ -459,8 +461,8 @@ describe("deferred writes on a broker that is never idle", () => {
   it("[MQTT5-4.6.0-6] a PUBACK does not count while a crash could bring back an older message alone", async () => {
     const { batches, journal, publish, settle } = await start()
     const commit = async () => {
-      journal.batchCommitted()
-      journal.park((changes) => batches.push(changes))
+      journal.commits.batchCommitted()
+      journal.commits.park((changes) => batches.push(changes))
       await settle()
     }
     const [first, second] = [publish(), publish()]
@@ -488,7 +490,7 @@ describe("deferred writes on a broker that is never idle", () => {
     for (let sent = 0; sent < count; sent++) {
       publish("x".repeat(size))()
       await settle()
-      assert.isBelow(journal.pendingBytes, maxPendingBytes)
+      assert.isBelow(journal.admission.pendingBytes, maxPendingBytes)
     }
     assert.lengthOf(batches, 0)
   })
@@ -513,7 +515,12 @@ describe("which writes the journal takes", () => {
     stall: { isStalled: true },
     lostLease: { lacksLease: true }
   }
-  const journalWith = (state: object) => Object.setPrototypeOf({ ...healthy, ...state }, Journal.prototype)
+  const admissionWith = (trouble: object) => {
+    const { enabled, failing, isFull, isOverQuota, isReserveLow, isStalled, lacksLease } = { ...healthy, ...trouble }
+    const parts = { batches: { open: { bytes: isFull ? 100 : 99 } }, lease: { hasLapsed: lacksLease } }
+    const admission = new WriteAdmission({ ...parts, outage: { failing, isStalled }, enabled, maxPendingBytes: 100 })
+    return Object.assign(admission, { isOverQuota, isReserveLow })
+  }
 
   it.each([
     ["takesDeletions", "down"],
@@ -525,6 +532,6 @@ describe("which writes the journal takes", () => {
     ["takesOptionalRecords", "down fullStore stall lostLease"],
     ["takesBulkRecords", "down fullStore lowReserve lostLease"]
   ])("%s is false only for: %s", (name, expected) => {
-    expect(Object.keys(troubles).filter((one) => !journalWith(troubles[one])[name]).join(" ")).toBe(expected)
+    expect(Object.keys(troubles).filter((one) => !admissionWith(troubles[one])[name]).join(" ")).toBe(expected)
   })
 })

@@ -15,7 +15,7 @@ const setup = async (commitDelayMillis = 20) => {
   const options = { scheduler, counters: new Counters(), enabled: true, maxPendingBytes: 1_000_000 }
   const journal = new Journal({ ...options, commitDelayMillis })
   let records = 0
-  const park = () => journal.park((changes) => records = changes.records.length)
+  const park = () => journal.commits.park((changes) => records = changes.records.length)
   /** Returns the number of records that are committed after this time. */
   const after = async (millis: number) => {
     now += millis
@@ -23,15 +23,15 @@ const setup = async (commitDelayMillis = 20) => {
     await settle(scheduler)
     const committed = records
     records = 0
-    journal.batchCommitted()
+    journal.commits.batchCommitted()
     park()
     return committed
   }
   const put = (bytes = 1) => journal.putRecord("test", `${keys++}`, new Uint8Array(bytes))
   const paced = (millis?: number, change: () => unknown = put) => {
-    const { changes } = journal
+    const span = journal.beginSpan()
     change()
-    journal.pace(changes, millis)
+    journal.pacing.pace(span, millis)
   }
   park()
   put()
@@ -46,8 +46,9 @@ describe("paced commits", () => {
     const { after, journal, paced } = await setup()
     paced()
     expect(await after(5)).toBe(0)
-    journal.putRecordPaced("test", "own", Uint8Array.of(1))
-    journal.waitPaced(nobody)
+    journal.beforeBatch(() => void journal.putRecordLazily("test", "own", Uint8Array.of(1)))
+    journal.pacing.announce()
+    journal.pacing.wait(nobody)
     expect([await after(14), await after(1)]).toEqual([0, 2])
   })
 
@@ -73,7 +74,7 @@ describe("paced commits", () => {
     "a barrier": ({ journal }) => journal.barrier(),
     "a barrier among paced changes": ({ journal, paced }) => paced(20, () => journal.barrier()),
     "a waiter": ({ journal }) => journal.wait(nobody),
-    "a stop": ({ journal }) => journal.whenIdle(() => {}),
+    "a stop": ({ journal }) => journal.commits.whenIdle(() => {}),
     "a batch that fills up": ({ paced, put }) => paced(20, () => put(500_000)),
     "a batch of very many changes": ({ paced }) => Array.from({ length: 512 }, () => paced())
   }))("%s ends the delay", async (_, act) => {

@@ -71,9 +71,9 @@ it("a home commits once for each acknowledged message, and every five minutes fo
     const [topic, qos] = [`home/${sent % 60}`, sent % 10 === 0 ? 1 : 0] as const
     const payload = Buffer.from(String(sent))
     const message = Message.make({ topic, payload, qos, retain: true, publisher: "p", properties: null, now: 1 })
-    if (qos === 0) journal.retainLazily(topic, message, known)
+    if (qos === 0) journal.retained.putLazily(topic, message, known)
     else {
-      journal.retain(topic, message)
+      journal.retained.put(topic, message)
       const delivery = journal.deliver(1, sent + 1, message, 1, false, "#", undefined)
       await vi.advanceTimersByTimeAsync(5)
       journal.done(delivery, true)
@@ -87,6 +87,6 @@ it("a home commits once for each acknowledged message, and every five minutes fo
   expect(seen.commits.length).toBeLessThanOrEqual((minutes - 1) * 18 + 3)
   await vi.advanceTimersByTimeAsync(5 * minute + 1_000)
   let isIdle = false
-  journal.whenIdle(() => isIdle = true)
+  journal.commits.whenIdle(() => isIdle = true)
   expect(isIdle).toBe(true)
 })

@@ -129,7 +129,7 @@ const takeoverOptions = ({ clusteredNode, context, core, reconciler }: Ownership
       clusteredNode.lifecycle.state !== "member" ||
       // The default limit only keeps new sessions out. Those of a node that leaves or has died must find a place.
       sessions.clientCount >= (services.settings.session.maxSessions || Infinity) ||
-      (journal.enabled ? !journal.takesReserveWrites : services.memory.isFull)
+      (journal.enabled ? !journal.admission.takesReserveWrites : services.memory.isFull)
   }
 }
 

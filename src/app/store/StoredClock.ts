@@ -85,7 +85,7 @@ export class StoredClock {
 
   /** Starts a commit if there was none for this long, so that the next start knows when the broker last ran. */
   forceCommitAfter(millis: number): void {
-    if (this.clock.now() - this.committedAt >= millis) this.journal.forceCommit()
+    if (this.clock.now() - this.committedAt >= millis) this.journal.commits.force()
   }
 
   /** Commits the changes with the present time. */
@@ -104,7 +104,7 @@ export class StoredClock {
     const offsets = this.measure()
     if (offsets === this.ticked || offsets.isAdopted) return
     this.ticked = offsets
-    this.journal.forceCommit()
+    this.journal.commits.force()
     const millis = offsets.behind - this.reportedBehind
     this.reportedBehind = offsets.behind
     if (Math.abs(millis) < reportedFromMillis) return

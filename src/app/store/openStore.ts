@@ -191,13 +191,13 @@ const makeTimers = (
   const checkBudget = () => budget.check(journal.committed)
   const tick = () => {
     checkBudget()
-    journal.tick()
+    journal.ticks.tick()
     if (journal.failing === null) isFailing.closeUnsafe()
     else isFailing.openUnsafe()
   }
   const whenDue = Effect.callback<void>((resume) => {
-    journal.whenDue(() => resume(Effect.void))
-    return Effect.sync(() => journal.whenDue(null))
+    journal.ticks.whenDue(() => resume(Effect.void))
+    return Effect.sync(() => journal.ticks.whenDue(null))
   })
   const every = (millis: number, work: () => void) =>
     Effect.forever(Effect.andThen(nextRound(scheduler, millis), Effect.sync(work)))

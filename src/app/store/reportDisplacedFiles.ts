@@ -6,5 +6,5 @@ import type { DurableStore } from "./openStore.ts"
 
 export const reportDisplacedFiles = ({ engine, journal }: DurableStore): Effect.Effect<never> =>
   Effect.forever(
-    Effect.andThen(filesOf(engine)?.whenDisplaced ?? Effect.never, Effect.sync(() => journal.forceCommit()))
+    Effect.andThen(filesOf(engine)?.whenDisplaced ?? Effect.never, Effect.sync(() => journal.commits.force()))
   )

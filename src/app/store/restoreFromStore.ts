@@ -195,7 +195,7 @@ const restoreRetained = Effect.fnUntraced(function* ({ expired, progress, read, 
       if (message === undefined) continue
       if (message.isExpired(services.scheduler.now)) {
         expired.retained++
-        services.journal.retain(topic, null)
+        services.journal.retained.put(topic, null)
         services.budget.willFree(content.packet.length)
       } else services.retainer.restore(message)
     }

@@ -767,7 +767,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.isHeld || this.phase === Phase.Waiting) this.idle.lastReceivedAt = now
     if (now < this.dueAt && isAccepted) return this.idle.set(this.dueAt)
     // CONNACK may wait for the store, whose own limit then ends the wait with a reason.
-    if (this.phase === Phase.Opening && this.services.journal.delaysWrites) return this.idle.set(now + 1_000)
+    if (this.phase === Phase.Opening && this.services.journal.admission.delaysWrites) return this.idle.set(now + 1_000)
     if (now >= this.idle.endsAt) {
       return this.disconnect(ReasonCode.MaximumConnectTime, "the authentication has expired")
     }

@@ -31,7 +31,7 @@ const blameOf = ({ services: { journal } }: Logged, { blame, cause, reasonCode }
     case ReasonCode.ServerUnavailable:
       return "broker"
     case ReasonCode.QuotaExceeded:
-      return journal.takesReserveWrites ? "client" : "broker"
+      return journal.admission.takesReserveWrites ? "client" : "broker"
     case ReasonCode.Banned:
     case ReasonCode.ServerMoved:
     case ReasonCode.UseAnotherServer:

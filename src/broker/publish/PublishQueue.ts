@@ -5,10 +5,10 @@
 import type { Scheduler, Task } from "../../base/otp/Scheduler.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import type { Counters } from "../../metrics/Counters.ts"
-import type { Message, Recorded } from "../../mqtt/Message.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
-import type { Forward } from "../router/RemoteRoutes.ts"
+import { AckWait } from "./AckWait.ts"
 import { whenHookDecides } from "./MessageHooks.ts"
 import { later, type Publish, type PublishResult, refusedWith, whenDecided } from "./publish.ts"
 import type { Source } from "./Source.ts"
@@ -104,7 +104,7 @@ export class PublishQueue implements Task {
 export type Acknowledgement = Pick<PublishResult, "denied" | "isUndecided" | "quota" | "reasonCode" | "receivers">
 
 export interface AcknowledgedParts {
-  readonly journal: Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "withdraw">
+  readonly journal: Pick<Journal, "admission" | "committed" | "failing" | "wait" | "withdraw">
   readonly scheduler: Pick<Scheduler, "enqueue">
 }
 
@@ -115,22 +115,20 @@ export const publishAcknowledged = (
   message: Message,
   acknowledged: (acknowledgement: Acknowledgement) => void
 ): void =>
-  queue.push(message, ({ batch, denied, forward, isUndecided, quota, reasonCode, receivers, recorded }) => {
+  queue.push(message, ({ denied, isUndecided, quota, reasonCode, receivers, wait }) => {
     const acknowledgement = { reasonCode, receivers, denied }
     if (isUndecided) return acknowledged({ ...acknowledgement, isUndecided })
     if (quota !== undefined) return acknowledged({ ...acknowledgement, quota })
     // A publisher of retained messages with QoS 0 waits only while the store has no room.
-    const waitsFor = message.qos > 0 || parts.journal.isFull ? batch : 0
-    if (forward === null && waitsFor <= parts.journal.committed) return acknowledged(acknowledgement)
-    new PendingAck(parts, acknowledgement, waitsFor, forward, recorded, acknowledged).run()
+    const mayWait = message.qos > 0 || parts.journal.admission.isFull
+    if (!mayWait || wait.isOver(parts.journal.committed)) return acknowledged(acknowledgement)
+    new PendingAck(parts, acknowledgement, new AckWait(wait), acknowledged).run()
   })
 
 class PendingAck implements Task, Waiter {
   private readonly parts: AcknowledgedParts
   private readonly acknowledgement: Acknowledgement
-  private batch: number
-  private forward: Forward | null
-  private readonly recorded: Recorded | undefined
+  private readonly wait: AckWait
   private readonly acknowledged: (acknowledgement: Acknowledgement) => void
   private isQueued = false
   private isOver = false
@@ -138,18 +136,14 @@ class PendingAck implements Task, Waiter {
   constructor(
     parts: AcknowledgedParts,
     acknowledgement: Acknowledgement,
-    batch: number,
-    forward: Forward | null,
-    recorded: Recorded | undefined,
+    wait: AckWait,
     acknowledged: (acknowledgement: Acknowledgement) => void
   ) {
     this.parts = parts
     this.acknowledgement = acknowledgement
-    this.batch = batch
-    this.forward = forward
-    this.recorded = recorded
+    this.wait = wait
     this.acknowledged = acknowledged
-    forward?.wait(this)
+    wait.watch(this)
   }
 
   /** The store has committed or failed, or all other nodes have responded. */
@@ -162,17 +156,11 @@ class PendingAck implements Task, Waiter {
   run(): void {
     this.isQueued = false
     if (this.isOver) return
-    const { journal } = this.parts
-    if (this.forward?.settled === true) {
-      // This node has stored the message for a node that did not respond.
-      this.batch = Math.max(this.batch, this.forward.batch)
-      this.forward = null
-    }
-    const isCommitted = this.batch <= journal.committed
-    if (isCommitted && this.forward === null) return this.finish(this.acknowledgement)
-    if (isCommitted) return
+    const { parts: { journal }, wait } = this
+    if (wait.isOver(journal.committed)) return this.finish(this.acknowledgement)
+    if (wait.neededBatch <= journal.committed) return
     if (journal.failing === null) return journal.wait(this)
-    if (this.recorded !== undefined) journal.withdraw(this.recorded)
+    wait.withdraw(journal)
     this.finish({ reasonCode: ReasonCode.QuotaExceeded, receivers: 0, denied: undefined })
   }
 

@@ -20,6 +20,7 @@ import type { Retainer } from "../retain/Retainer.ts"
 import { hasDurableSubscriber } from "../router/Matches.ts"
 import { type Forward, noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
+import { AckWait, noWait } from "./AckWait.ts"
 import { keepingLimit } from "./alerts.ts"
 import { type HookResult, type Hooks, undecided, whenHookDecides } from "./MessageHooks.ts"
 import type { PublishResult } from "./PublishResult.ts"
@@ -27,12 +28,15 @@ import { AckMode, type Source } from "./Source.ts"
 
 export type { PublishResult }
 
+/** Stores a delayed message. Returns its record, or a refusal. */
+type Keep = () => Recorded | PublishResult
+
 export interface Publish {
   /**
    * The result is one object, used again for the next message: read it at once. `hookResult` is the result of the
    * plugins, if they have seen the message already. A delayed message is only checked now, and then `keep` takes it.
    */
-  (message: Message, source: Source, hookResult?: HookResult, keep?: () => PublishResult): PublishResult
+  (message: Message, source: Source, hookResult?: HookResult, keep?: Keep): PublishResult
   /** The steps that other parts add. Features add theirs with `decider`. */
   readonly hooks: Hooks
 }
@@ -40,11 +44,9 @@ export interface Publish {
 export const refusedWith = (reasonCode: number, denied?: Decision): PublishResult => ({
   reasonCode,
   receivers: 0,
-  batch: 0,
-  forward: null,
+  wait: noWait,
   denied,
-  isRepeated: false,
-  recorded: undefined
+  isRepeated: false
 })
 
 /**
@@ -95,7 +97,7 @@ export interface PublishParts {
   readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
   readonly journal: Pick<
     Journal,
-    "announce" | "changes" | "batch" | "hurryRetained" | "takesDeletions" | "takesMessages" | "withoutQuota"
+    "admission" | "announce" | "batch" | "batchOf" | "beginSpan" | "retained"
   >
   readonly counters: Counters
   readonly observers: Pick<Observers, "messageAccepted" | "withoutReceiver">
@@ -105,15 +107,10 @@ export interface PublishParts {
 export const makePublish = (parts: PublishParts): Publish => {
   const { counters, journal, observers, retainer, router } = parts
   const otherNodes = router.remote === noRemoteRoutes ? null : router.remote
-  const result = {
-    reasonCode: 0,
-    receivers: 0,
-    batch: 0,
-    forward: null as Forward | null,
-    denied: undefined,
-    isRepeated: false,
-    recorded: undefined as Recorded | undefined
-  }
+  const wait = new AckWait()
+  const result = { reasonCode: 0, receivers: 0, wait, denied: undefined, isRepeated: false }
+  const kept: PublishResult = { ...refusedWith(ReasonCode.Success), wait }
+  const repeated: PublishResult = { ...kept, isRepeated: true }
   const hooks: Hooks = {
     gate: null,
     messages: null,
@@ -127,8 +124,11 @@ export const makePublish = (parts: PublishParts): Publish => {
     message: Message,
     source: Source,
     hookResult?: HookResult,
-    keep?: () => PublishResult
+    keep?: Keep
   ): PublishResult => {
+    // Plugins may record too. Their changes share the pace of the message, but its acknowledgement does not need them.
+    const span = journal.beginSpan()
+
     // 1. Access
     if (source.permissions !== null) {
       const decision = decisionOf(source.permissions, source.mountpoint, message)
@@ -177,14 +177,20 @@ export const makePublish = (parts: PublishParts): Publish => {
       const refusal = source.ackMode === AckMode.ReasonCode ? refusalOf(parts, message) : undefined
       if (refusal !== undefined) return refusal
     }
-    if (keep !== undefined) return keep()
-    const { changes } = journal
+    if (keep !== undefined) {
+      const record = keep()
+      if ("reasonCode" in record) return record
+      wait.reset(span, message.qos === 0 ? 0 : record.batch, null, record)
+      return kept
+    }
+    const accepted = journal.beginSpan()
 
     // 4. Bridges: a message is delivered once, even if it arrives by several paths. No later step refuses it.
     if (message.mark !== undefined && !router.marks.enter(message, journal.batch, message !== arrived)) {
       // The original may have stored nothing. Then nobody else asks for this commit.
       if (message.qos > 0 && router.marks.batch === journal.batch) journal.announce(true)
-      return { ...refusedWith(ReasonCode.Success), batch: router.marks.batch, isRepeated: true }
+      wait.reset(span, router.marks.batch, null)
+      return repeated
     }
 
     if (message.receiptId !== undefined) receipts?.begin(message)
@@ -208,7 +214,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     let receivers = source.isLocal ? router.publishHere(message) : router.publish(message)
 
     // 7. Other nodes
-    result.forward = null
+    let forward: Forward | null = null
     if (otherNodes !== null && !source.isLocal) {
       if (message.mark === undefined && router.marks.concernsOthers?.(message.topic) === true) {
         router.marks.mark(message)
@@ -217,7 +223,7 @@ export const makePublish = (parts: PublishParts): Publish => {
       const storeFirst = (message.qos === 2 && source.isDurable) || source.replacesStored === true
       const forwarded = otherNodes.publish(message, storeFirst, slack)
       receivers += forwarded.receivers
-      result.forward = forwarded.forward
+      forward = forwarded.forward
     }
 
     if (receivers === 0 && !message.topicName.isSystem) {
@@ -226,9 +232,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     }
     result.reasonCode = receivers === 0 ? ReasonCode.NoMatchingSubscribers : ReasonCode.Success
     result.receivers = receivers
-    // All changes that the steps have recorded are in the journal's current batch.
-    result.batch = journal.changes === changes ? 0 : journal.batch
-    result.recorded = message.recorded
+    wait.reset(span, journal.batchOf(accepted), forward, message.recorded)
     return result
   }
   return Object.assign(publish, { hooks })
@@ -274,9 +278,11 @@ export const decisionOf = (
 /** A will was accepted with its CONNECT, and a delayed message at its arrival. So a full store takes them too. */
 const retainAccepted = ({ journal, retainer }: PublishParts, message: Message, source: Source): boolean => {
   const store = () => retainer.store(message)
-  const isRetained = source.isRetainPromised === true ? retainer.storeAccepted(message) : journal.withoutQuota(store)
+  const isRetained = source.isRetainPromised === true
+    ? retainer.storeAccepted(message)
+    : journal.admission.withoutQuota(store)
   // Its own record is deleted now. So nothing would publish it again after a crash.
-  if (source.isDurable) journal.hurryRetained(message.topic)
+  if (source.isDurable) journal.retained.hurry(message.topic)
   return isRetained
 }
 
@@ -314,7 +320,7 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
  * that deletes one.
  */
 const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>
-  !journal.takesMessages && !(retain && payloadLength === 0 && journal.takesDeletions)
+  !journal.admission.takesMessages && !(retain && payloadLength === 0 && journal.admission.takesDeletions)
 
 /** True if a store that is closed, here or on another node, has to take the message before it can be acknowledged. */
 const cannotStore = ({ journal, router }: PublishParts, message: Message, source: Source): boolean => {

@@ -152,7 +152,7 @@ export class Retainer extends MailboxActor<Message> {
 
   /** Like `store`, for a message that has passed the limits before: on another node, or before its delay. */
   storeAccepted(message: Message): boolean {
-    return this.options.journal?.withoutQuota(() => this.accept(message)) ?? this.accept(message)
+    return this.options.journal?.admission.withoutQuota(() => this.accept(message)) ?? this.accept(message)
   }
 
   /** Deletes the message of a removed tenant or user, unless it is replaced. No subscriber hears of it. */
@@ -247,13 +247,15 @@ export class Retainer extends MailboxActor<Message> {
   private accept(message: Message): boolean {
     const { journal } = this.options
     const kept = message.payloadLength === 0 ? null : message
-    if (journal?.isOverflowing === true) return this.reject("store.max_pending", message)
-    if (journal?.isOverQuota === true && kept !== null) return this.reject("store.max_size or the disk", message)
+    if (journal?.admission.isOverflowing === true) return this.reject("store.max_pending", message)
+    if (journal?.admission.isOverQuota === true && kept !== null) {
+      return this.reject("store.max_size or the disk", message)
+    }
     if (!this.cast(message)) return this.reject("retain.mailbox_capacity", message)
     this.waitingBytes += retainedMemory(message)
     // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
-    if (message.qos === 0) journal?.retainLazily(message.topic, kept, this.tree)
-    else journal?.retain(message.topic, kept)
+    if (message.qos === 0) journal?.retained.putLazily(message.topic, kept, this.tree)
+    else journal?.retained.put(message.topic, kept)
     this.replicas.value?.taken(message)
     // A later SUBSCRIBE must find this message, so the retainer runs before the queued actors.
     this.wakeNext()
@@ -311,7 +313,7 @@ export class Retainer extends MailboxActor<Message> {
     this.changing = true
     const ended = this.tree.sweep(sweepSteps, (message) => {
       this.topicsWithControl.delete(message.topic)
-      this.options.journal?.retain(message.topic, null)
+      this.options.journal?.retained.put(message.topic, null)
       this.replicas.value?.expired(message.topic)
     })
     this.changing = false

@@ -43,7 +43,7 @@ export interface ForwardResult {
 export interface Slack {
   /** The wait for the PUBACKs of subscribers (store/Deferrals.ts). It is at least `delayMillis`. */
   readonly slackMillis: number
-  /** The wait for the changes of other publishers (`Journal.pace`). */
+  /** The wait for the changes of other publishers (store/Pacing.ts). */
   readonly delayMillis: number
 }
 

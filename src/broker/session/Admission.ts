@@ -131,7 +131,7 @@ export class Admission {
     const isNew = present === undefined
     tallies.relax()
     // A flood of new client ids must not use up the reserve of a full disk.
-    if (isNew && journal.isReserveLow && expiryMillis > 0) return refuse(request, storeIsClosed)
+    if (isNew && journal.admission.isReserveLow && expiryMillis > 0) return refuse(request, storeIsClosed)
     const { overload } = this
     if (overload?.isMemoryHigh === true && !this.resumes(request, owner)) {
       if (!this.looksUp(request, owner)) refuseWith(request, overload.refuseForMemory())

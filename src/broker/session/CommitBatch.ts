@@ -17,8 +17,8 @@ export class CommitBatch {
   holds(session: Session): boolean {
     const { inbox, services: { journal, settings } } = session
     const hasRoom = inbox.messageCount * 2 < settings.session.mailboxCapacity
-    if (this.batch !== journal.batch || !journal.isPacing || inbox.messageCount === 0 || !hasRoom) return false
-    journal.waitPaced(session)
+    if (this.batch !== journal.batch || !journal.pacing.holdsBatch || inbox.messageCount === 0 || !hasRoom) return false
+    journal.pacing.wait(session)
     return true
   }
 }

@@ -281,7 +281,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
       : durable.deliver(message, route, route.retainAsPublished && message.retain)
     // Message rules and bridges store more with a message: their results, and its mark.
     if (record && this.connection !== null && message.qos === 1 && message.mark === undefined && this.isOfClient) {
-      this.services.journal.expectPuback(record)
+      this.services.journal.deferred.expectPuback(record)
     }
     if (message.receiptId !== undefined) this.services.observers.queued?.(this, message, route, Boolean(record))
     inbox.addMessage(message, route, record)

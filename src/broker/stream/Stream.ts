@@ -228,16 +228,16 @@ export class Stream implements Subscriber {
     const offset = log.append(message, now())
     this.totals.kept++
     if (this.watchers.size > 0) this.tellWatchers(message.topic, offset, log)
-    if (log.head.isFull(Math.min(this.segmentBytes, journal.maxWriteBytes))) {
+    if (log.head.isFull(Math.min(this.segmentBytes, journal.admission.maxWriteBytes))) {
       log.seal()
       this.deleteExcess()
     }
     // The publisher is read no further while its message has a batch and the journal is full.
-    if (message.qos === 0 && journal.isFull) journal.announce(true)
+    if (message.qos === 0 && journal.admission.isFull) journal.announce(true)
   }
 
   private get isStoreFull(): boolean {
-    return !this.parts.journal.takesMessages
+    return !this.parts.journal.admission.takesMessages
   }
 
   private drop({ topic, topicName }: Message): void {

@@ -8,6 +8,7 @@
 import type { Buffer } from "node:buffer"
 import { sumOf } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import { AckWait } from "../../broker/publish/AckWait.ts"
 import { type Forward, type MessageId, noSlack } from "../../broker/router/RemoteRoutes.ts"
 import type { Observers } from "../../metrics/Observers.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -116,6 +117,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private readonly options: ForwarderOptions
   private readonly bus: Bus
   private readonly journal: Journal
+  /** It is used again for each message of a peer. */
+  private readonly messageWait = new AckWait()
   private readonly writer = new BodyWriter(80 * 1024)
   private readonly streams = new Map<string, PeerStream>()
   private readonly receptions = new Map<string, Reception>()
@@ -149,7 +152,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     this.options = options
     this.bus = options.bus
     this.journal = options.journal
-    this.pacedAcks = new PacedAcks(options.journal.commitDelayMillis, this)
+    this.pacedAcks = new PacedAcks(options.journal.pacing.delayMillis, this)
   }
 
   // --- messages out ------------------------------------------------------------------------------------------------
@@ -318,7 +321,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       const dueAt = reception.advance()
       if (dueAt !== undefined && !this.pacedAcks.hold(reception.peer, dueAt, now)) this.acksDue.add(reception.peer)
       if (!reception.isWaiting) continue
-      this.journal.waitPaced(this)
+      this.journal.pacing.wait(this)
       if (this.journal.isStalled) this.reportProgress(reception)
     }
     if (this.stampDue) this.shareClock()
@@ -447,7 +450,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   onMessages(name: string, body: Buffer): void {
     const { counts, now, topics } = this.options
     const reception = this.reception(name)
-    const { changes } = this.journal
+    const { journal, messageWait } = this
+    const frame = journal.beginSpan()
     let numbered = false
     let slack = noSlack
     invariant(this.origin === null, "the messages of one peer are delivered at a time")
@@ -467,21 +471,23 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
           if (this.hasId && target.groups.length > 0 && isForGroups(target)) {
             reception.lastForGroups = reception.position
           }
-          const before = this.journal.changes
+          const span = journal.beginSpan()
           const forward = this.deliver(message, target)
-          if (this.hasId && (forward !== null || this.journal.changes !== before)) reception.runWaits()
-          if (forward === null) return
-          forward.wait(this)
-          reception.handedOn(forward)
+          messageWait.reset(span, journal.batchOf(span), forward)
+          if (this.hasId && !messageWait.isEmpty) reception.runWaits()
+          if (!messageWait.involvesOtherNodes) return
+          messageWait.watch(this)
+          reception.handedOn(new AckWait().reset(span, 0, forward))
         }
       })
     } finally {
       this.origin = null
       if (numbered) {
+        const wait = new AckWait().reset(frame, journal.batchOf(frame), null)
         // STORE (ADR 0009): the outbox for an absent node may have these messages too, and a session can move there. It
-        // recognizes the duplicates only by what is committed here. With one more change, no PUBACK replaces the commit.
-        if (this.journal.changes !== changes && this.options.isUnsettled()) this.journal.announce(true)
-        reception.frameTaken(changes, slack, this, now())
+        // recognizes the duplicates only by what is committed here.
+        if (!wait.isEmpty && this.options.isUnsettled()) wait.requireCommit(journal)
+        reception.frameTaken(wait, slack, this, now())
         this.wake()
       }
     }

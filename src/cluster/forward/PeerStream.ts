@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer"
 import { invariant } from "../../base/std/invariant.ts"
 import { firstIndex } from "../../base/std/SortedMap.ts"
+import { AckWait } from "../../broker/publish/AckWait.ts"
 import { Forward, noSlack, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import type { LossReason } from "../../metrics/DeliveryTracker.ts"
 import type { Observers } from "../../metrics/Observers.ts"
@@ -543,13 +544,13 @@ export class PeerStream {
   get refusesDurable(): boolean {
     const isStuck = !this.ready || this.heldUpTo !== null || this.mustWait(this.entries[this.next])
     return (this.journal.failing !== null && isStuck) ||
-      (this.journal.isOverQuota && (!this.ready || this.heldUpTo !== null)) ||
+      (this.journal.admission.isOverQuota && (!this.ready || this.heldUpTo !== null)) ||
       (this.owner.stores.down.has(this.peer) && this.outbox.isHalfFull)
   }
 
   /** The members of a shared group may be clean, so their messages are refused only when an outbox or a reserve needs it. */
   get refusesGroups(): boolean {
-    return (this.refusesDurable && (this.outbox.isNearlyFull || this.journal.isReserveLow)) ||
+    return (this.refusesDurable && (this.outbox.isNearlyFull || this.journal.admission.isReserveLow)) ||
       this.owner.stores.full.get(this.peer) === true
   }
 
@@ -637,13 +638,11 @@ export class PeerStream {
   private giveBack(entry: Entry): void {
     const { forward, message, target } = entry
     entry.forward = null
-    const { changes } = this.journal
+    const span = this.journal.beginSpan()
     const next = this.owner.giveBack(message, target.groups, this.peer)
-    const batch = this.journal.changes === changes ? 0 : this.journal.batch
+    const wait = new AckWait().reset(span, this.journal.batchOf(span), next)
     this.withdraw(entry)
-    if (forward === null) return
-    if (next === null || next.settled) forward.settle(Math.max(batch, next?.batch ?? 0))
-    else next.wait({ wake: () => forward.settle(Math.max(batch, next.batch)) })
+    if (forward !== null) wait.afterOtherNodes(() => forward.settle(wait.neededBatch))
   }
 
   private withdraw(entry: Entry): void {

@@ -3,8 +3,8 @@
 // and its position is committed, or the subscribers have acknowledged it. While the store stalls, runs that need no
 // commit are acknowledged one by one.
 import { invariant } from "../../base/std/invariant.ts"
-import type { Forward, Slack } from "../../broker/router/RemoteRoutes.ts"
-import type { Deferral } from "../../store/Deferrals.ts"
+import type { AckWait } from "../../broker/publish/AckWait.ts"
+import type { Slack } from "../../broker/router/RemoteRoutes.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { isAfter, nowhere, type Position } from "./Entry.ts"
 import type { Progress } from "./forwardFrames.ts"
@@ -14,13 +14,13 @@ interface Unacknowledged {
   position: Position
   /** A later acknowledgement would slow the publishers of these messages down. */
   dueAt: number
-  readonly batch: number
-  readonly deferral: Deferral | null
+  /** The wait of a whole frame for the store. */
+  readonly wait: AckWait
   /** Messages of shared groups that this node has passed on to other nodes. */
-  readonly forwards: ReadonlyArray<Forward>
+  readonly forwards: ReadonlyArray<AckWait>
 }
 
-const noForwards: ReadonlyArray<Forward> = []
+const noForwards: ReadonlyArray<AckWait> = []
 /** The most runs that one frame names. */
 const maxReported = 8_192
 
@@ -34,7 +34,7 @@ export class Reception {
   private acknowledged: Position
   private readonly waiting: Array<Unacknowledged> = []
   private readonly journal: Journal
-  private forwards: Array<Forward> | undefined
+  private forwards: Array<AckWait> | undefined
   /** The sequences of unacknowledged runs of this epoch that wait for nothing but earlier runs. */
   private finished: Array<number> = []
   private hasProgressed = false
@@ -88,40 +88,38 @@ export class Reception {
     if (this.finished.at(-1) === this.sequence) this.finished.pop()
   }
 
-  handedOn(forward: Forward): void {
+  handedOn(wait: AckWait): void {
     this.forwards ??= []
-    this.forwards.push(forward)
+    this.forwards.push(wait)
   }
 
-  /** Called after all messages of a frame. `changes` is the count of the journal before them. */
-  frameTaken(changes: number, { delayMillis, slackMillis }: Slack, waiter: Waiter, now: number): void {
+  /** Called after all messages of a frame. `wait` has what they have recorded. */
+  frameTaken(wait: AckWait, { delayMillis, slackMillis }: Slack, waiter: Waiter, now: number): void {
     const { journal, position, waiting } = this
-    const deferral = journal.defer(changes, slackMillis, waiter, delayMillis)
-    let batch = 0
+    const deferral = wait.defer(journal, slackMillis, waiter, delayMillis)
+    const { batch } = wait
     // If nothing was recorded, no durable session got a message. A crash ends all other sessions anyway.
-    if (journal.changes !== changes) {
-      batch = journal.putRecordLazily(positionKind, this.peer, positionValue(position), deferral)
-    }
+    if (batch !== 0) journal.putRecordLazily(positionKind, this.peer, positionValue(position), deferral)
     const forwards = this.forwards ?? noForwards
     this.forwards = undefined
     this.hurry(slackMillis)
-    if (this.pacedIn === journal.batch) journal.hurry(delayMillis)
+    if (this.pacedIn === journal.batch) journal.pacing.hurry(delayMillis)
     if (batch !== 0 && deferral === null) this.pacedIn = batch
     const last = waiting.at(-1)
-    const isCovered = last !== undefined && batch <= (last.deferral === null ? last.batch : 0)
+    const isCovered = last !== undefined && batch <= (last.wait.deferral === null ? last.wait.batch : 0)
     const dueAt = now + delayMillis
     if (isCovered && last.forwards.length === 0 && forwards.length === 0) {
       last.position = position
       last.dueAt = Math.min(last.dueAt, dueAt)
-    } else waiting.push({ position, dueAt, batch, deferral, forwards })
+    } else waiting.push({ position, dueAt, wait, forwards })
   }
 
   /** Acknowledgements are cumulative, so earlier frames must not wait for longer than a new one may. */
   private hurry(millis: number): void {
     const { journal, waiting } = this
     for (let at = waiting.length - 1; at >= 0; at--) {
-      const { batch, deferral } = waiting[at] as Unacknowledged
-      if (batch !== journal.batch || deferral === null || !journal.commitWithin(millis, deferral)) return
+      const { batch, deferral } = (waiting[at] as Unacknowledged).wait
+      if (batch !== journal.batch || deferral === null || !journal.deferred.commitWithin(millis, deferral)) return
     }
   }
 
@@ -130,9 +128,8 @@ export class Reception {
     const { committed } = this.journal
     let count = 0
     let firstDueAt = Infinity
-    for (const { batch, deferral, dueAt, forwards, position } of this.waiting) {
-      if (batch > committed && deferral?.unacknowledged !== 0) break
-      if (forwards.some((forward) => !forward.settled || forward.batch > committed)) break
+    for (const { dueAt, forwards, position, wait } of this.waiting) {
+      if (!wait.isOver(committed) || forwards.some((one) => !one.isOver(committed))) break
       if (isAfter(position, this.acknowledged)) this.acknowledged = position
       firstDueAt = Math.min(firstDueAt, dueAt)
       count++

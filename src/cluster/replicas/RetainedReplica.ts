@@ -43,7 +43,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         request: FrameKind.RetainedRequest
       },
       timestampKind: retainedTimeKind,
-      keepTimestamp: (key, value) => options.journal.putRecordOfRetained(retainedTimeKind, key, value),
+      keepTimestamp: (key, value) => options.journal.retained.putRecord(retainedTimeKind, key, value),
       get: (topic) => {
         const message = this.recent.get(topic) ?? this.earlier.get(topic) ?? retainer.get(topic)
         return message?.payloadLength === 0 ? undefined : message

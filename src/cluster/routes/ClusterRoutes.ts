@@ -375,7 +375,7 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
 
   cannotKeep({ payloadLength, retain, topicName }: Message): boolean {
     const { options: { journal }, parts: { stores } } = this
-    if (journal.takesMessages && stores.down.size + stores.full.size === 0) return false
+    if (journal.admission.takesMessages && stores.down.size + stores.full.size === 0) return false
     const isDeletion = retain && payloadLength === 0
     const refuses = ({ isPeerFull, refusesDurable }: PeerStream) => refusesDurable || (isPeerFull && !isDeletion)
     const { groups, levels, nodes } = this.routes.table.matchName(topicName)

@@ -105,7 +105,7 @@ export class Arrivals {
     const { clientId, deliveries, head, last, late, none, session, subscriptions, token } = part
     const name = { clientId, token, peer }
     if (late) return asksForRoom(part) ? this.onRoomRequest(name, session) : this.onLate(name, part)
-    if (asksForRoom(part) && !this.options.journal.isFull) this.sendRoom(name, 0)
+    if (asksForRoom(part) && !this.options.journal.admission.isFull) this.sendRoom(name, 0)
     let move = this.of(name).find(({ phase }) => phase === "receiving")
     // This is the rest of a session that took too long.
     if (move === undefined && head === null && !none) return this.refuse(name)
@@ -268,7 +268,7 @@ export class Arrivals {
   private onRoomRequest(name: MoveName, session: number): void {
     const { journal, now, post, sessions } = this.options
     const move = this.catchingUp(name)
-    if (move === undefined) return journal.isFull ? this.refuse(name) : this.sendRoom(name, 0)
+    if (move === undefined) return journal.admission.isFull ? this.refuse(name) : this.sendRoom(name, 0)
     if (move.room !== "storing" || now() < move.askedAt + roomMillis) this.moves.progressed(move)
     if (move.room !== "unasked") return
     move.room = "storing"

@@ -87,7 +87,7 @@ export class StoredAlerts {
   /** Writes what is due. The monitor calls this after each round. */
   readonly saveDue = (): void => {
     const { journal } = this
-    if (!journal.storesLazyRecords) return
+    if (!journal.admission.storesLazyRecords) return
     const now = this.clock.now()
     const all = this.all
     const changed = all.filter((alert) => this.hasOtherSpan(alert))

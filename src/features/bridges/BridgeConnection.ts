@@ -231,7 +231,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       return this.setTimer(now + lookMillis)
     }
     // A new connection would push out that of a node which has taken the bridge over.
-    if (this.parts.core.journal.lacksLease) return this.parts.core.journal.wait(this)
+    if (this.parts.core.journal.lease.hasLapsed) return this.parts.core.journal.wait(this)
     this.attempt()
   }
 

@@ -70,7 +70,7 @@ const countingDrops = (zone: Zone, { journal }: Parts<"journal">, tally: BridgeT
     if (isRepeated) tally.count("duplicate")
     if (reasonCode < 0x80 || result === later || denied !== undefined) return result
     // While the store takes nothing, the remote broker keeps its messages.
-    if (reasonCode === ReasonCode.QuotaExceeded && !journal.takesMessages) return result
+    if (reasonCode === ReasonCode.QuotaExceeded && !journal.admission.takesMessages) return result
     tally.drop(
       "refused",
       message,

@@ -79,12 +79,16 @@ export class StoredDevices {
       this.expiredAt = now
       yield* inSlices(scheduler, () => this.devices.expire())
     }
-    if (this.devices.unsaved !== undefined && this.core.journal.takesBulkRecords) {
+    if (this.devices.unsaved !== undefined && this.core.journal.admission.takesBulkRecords) {
       yield* inSlices(scheduler, () => this.findChanged(now))
       const formerlyGone = this.gone
       this.gone = new Set()
       for (const clientId of formerlyGone) this.unsaved.add(clientId)
-      for (let left = this.unsaved.size; left > 0 && this.core.journal.takesBulkRecords; left -= recordsAtOnce) {
+      for (
+        let left = this.unsaved.size;
+        left > 0 && this.core.journal.admission.takesBulkRecords;
+        left -= recordsAtOnce
+      ) {
         const count = this.saveSome(recordsAtOnce, formerlyGone)
         written += count
         if (count === 0) continue
@@ -112,7 +116,7 @@ export class StoredDevices {
 
   /** Returns true if more records wait. */
   private saveForStop(): boolean {
-    if (!this.core.journal.takesBulkRecords) return false
+    if (!this.core.journal.admission.takesBulkRecords) return false
     if (this.isStopping) {
       for (const clientId of this.devices.latestNewcomers(recordsAtStop)) {
         this.unsaved.add(clientId)

@@ -235,7 +235,7 @@ class ResultReader extends SessionClient {
   private handOn(): void {
     const { journal } = this.parts.core
     for (let next = this.held[0]; next !== undefined; next = this.held[0]) {
-      const awaitsLease = next.batch > 0 && journal.lacksLease
+      const awaitsLease = next.batch > 0 && journal.lease.hasLapsed
       if (awaitsLease || (next.batch > journal.committed && journal.failing === null)) return journal.wait(this)
       this.held.shift()
       this.parts.take(next.taken)

@@ -149,22 +149,19 @@ export class Outcomes implements Task {
     })
     const bytes = unmountedSize(mountpoint, message)
     ownerRates.charge(request.owner, 1, bytes, now)
-    const { changes } = journal
     this.inLine.add(receipt)
     line.queue.push(message, (result) => {
+      // Nobody waits for the commit of this message.
+      result.wait.pace(journal)
       this.inLine.delete(receipt)
       if (line.queue.size === 0) this.lines.delete(key)
       if (result.denied?.sourceFailed === true) return
       if (result.reasonCode >= 0x80) this.reportRefusal(message, mountpoint, result)
       else if (subject.tenant !== undefined) ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
       receipt.telling = digest
-      const { forward } = result
-      if (forward === null || forward.settled) this.recordTold(receipt, digest)
-      else forward.wait({ wake: () => this.recordTold(receipt, digest) })
+      result.wait.afterOtherNodes(() => this.recordTold(receipt, digest))
     })
     if (line.queue.size > 0) this.lines.set(key, line)
-    // Nobody waits for the commit of this message.
-    journal.pace(changes)
     return (receipt.telling ?? receipt.told) === digest || this.postpone(receipt)
   }
 

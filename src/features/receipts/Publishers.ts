@@ -119,7 +119,7 @@ export class Publishers implements ReceiptHooks {
         return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
       }
     }
-    if (!this.node.journal.takesMessages) return unstorable
+    if (!this.node.journal.admission.takesMessages) return unstorable
     if (this.receipts.admits(request)) return undefined
     return { ...refusedWith(ReasonCode.QuotaExceeded), quota: "receipts.max_bytes" }
   }

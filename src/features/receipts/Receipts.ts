@@ -227,7 +227,7 @@ export class Receipts implements Task, Timed {
   touch(receipt: Receipt, receiver?: Receiver): void {
     this.stored.save(receipt, receiver)
     const { journal } = this.node
-    if (receipt.batch !== journal.batch) receipt.batch = journal.announcePaced()
+    if (receipt.batch !== journal.batch) receipt.batch = journal.pacing.announce()
     if (receiver !== undefined) receiver.batch = receipt.batch
     if (receipt.request === undefined) this.others?.report(receipt, receiver)
     else this.review(receipt)

@@ -195,13 +195,18 @@ const storeGauges = (
   gauge("store_used_bytes", "Size of the store at its last commit.", engine?.usedBytes ?? []),
   gauge("store_limit_bytes", "Limit for the size of the store.", finite(settings.store.maxBytes || Infinity)),
   gauge("store_budget_bytes", "Size that store.max_size and the disk allow.", finite(budget.limitBytes)),
-  gauge("store_full", "1 while the store refuses new messages for lack of space.", Number(journal.isOverQuota), "each"),
+  gauge(
+    "store_full",
+    "1 while the store refuses new messages for lack of space.",
+    Number(journal.admission.isOverQuota),
+    "each"
+  ),
   gauge("store_losses", "Losses by damage that no operator has accepted.", losses.all.length),
-  gauge("store_pending_bytes", "Changes that the store has not got yet.", journal.pendingBytes),
+  gauge("store_pending_bytes", "Changes that the store has not got yet.", journal.admission.pendingBytes),
   gauge(
     "store_oldest_batch_seconds",
     "How long the oldest batch waits for its commit. 0 if none waits.",
-    journal.oldestBatchMillis / 1000,
+    journal.commits.oldestBatchMillis / 1000,
     "each"
   ),
   gauge("store_failing", "1 while the store takes no changes.", journal.failing === null ? 0 : 1, "each")

@@ -65,8 +65,8 @@ export const nodeStatus = (node: Needs): Status => {
     })),
     store: {
       failure: journal.failing?.message ?? "",
-      full: journal.isOverQuota,
-      pending_bytes: journal.pendingBytes
+      full: journal.admission.isOverQuota,
+      pending_bytes: journal.admission.pendingBytes
     },
     ...ofFeatures,
     listeners: listListeners(node)

@@ -42,7 +42,9 @@ type Subject = Readonly<Record<CurveRange, Map<number, Chunk>>>
 /** The end of a run by the broker's clock, and how far the system clock was ahead then. */
 type Run = readonly [until: number, behind: number]
 
-type CurveJournal = Pick<Journal, "deleteRecordLazily" | "putRecordLazily" | "takesOptionalRecords">
+type CurveJournal = Pick<Journal, "deleteRecordLazily" | "putRecordLazily"> & {
+  readonly admission: Pick<Journal["admission"], "takesOptionalRecords">
+}
 
 /** The broker itself, and 64 bridges, message rules and streams. */
 const maxSubjects = 65
@@ -170,7 +172,7 @@ export class Curves {
     const { clock, journal } = this
     if (journal === undefined || !this.hasSamples) return
     const wasBehind = this.isBehind
-    this.isBehind = !journal.takesOptionalRecords
+    this.isBehind = !journal.admission.takesOptionalRecords
     if (this.isBehind && !wasBehind) {
       this.log.warning("store: curves are not stored while it is full or fails", {}, storeFailing)
     }

@@ -209,7 +209,7 @@ const deleteTopics = Effect.fnUntraced(
     const { currentSettings: settings, journal, retainer } = node
     const isSilent = (topic: string) => settings.connection.refusesControl && hasControl(topic)
     const [silent, told] = [topics.filter(isSilent), topics.filter((topic) => !isSilent(topic))]
-    if (silent.length > 0 && !journal.takesDeletions) return yield* notDeleted(silent.length)
+    if (silent.length > 0 && !journal.admission.takesDeletions) return yield* notDeleted(silent.length)
     for (const message of silent.flatMap((topic) => retainer.get(topic) ?? [])) retainer.purge(message, "this node")
     if (told.length > 0) yield* publishEmpty(node, told)
     if (silent.length > 0) {

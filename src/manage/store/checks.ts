@@ -25,7 +25,7 @@ const spareBytes = ({ services: { budget, ledger, log, settings } }: Parts<"serv
 const ofWrites: AlertCheck<Parts<"clusteredNode" | "services">> = {
   kinds: [storeFailing, storeFull, storeNearlyFull],
   *find(node) {
-    const { budget, journal, journal: { isOverQuota } } = node.services
+    const { budget, journal, journal: { admission: { isOverQuota } } } = node.services
     // An idle node has no commit that could fail, but it misses its lease.
     const isCutOff = node.clusteredNode?.routes.parts.stores.isCutOff.value?.() === true
     const failing = journal.failing ?? (isCutOff ? { message: "the database does not respond" } : null)

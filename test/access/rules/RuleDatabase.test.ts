@@ -18,20 +18,20 @@ const setup = () => {
   const scheduler = new Scheduler({ clock: () => 1, onDefect: (defect) => assert.fail(String(defect)) })
   const journal = new Journal({ scheduler, counters: new Counters(), enabled: true })
   const records = new Map<string, Uint8Array>()
-  journal.park(function take(changes: Changes) {
+  journal.commits.park(function take(changes: Changes) {
     for (const { key, kind, value } of changes.records) {
       assert.strictEqual(kind, "rule")
       if (value === null) records.delete(key)
       else records.set(key, value)
     }
-    journal.batchCommitted()
-    journal.park(take)
+    journal.commits.batchCommitted()
+    journal.commits.park(take)
   })
   const seen: Array<RuleSet> = []
   const maximum = { value: 100 }
   const rules = new RuleDatabase(journal, () => maximum.value)
   rules.onChange.listen((set) => seen.push(set))
-  const settle = () => new Promise((resolve) => journal.whenIdle(() => resolve(undefined)))
+  const settle = () => new Promise((resolve) => journal.commits.whenIdle(() => resolve(undefined)))
   const again = () => {
     const read = new RuleDatabase(journal, () => 100)
     for (const [key, value] of [...records].sort(([a], [b]) => a < b ? -1 : 1)) assert.isTrue(read.load(key, value))

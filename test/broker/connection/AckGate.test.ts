@@ -1,6 +1,7 @@
 // Acks that wait for the store or for other nodes: when each may leave, and in which order.
 import { assert, describe, it } from "@effect/vitest"
-import { AckGate, type WaitingAck } from "../../../src/broker/connection/publish/AckGate.ts"
+import { AckGate, WaitingAck } from "../../../src/broker/connection/publish/AckGate.ts"
+import { AckWait } from "../../../src/broker/publish/AckWait.ts"
 import { PacketType } from "../../../src/mqtt/Packet.ts"
 import { ReasonCode } from "../../../src/mqtt/ReasonCode.ts"
 import { Forward } from "../../../src/broker/router/RemoteRoutes.ts"
@@ -12,17 +13,10 @@ const setUp = (capacity = 10) => {
   const journal = new FakeJournal()
   const owner = { wakes: 0, wake: () => void owner.wakes++ }
   const gate = new AckGate(journal as never, owner, capacity)
-  const hold = (packetIdentifier: number, ack: Partial<WaitingAck> = {}) =>
-    gate.hold({
-      type: Puback,
-      packetIdentifier,
-      reasonCode: ReasonCode.Success,
-      batch: 0,
-      recorded: undefined,
-      forward: null,
-      arrivedAt: 0,
-      ...ack
-    })
+  const hold = (packetIdentifier: number, { batch = 0, forward = null, recorded = undefined, type = Puback } = {}) => {
+    const wait = new AckWait().reset(journal.beginSpan(), batch, forward, recorded)
+    gate.hold(new WaitingAck(type, packetIdentifier, ReasonCode.Success, wait, 0))
+  }
   /** The packet identifiers of what leaves now; refusals with their reason code. */
   const released = (): ReadonlyArray<string> => {
     const written: Array<string> = []
@@ -89,7 +83,7 @@ describe("AckGate", () => {
     const { gate, hold, journal } = setUp(2)
     hold(1, { batch: 1 })
     assert.isFalse(gate.isFull)
-    journal.isFull = true
+    journal.admission.isFull = true
     assert.isTrue(gate.isFull)
     journal.failing = {}
     assert.isFalse(gate.isFull)

@@ -263,13 +263,13 @@ describe("Incoming", () => {
 
   it("is not read while the store has no room, also where no ack waits", () => {
     const { counters, incoming, journal, send } = setUp()
-    journal.isFull = true
+    journal.admission.isFull = true
     send("a")
     assert.isFalse(incoming.isFull)
     send("a", undefined, 0, true)
     assert.isTrue(incoming.isFull)
     assert.strictEqual(counters.connections_held_total, 1)
-    journal.isFull = false
+    journal.admission.isFull = false
     incoming.release()
     assert.isFalse(incoming.isFull)
   })

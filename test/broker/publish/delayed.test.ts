@@ -312,7 +312,7 @@ describe.concurrent("a delayed message", () => {
       await source.publish("$delayed/600/state", "on", { qos: 1, retain: true })
       let accepted = 1
       while (await ackCodeOf(source, "$delayed/600/bulk", "x".repeat(100_000)) === 0) accepted++
-      assert.isTrue(at.broker.services.journal.isOverQuota)
+      assert.isTrue(at.broker.services.journal.admission.isOverQuota)
       passTime(at.broker, 600)
       await eventually("all are queued", () => delayed.size === 0 && sessions.get("reader")?.pending === accepted)
       assert.isDefined(retainer.get("state"))

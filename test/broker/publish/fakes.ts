@@ -9,7 +9,8 @@ import { makePublish } from "../../../src/broker/publish/publish.ts"
 import { AckMode, type Source } from "../../../src/broker/publish/Source.ts"
 import { noRemoteRoutes, type RemoteRoutes } from "../../../src/broker/router/RemoteRoutes.ts"
 import { noMarks } from "../../../src/broker/router/Router.ts"
-import { Journal, type Waiter } from "../../../src/store/Journal.ts"
+import type { Waiter } from "../../../src/store/Journal.ts"
+import { WriteAdmission } from "../../../src/store/WriteAdmission.ts"
 
 export const decision = (allowed: boolean): Decision => ({ allowed, file: undefined, line: 0, by: "the test" })
 
@@ -42,53 +43,37 @@ export class SlowRules {
 
 /** A journal whose groups are committed by the test. */
 export class FakeJournal {
-  changes = 0
   batch = 1
   committed = 0
   failing: object | null = null
-  isFull = false
-  isOverQuota = false
-  lacksLease = false
+  readonly lease = { hasLapsed: false }
+  readonly admission = Object.defineProperty(
+    new WriteAdmission({ batches: {}, outage: this, lease: this.lease, enabled: true } as never),
+    "isFull",
+    { value: false, writable: true }
+  )
+  readonly pacing = { pace: () => {}, hurry: () => {}, wait: (waiter: Waiter) => this.wait(waiter) }
+  readonly deferred = { defer: () => null }
+  readonly retained = { hurry: () => {} }
   readonly withdrawn: Array<unknown> = []
+  private changes = 0
   private waiters = new Set<Waiter>()
-
-  get takesDeletions(): boolean {
-    return Reflect.get(Journal.prototype, "takesDeletions", this)
-  }
-
-  get takesMessages(): boolean {
-    return Reflect.get(Journal.prototype, "takesMessages", this)
-  }
-
-  get pausesPublishers(): boolean {
-    return Reflect.get(Journal.prototype, "pausesPublishers", this)
-  }
 
   record(): number {
     this.changes++
     return this.batch
   }
 
-  withoutQuota<A>(run: () => A): A {
-    return run()
+  beginSpan(): number {
+    return this.changes
   }
 
-  hurryRetained(): void {}
-
-  defer(): null {
-    return null
+  batchOf(span: number): number {
+    return span === this.changes ? 0 : this.batch
   }
-
-  pace(): void {}
-
-  hurry(): void {}
 
   wait(waiter: Waiter): void {
     this.waiters.add(waiter)
-  }
-
-  waitPaced(waiter: Waiter): void {
-    this.wait(waiter)
   }
 
   withdraw(recorded: unknown): void {

@@ -76,11 +76,11 @@ describe("publish", () => {
   it("the result says which batch of the store has what the steps recorded", () => {
     const { journal, on, publish } = fakePublish()
     journal.batch = 7
-    assert.strictEqual(publish(message("t"), sourceOf()).batch, 0)
-    assert.strictEqual(publish(message("t", { retain: true }), sourceOf()).batch, 7)
-    assert.strictEqual(publish(message("t"), sourceOf()).batch, 0)
+    assert.strictEqual(publish(message("t"), sourceOf()).wait.batch, 0)
+    assert.strictEqual(publish(message("t", { retain: true }), sourceOf()).wait.batch, 7)
+    assert.strictEqual(publish(message("t"), sourceOf()).wait.batch, 0)
     on.deliver = () => void journal.record()
-    assert.strictEqual(publish(message("t"), sourceOf()).batch, 7)
+    assert.strictEqual(publish(message("t"), sourceOf()).wait.batch, 7)
   })
 
   it("the result says which other nodes have to respond, and forgets it with the next message", () => {
@@ -89,13 +89,13 @@ describe("publish", () => {
       remote: { publish: () => ({ receivers: 1, forward: forwards.shift() ?? null }) }
     })
     const first = publish(message("t"), sourceOf())
-    assert.isNotNull(first.forward)
+    assert.isTrue(first.wait.involvesOtherNodes)
     const second = publish(message("t"), sourceOf())
-    assert.isNull(second.forward)
+    assert.isFalse(second.wait.involvesOtherNodes)
     // One object for all messages: the packet path allocates none.
     assert.strictEqual(first, second)
-    assert.isNotNull(publish(message("t"), sourceOf()).forward)
-    assert.isNull(publish(message("t"), sourceOf({ isLocal: true })).forward)
+    assert.isTrue(publish(message("t"), sourceOf()).wait.involvesOtherNodes)
+    assert.isFalse(publish(message("t"), sourceOf({ isLocal: true })).wait.involvesOtherNodes)
   })
 
   it("QoS 2 messages go to the store before they go to other nodes where their own publisher is durable, whoever published before", () => {
@@ -162,7 +162,7 @@ describe("publish", () => {
     journal.failing = {}
     assert.deepStrictEqual(codes(), [ReasonCode.QuotaExceeded, ReasonCode.QuotaExceeded, 0, 0])
     journal.failing = null
-    journal.isOverQuota = true
+    journal.admission.isOverQuota = true
     // An empty retained message makes room.
     assert.deepStrictEqual(codes(), [ReasonCode.QuotaExceeded, 0, 0, 0])
   })

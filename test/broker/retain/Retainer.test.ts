@@ -243,7 +243,7 @@ describe("the journal entries of a retainer", () => {
     Effect.gen(function* () {
       const journal = new Journal({ scheduler: new Scheduler(), counters: new Counters(), enabled: true })
       const recorded: Array<string | null> = []
-      journal.retain = (_topic, message) => recorded.push(message === null ? null : message.payload.toString())
+      journal.retained.put = (_topic, message) => recorded.push(message === null ? null : message.payload.toString())
       const { retainer, scheduler } = yield* supervised({ maxPayloadBytes: 3 }, { journal })
       retainer.store(messageOn("a", { payload: "too large" }))
       retainer.store(messageOn("a", { payload: "fit" }))

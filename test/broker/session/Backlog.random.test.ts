@@ -70,10 +70,10 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
     else backlog.add(one)
   }
   const commit = () => {
-    journal.park((changes) => Effect.runSync(engine.commit(changes, 0)))
-    journal.run()
-    journal.batchCommitted()
-    journal.unpark()
+    journal.commits.park((changes) => Effect.runSync(engine.commit(changes, 0)))
+    journal.commits.run()
+    journal.commits.batchCommitted()
+    journal.commits.unpark()
   }
   const read = () => {
     for (const row of backlog?.take() ?? []) {

@@ -54,9 +54,9 @@ const setup = (unread: number) => {
   const add = () =>
     backlog.add({ message, route, record: journal.deliver(1, ++sequence, message, 1, false, "q", undefined) })
   const commit = () => {
-    journal.park(() => {})
-    journal.run()
-    journal.batchCommitted()
+    journal.commits.park(() => {})
+    journal.commits.run()
+    journal.commits.batchCommitted()
   }
   return { backlog, asked, owner, add, commit }
 }

@@ -212,11 +212,11 @@ describe("a reader learns of", () => {
     publish("0")
     await payloads(live, 1)
     const drop = () => {
-      journal().isOverQuota = true
+      journal().admission.isOverQuota = true
       for (let count = 0; count < 100; count++) {
         streams().find("s").deliver({ qos: 0, topic: "t/a", topicName: { isSystem: false } })
       }
-      journal().isOverQuota = false
+      journal().admission.isOverQuota = false
     }
     drop()
     assert.deepInclude(JSON.parse((await payloads(live, 1))[0]), { event: "damaged", cause: "not_kept" })

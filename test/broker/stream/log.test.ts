@@ -152,13 +152,13 @@ describe("the log of a stream", () => {
     const read = () => Effect.runPromise(streams.local.ask("read", question))
     await committed()
     // The journal closes no batch until the test lets it.
-    const { run } = journal
-    journal.run = () => {}
+    const { run } = journal.commits
+    journal.commits.run = () => {}
     publishInside(node.broker, "t/a", "last")
     streams.find("s")?.closeOwnLog()
     const early = await read()
-    journal.run = run
-    journal.run()
+    journal.commits.run = run
+    journal.commits.run()
     await committed()
     const late = await read()
     assert.deepStrictEqual([early.items.length, early.isFinal], [0, false])

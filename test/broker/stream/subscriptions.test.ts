@@ -317,7 +317,7 @@ describe("a stream", () => {
     const send = (messageId: number) =>
       publisher.send({ cmd: "publish", topic: "t/a", payload: "x", qos: 1, messageId, dup: false, retain: false })
     send(1)
-    await eventually("the commit is under way", () => node.broker.services.journal.oldestBatchMillis > 0)
+    await eventually("the commit is under way", () => node.broker.services.journal.commits.oldestBatchMillis > 0)
     await publisher.expectNothing()
     await reader.expectNothing()
     release()

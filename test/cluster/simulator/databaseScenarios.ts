@@ -468,7 +468,7 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     stage.database.server.slowness.set(a.name, 40)
     await stage.visit(device, a, 0)
     while (stage.statuses.some((status) => status !== "online") && world.now < 10_000) {
-      world.after(0, () => a.broker.services.journal.forceCommit(), a.process)
+      world.after(0, () => a.broker.services.journal.commits.force(), a.process)
       await world.advance(1)
     }
     await stage.restart(a)

@@ -53,7 +53,7 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     world.trace?.(`${name}: move of ${clientId}: ${transition}`)
     history.count("transition", transition)
     if (event === "failed") history.failedMoves.push({ clientId, node: name, at: world.now })
-    if (event === "failed" && services.journal.lacksLease) {
+    if (event === "failed" && services.journal.lease.hasLapsed) {
       history.stalledMoves.push({ clientId, node: name, at: world.now })
     }
     if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })

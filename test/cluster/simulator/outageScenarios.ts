@@ -112,7 +112,7 @@ export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     const start = database.server.stop()
     let isRead = false
     world.after(0, () => {
-      journal.forceCommit()
+      journal.commits.force()
       reads.request({ session: 1, after: 0, limit: 1, reply: () => (isRead = true) })
     }, a.process)
     await world.advance(3_300)

@@ -40,20 +40,20 @@ export const sabotages: Record<string, Sabotage> = {
   // A node acknowledges messages of a peer before they are on disk.
   "early-ack": {
     file: "src/cluster/forward/Reception.ts",
-    text: "if (batch > committed &&",
-    replacement: "if (false &&"
+    text: "if (!wait.isOver(committed) ||",
+    replacement: "if (false ||"
   },
   // A message counts as acknowledged by its subscribers as soon as it is on its way to them.
   "no-puback": {
-    file: "src/store/Journal.ts",
-    text: "this.policy.defer(deferral.unacknowledged)",
-    replacement: "this.policy.defer(deferral.unacknowledged); deferral.unacknowledged = 0"
+    file: "src/store/DeferredWrites.ts",
+    text: "batches.policy.defer(deferral.unacknowledged)",
+    replacement: "batches.policy.defer(deferral.unacknowledged); deferral.unacknowledged = 0"
   },
   // The store keeps a message that has ended, but not the later ones.
   "no-tail": {
     file: "src/store/Journal.ts",
-    text: "this.openBatch.finish(delivery)",
-    replacement: "if (delivery.qos === 2 || delivery.sequence % 5 > 0) this.openBatch.finish(delivery)"
+    text: "this.batches.open.finish(delivery)",
+    replacement: "if (delivery.qos === 2 || delivery.sequence % 5 > 0) this.batches.open.finish(delivery)"
   },
   // Each QoS 2 message whose identifier waits since an earlier connection counts as a repeat.
   "no-digest": {

@@ -116,7 +116,7 @@ describe("a broker", () => {
     isBroken = true
     log.alerts.report(queueFull, "meter", "first")
     await eventually("a commit fails", () => counters.store_failures_total > 0)
-    journal.isOverQuota = true
+    journal.admission.isOverQuota = true
     log.alerts.report(queueFull, "valve", "second")
     expect(losses()).toHaveLength(2)
     const last = journal.batch
@@ -175,7 +175,7 @@ describe("the records", () => {
     }
     const journal = {
       enabled: true,
-      storesLazyRecords: true,
+      admission: { storesLazyRecords: true },
       announce: () => isAnnounced = true,
       beforeBatch: (listener) => beforeBatch = listener,
       putRecordLazily: (_kind, key, value) => change(key, value),

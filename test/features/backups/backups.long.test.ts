@@ -206,7 +206,7 @@ describe("scheduled backups", () => {
     const blocker = new DatabaseSync(path.join(dataDir, "store.sqlite"), { timeout: 60_000 })
     onTestFinished(() => blocker.close())
     blocker.exec("BEGIN IMMEDIATE")
-    node.broker.services.journal.forceCommit()
+    node.broker.services.journal.commits.force()
     const { currentSettings: settings, services: { log } } = node.broker
     const changed = { backup: { ...settings.backup, directory }, log: { ...settings.log, level: "warning" } } as const
     await Effect.runPromise(node.broker.reload({ ...settings, ...changed }))

@@ -103,7 +103,7 @@ it("a response with the properties and the payload of its question is a duplicat
 it("a duplicate is acknowledged without a tick, even if its original had nothing to store", async () => {
   const guest = await likeBridge(there, "switch")
   const { counters, services: { journal } } = there.broker
-  journal.tick = () => {}
+  journal.ticks.tick = () => {}
   await (await here.connect(4)).publish("switch", "ON", { qos: 1 })
   await guest.publish("switch", "ON", withMark(await markOf(guest)))
   expect(counters.messages_bridged_repeated_total).toBe(1)

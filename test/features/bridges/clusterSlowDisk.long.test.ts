@@ -32,8 +32,8 @@ it("a moving queue waits while the store of the next node has no room", async ()
   // The disk of the next node stops as soon as that node has messages.
   const taken = () => next.sessions.get("bridge:far")?.pending ?? 0
   const { journal } = next.services
-  const commit = journal.run.bind(journal)
-  const stopped = vi.spyOn(journal, "run").mockImplementation(() => taken() === 0 ? commit() : undefined)
+  const commit = journal.commits.run.bind(journal.commits)
+  const stopped = vi.spyOn(journal.commits, "run").mockImplementation(() => taken() === 0 ? commit() : undefined)
   const node = first.clusteredNode
   if (!node) throw new Error("no cluster")
   const send = node.links.send.bind(node.links)
@@ -42,7 +42,7 @@ it("a moving queue waits while the store of the next node has no room", async ()
     if (kind === FrameKind.SessionPart) {
       const part = readSessionPart(body, 0)
       seen.messages += part.deliveries.length
-      seen.questionsInARow = asksForRoom(part) && journal.isFull ? seen.questionsInARow + 1 : 0
+      seen.questionsInARow = asksForRoom(part) && journal.admission.isFull ? seen.questionsInARow + 1 : 0
     }
     return send(peer, kind, body)
   }

@@ -44,7 +44,11 @@ const pass = async ({ broker }, millis) => {
   jumpClock(broker, millis)
   scheduler.refresh()
   broker.monitor.round()
-  for (let quiet = 0; quiet < 20; quiet = scheduler.busy || journal.underWay.records.length > 0 ? 0 : quiet + 1) {
+  for (
+    let quiet = 0;
+    quiet < 20;
+    quiet = scheduler.busy || journal.commits.underWay.records.length > 0 ? 0 : quiet + 1
+  ) {
     await new Promise((resolve) => setImmediate(resolve))
   }
 }

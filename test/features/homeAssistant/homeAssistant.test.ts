@@ -135,9 +135,9 @@ it("writes no state to the store, to a stream or for a persistent session, and n
   const receivers = new Set<string>()
   // The broker writes other things meanwhile, such as its clock.
   router.publishTo = (message, clientIds) => {
-    const { changes } = journal
+    const span = journal.beginSpan()
     publishTo(message, { has: (id) => clientIds.has(id) && Boolean(receivers.add(id)) })
-    written += journal.changes - changes
+    if (journal.batchOf(span) !== 0) written++
   }
   const kept = async () => [retained(node), (await adminCall(node, "GET", "/api/v1/streams")).body.streams[0].messages]
   const before = await kept()

@@ -1,6 +1,7 @@
 // Random histories of acks that wait for the store and for other nodes, compared with two plain queues.
 import { describe, it } from "@effect/vitest"
-import { AckGate } from "../../../src/broker/connection/publish/AckGate.ts"
+import { AckGate, WaitingAck } from "../../../src/broker/connection/publish/AckGate.ts"
+import { AckWait } from "../../../src/broker/publish/AckWait.ts"
 import { PacketType } from "../../../src/mqtt/Packet.ts"
 import { Forward } from "../../../src/broker/router/RemoteRoutes.ts"
 import { Random } from "../../mqtt/generators.ts"
@@ -31,7 +32,7 @@ describe("AckGate against two queues", () => {
           if (forward !== null) forwards.push(forward)
           const ack = { type: r.one([Puback, Pubrec, Pubcomp]), packetIdentifier: step, batch, forward }
           queueOf(ack.type).push(ack)
-          gate.hold({ ...ack, reasonCode: 0, recorded: undefined, arrivedAt: 0 })
+          gate.hold(new WaitingAck(ack.type, step, 0, new AckWait().reset(journal.beginSpan(), batch, forward), 0))
           isWoken = true
         } else if (action === 2) journal.commit()
         else forwards.splice(r.below(forwards.length), 1)[0]?.settle(batch)

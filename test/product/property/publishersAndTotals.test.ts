@@ -120,15 +120,15 @@ history("PublishQueue keeps its bound and the order, and responds to each messag
 })
 
 history("SpaceBudget logs each change once, and has space again at 5 % below the limit", (random) => {
-  const [engine, journal, lines] = [{ space: { limitBytes: 100 } }, { isOverQuota: false }, []]
+  const [engine, journal, lines] = [{ space: { limitBytes: 100 } }, { admission: { isOverQuota: false } }, []]
   const log = { error: () => lines.push("reached"), warning: () => lines.push("below") }
   const budget = new SpaceBudget({ maxBytes: 100, engine, journal, counters: new Counters(), log })
   return () => {
-    const wasOver = journal.isOverQuota
+    const wasOver = journal.admission.isOverQuota
     const used = engine.usedBytes = random.chance(10) ? undefined : 90 + random.below(15)
     budget.check(0)
     const isOver = used >= 100 ? true : used < 95 ? false : wasOver
-    same(journal.isOverQuota, isOver, `the state at ${used} bytes`)
+    same(journal.admission.isOverQuota, isOver, `the state at ${used} bytes`)
     same(lines.splice(0).join(), isOver === wasOver ? "" : isOver ? "reached" : "below", "the log")
   }
 })

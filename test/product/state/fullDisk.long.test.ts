@@ -148,7 +148,7 @@ describe("a small disk", onlyIf(canMount), () => {
 
     disk.fill()
     const will = { topic: "will", payload: Buffer.alloc(10_000) }
-    for (let at = 0; !journal.isReserveLow; at++) await node.durable(5, `new-${at}`, { will }).catch(() => {})
+    for (let at = 0; !journal.admission.isReserveLow; at++) await node.durable(5, `new-${at}`, { will }).catch(() => {})
     jumpClock(node.broker, 900_000)
     await eventually("the second one is due", () => delayed.first?.topic === "nobody")
     expect([delayed.size, retainer.get("home/1000")]).toEqual([2, undefined])

@@ -2,35 +2,33 @@
 // change and other nodes have the message. One group commit releases many of them, and a full gate applies
 // backpressure. Plain state of one Incoming.
 // Invariant: PUBACKs and PUBRECs leave in the order in which they came, and so do PUBCOMPs; none leaves before its
-// batch is committed, unless the subscribers have acknowledged its message.
-import type { Recorded } from "../../../mqtt/Message.ts"
+// AckWait is over.
 import { PacketType } from "../../../mqtt/Packet.ts"
-import type { Deferral } from "../../../store/Deferrals.ts"
 import type { Journal, Waiter } from "../../../store/Journal.ts"
-import type { Forward } from "../../router/RemoteRoutes.ts"
+import { AckWait } from "../../publish/AckWait.ts"
 
 /** PUBACK, PUBREC or PUBCOMP. */
 export type AckType = 4 | 5 | 7
 
-export interface WaitingAck {
+/** It is its own AckWait, so that a held ack is one object. */
+export class WaitingAck extends AckWait {
   readonly type: AckType
   readonly packetIdentifier: number
   reasonCode: number
-  /** The batch of the store that has to be committed first; 0: none. */
-  batch: number
-  /** The PUBACKs of subscribers that can take the place of this commit; null: none can. */
-  deferral: Deferral | null
-  /** The message as the store gets it; undefined: it is not stored. */
-  readonly recorded: Recorded | undefined
-  /** The acks of other nodes that have to come first; null: none. */
-  forward: Forward | null
   /** When the PUBLISH arrived, if its time is measured (metrics/PublishTimes.ts); otherwise 0. */
-  readonly arrivedAt: number
+  arrivedAt = 0
+
+  constructor(type: AckType, packetIdentifier: number, reasonCode: number, from: AckWait, batch: number) {
+    super(from, batch)
+    this.type = type
+    this.packetIdentifier = packetIdentifier
+    this.reasonCode = reasonCode
+  }
 }
 
 type WriteAck = (type: AckType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void
 
-type GateJournal = Pick<Journal, "committed" | "failing" | "pausesPublishers" | "waitPaced" | "withdraw">
+type GateJournal = Pick<Journal, "admission" | "committed" | "failing" | "pacing" | "withdraw">
 
 /** A connection that holds no acks has this array. It is never pushed to. */
 const none: Array<WaitingAck> = []
@@ -58,15 +56,15 @@ export class AckGate {
 
   /** While the store fails, no ack waits for long: the client is told that its messages are refused. */
   get isFull(): boolean {
-    return this.held.length >= this.capacity || this.journal.pausesPublishers
+    return this.held.length >= this.capacity || this.journal.admission.pausesPublishers
   }
 
   hold(ack: WaitingAck): void {
     if (this.held === none) this.held = []
     this.held.push(ack)
     if (ack.batch > this.lastBatch && ack.deferral === null) this.lastBatch = ack.batch
-    ack.forward?.wait(this.owner)
-    if (ack.batch > this.journal.committed) this.journal.waitPaced(this.owner)
+    ack.watch(this.owner)
+    if (ack.neededBatch > this.journal.committed) this.journal.pacing.wait(this.owner)
     // The journal has already reported the failure. So the owner turns this ack into a refusal in its next turn.
     if (this.journal.failing !== null) this.owner.wake()
   }
@@ -74,10 +72,7 @@ export class AckGate {
   /** True if a PUBACK or PUBREC waits for a commit. */
   get waitsForStore(): boolean {
     const { committed } = this.journal
-    return this.held.some((one) => {
-      isReady(one, committed)
-      return one.batch > committed && one.type !== PacketType.Pubcomp
-    })
+    return this.held.some((one) => one.neededBatch > committed && one.type !== PacketType.Pubcomp)
   }
 
   /** Calls `write` for each ack that may leave now. While `awaitsLease`, only refusals may. */
@@ -90,7 +85,7 @@ export class AckGate {
     let storeWaits = awaitsLease
     for (const one of held) {
       const completes = one.type === PacketType.Pubcomp
-      const mayLeave = isReady(one, committed) && (!awaitsLease || one.reasonCode >= 0x80)
+      const mayLeave = one.isOver(committed) && (!awaitsLease || one.reasonCode >= 0x80)
       if (mayLeave && !(completes ? completionsWait : acknowledgementsWait)) {
         write(one.type, one.packetIdentifier, one.reasonCode, one.arrivedAt)
         if (one === this.lastRefusal) this.lastRefusal = null
@@ -98,14 +93,14 @@ export class AckGate {
       }
       if (completes) completionsWait = true
       else acknowledgementsWait = true
-      if (one.batch > committed) storeWaits = true
+      if (one.neededBatch > committed) storeWaits = true
       held[kept++] = one
     }
     if (kept === 0) this.held = none
     else {
       held.length = kept
-      // An ack that waits for another node is woken by its Forward.
-      if (storeWaits) this.journal.waitPaced(this.owner)
+      // An ack that waits for another node is watched since `hold`.
+      if (storeWaits) this.journal.pacing.wait(this.owner)
     }
   }
 
@@ -121,31 +116,13 @@ export class AckGate {
     const { committed } = this.journal
     const pubrecs: Array<number> = []
     for (const one of this.held) {
-      isReady(one, committed)
-      if (one.batch <= committed || one.type === PacketType.Pubcomp) continue
+      if (one.neededBatch <= committed || one.type === PacketType.Pubcomp) continue
       if (isDurable && one.type === PacketType.Pubrec) continue
-      one.batch = 0
-      one.forward = null
+      one.withdraw(this.journal)
       one.reasonCode = reasonCode
       this.lastRefusal ??= one
-      if (one.recorded !== undefined) this.journal.withdraw(one.recorded)
       if (one.type === PacketType.Pubrec) pubrecs.push(one.packetIdentifier)
     }
     return pubrecs
   }
-}
-
-/**
- * If another node did not respond in time, the journal stores the message for that node. The ack then waits for this
- * batch.
- */
-const isReady = (one: WaitingAck, committed: number): boolean => {
-  if (one.deferral?.unacknowledged === 0) one.batch = 0
-  if (one.forward !== null) {
-    if (!one.forward.settled) return false
-    if (one.forward.batch > 0) one.deferral = null
-    if (one.forward.batch > one.batch) one.batch = one.forward.batch
-    one.forward = null
-  }
-  return one.batch <= committed
 }

@@ -21,6 +21,7 @@ import { PublishDecoder } from "../../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { type Deferral, promptMillis } from "../../../store/Deferrals.ts"
 import type { Journal } from "../../../store/Journal.ts"
+import { type AckWait, noWait } from "../../publish/AckWait.ts"
 import { refusedUntold } from "../../publish/alerts.ts"
 import type { HookResult, Hooks } from "../../publish/MessageHooks.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
@@ -33,7 +34,7 @@ import type { Outlet } from "../../session/outgoing/Outlet.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { leakedWindowAdvice } from "../loopAdvice.ts"
 import type { FrameSource } from "../takeFrames.ts"
-import { AckGate, type AckType, type WaitingAck } from "./AckGate.ts"
+import { AckGate, type AckType, WaitingAck } from "./AckGate.ts"
 import { messageDigest } from "./messageDigest.ts"
 import { Patience } from "./Patience.ts"
 import { PublishRate, type RateOwner, sameRates } from "./PublishRate.ts"
@@ -284,18 +285,18 @@ export class Incoming implements PublishHandler, RateOwner {
     // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no ack, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
     if (qos === 2 && !this.beginsExchange(packetIdentifier)) return true
     const slack = qos === 1 ? this.measureSlack() : noSlack
-    const { changes } = this.journal
     // [MQTT-4.3.2-2] [MQTT5-4.3.2-4] [MQTT5-4.3.2-5] With QoS 1, each PUBLISH is a new message, even with the DUP flag.
     const result = tooFast ? aboveRate : this.publish(message, hookResult)
     if (result === later) return false
+    const { journal } = this
+    const { wait } = result
     if (qos === 0) {
-      if (result.batch !== 0) this.journal.pace(changes)
-      if ((result.batch !== 0 || (message.retain && result.reasonCode < 0x80)) && this.journal.isFull) this.awaitRoom()
+      wait.pace(journal)
+      const isStored = wait.batch !== 0 || (message.retain && result.reasonCode < 0x80)
+      if (isStored && journal.admission.isFull) this.awaitRoom()
     } else if (qos === 1) {
-      this.lastDeferral = result.batch === 0
-        ? null
-        : this.journal.defer(changes, slack.slackMillis || this.promptMillis, this.owner, slack.delayMillis)
-      this.acknowledge(PacketType.Puback, packetIdentifier, result, this.lastDeferral)
+      this.lastDeferral = wait.defer(journal, slack.slackMillis || this.promptMillis, this.owner, slack.delayMillis)
+      this.acknowledge(PacketType.Puback, packetIdentifier, result, 0)
     } else this.acknowledgeQos2(packetIdentifier, result)
     return true
   }
@@ -308,7 +309,7 @@ export class Incoming implements PublishHandler, RateOwner {
   private measureSlack(): Slack {
     const { now } = this.services.scheduler
     this.slack?.observe(now, this.gate !== null)
-    return this.slack ??= new Patience(this.journal.commitDelayMillis, now)
+    return this.slack ??= new Patience(this.journal.pacing.delayMillis, now)
   }
 
   /** `packed`: the packet identifier in the low 16 bits. */
@@ -402,15 +403,15 @@ export class Incoming implements PublishHandler, RateOwner {
 
   private acknowledgeQos2(packetIdentifier: number, result: PublishResult): void {
     const { awaitingPubrel } = this.session
-    let { batch } = result
+    let batch = 0
     // [MQTT5-4.3.3-8] [MQTT5-4.3.3-9] The identifier of a refused message is free again.
     if (result.reasonCode < 0x80) {
       awaitingPubrel.add(packetIdentifier, this.digest, this.services.scheduler.now)
-      batch = Math.max(batch, awaitingPubrel.changedIn)
+      batch = awaitingPubrel.changedIn
     } else if (this.version === 5) this.noteRefusal(packetIdentifier, result)
     this.resumption?.onNewMessage(this.digest)
-    if (batch > this.duplicateBatch) this.duplicateBatch = batch
-    this.acknowledge(PacketType.Pubrec, packetIdentifier, batch === result.batch ? result : { ...result, batch }, null)
+    this.duplicateBatch = Math.max(this.duplicateBatch, batch, result.wait.batch)
+    this.acknowledge(PacketType.Pubrec, packetIdentifier, result, batch)
   }
 
   private noteRefusal(packetIdentifier: number, result: PublishResult): void {
@@ -539,7 +540,7 @@ export class Incoming implements PublishHandler, RateOwner {
    */
   drain(): boolean {
     if (this.gate !== null) this.sendReady(this.gate)
-    if (this.gate !== null) this.journal.hurry()
+    if (this.gate !== null) this.journal.pacing.hurry()
     return this.gate !== null && this.journal.failing === null && !this.awaitsLease
   }
 
@@ -556,7 +557,7 @@ export class Incoming implements PublishHandler, RateOwner {
    * broker reads nothing from its client until the store has room. If the store fails, the broker reads on.
    */
   private awaitRoom(): void {
-    const waits = this.journal.pausesPublishers
+    const waits = this.journal.admission.pausesPublishers
     if (waits && !this.awaitsRoom) this.services.counters.connections_held_total++
     this.awaitsRoom = waits
     if (waits) this.journal.wait(this.owner)
@@ -571,9 +572,9 @@ export class Incoming implements PublishHandler, RateOwner {
     return true
   }
 
-  /** Sends PUBACK or PUBREC, at once or when the store has committed the batch and the other nodes have responded. */
-  private acknowledge(type: AckType, packetIdentifier: number, result: PublishResult, deferral: Deferral | null): void {
-    const { batch, forward, reasonCode, recorded } = result
+  /** Sends PUBACK or PUBREC, at once or when the wait of its message is over and `batch` is committed. */
+  private acknowledge(type: AckType, packetIdentifier: number, result: PublishResult, batch: number): void {
+    const { reasonCode, wait } = result
     if (reasonCode >= 0x80 && (this.version !== 5 || this.isOfBridge)) {
       if (result === unstorable || result.isUndecided) {
         this.refused = true
@@ -583,11 +584,12 @@ export class Incoming implements PublishHandler, RateOwner {
       this.reportUntold(result)
     }
     const { arrivedAt } = this
-    if (forward === null && this.isFree(batch)) {
+    if (this.isFree(wait, batch)) {
       if (arrivedAt !== 0) this.times.onAck(arrivedAt)
       return this.write(type, packetIdentifier, reasonCode)
     }
-    const ack: WaitingAck = { type, packetIdentifier, reasonCode, batch, deferral, recorded, forward, arrivedAt }
+    const ack = new WaitingAck(type, packetIdentifier, reasonCode, wait, batch)
+    ack.arrivedAt = arrivedAt
     this.hold(ack)
     if (result === unstorable && this.isStoreClosed && this.gate !== null) this.gate.lastRefusal = ack
   }
@@ -616,31 +618,23 @@ export class Incoming implements PublishHandler, RateOwner {
     batch: number,
     reasonCode: number = ReasonCode.Success
   ): void {
-    if (this.isFree(batch)) return this.write(type, packetIdentifier, reasonCode)
-    this.hold({
-      type,
-      packetIdentifier,
-      reasonCode,
-      batch,
-      deferral: null,
-      recorded: undefined,
-      forward: null,
-      arrivedAt: 0
-    })
+    if (this.isFree(noWait, batch)) this.write(type, packetIdentifier, reasonCode)
+    else this.hold(new WaitingAck(type, packetIdentifier, reasonCode, noWait, batch))
   }
 
-  /** True if an ack may leave at once: its batch is committed, and no earlier ack waits. */
-  private isFree(batch: number): boolean {
-    return this.gate === null && batch <= this.journal.committed && !this.awaitsLease
+  /** True if an ack may leave at once: it has nothing to wait for, and no earlier ack waits. */
+  private isFree(wait: AckWait, batch: number): boolean {
+    const { committed } = this.journal
+    return this.gate === null && batch <= committed && wait.isOver(committed) && !this.awaitsLease
   }
 
   /** Another node may have this client's session by now. */
   private get awaitsLease(): boolean {
-    return this.journal.lacksLease && this.isDurable
+    return this.journal.lease.hasLapsed && this.isDurable
   }
 
   get isStoreClosed(): boolean {
-    return !this.journal.takesMessages
+    return !this.journal.admission.takesMessages
   }
 
   private hold(ack: WaitingAck): void {
@@ -648,7 +642,7 @@ export class Incoming implements PublishHandler, RateOwner {
     this.gate.hold(ack)
     // An ack that needs no commit itself still waits behind the paced ones.
     if (this.gate.lastBatch === this.journal.batch) {
-      this.journal.hurry(ack.type === PacketType.Puback && !this.gate.isFull ? this.slack?.delayMillis : 0)
+      this.journal.pacing.hurry(ack.type === PacketType.Puback && !this.gate.isFull ? this.slack?.delayMillis : 0)
     }
     if (this.awaitsLease) this.owner.wake()
     if (!this.heldUp && this.gate.isFull) this.services.counters.connections_held_total++

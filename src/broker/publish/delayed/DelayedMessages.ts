@@ -21,7 +21,6 @@ import { quotaAlertOr } from "../../../metrics/ledger/limitAlertOf.ts"
 import { shownOwner } from "../../../metrics/ledger/Owner.ts"
 import { reserveOf, Tally } from "../../../metrics/ledger/Tally.ts"
 import type { Message, Recorded } from "../../../mqtt/Message.ts"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { levelsOf } from "../../../mqtt/Topic.ts"
 import type { TopicTable } from "../../../mqtt/TopicTable.ts"
 import { storeTrouble } from "../../../store/alerts.ts"
@@ -31,7 +30,7 @@ import type { Journal } from "../../../store/Journal.ts"
 import { overheadOf } from "../../retain/RetainedTallies.ts"
 import type { Retainer } from "../../retain/Retainer.ts"
 import { keepingLimit } from "../alerts.ts"
-import { type PublishResult, refusedForOwner, refusedWith, unstorable } from "../publish.ts"
+import { type PublishResult, refusedForOwner, unstorable } from "../publish.ts"
 import { AckMode, type Source } from "../Source.ts"
 import { subjectOfSession, subjectText } from "../storedSubject.ts"
 import {
@@ -75,8 +74,6 @@ const indexes: HeapIndexes<DelayedMessage> = {
   set: (delayed, index) => delayed.heapIndex = index,
   delete: (delayed) => delayed.heapIndex = undefined
 }
-
-const accepted = refusedWith(ReasonCode.Success)
 
 /** For the limits of each publisher. An unverified name must not use up the limits of the user with that name. */
 const publisherKey = ({ owner, publisher, userName }: DelayedMessage): string => {
@@ -133,8 +130,8 @@ export class DelayedMessages {
     return this.byId.values()
   }
 
-  /** The last step of `publish` for a delayed message. */
-  keep(message: Message, { ackMode, mountpoint, permissions }: Source, dueAt: number): PublishResult {
+  /** The last step of `publish` for a delayed message. Returns its record, or a refusal. */
+  keep(message: Message, { ackMode, mountpoint, permissions }: Source, dueAt: number): Recorded | PublishResult {
     const { counters, journal, retainer } = this.parts
     const subject = permissions === null ? undefined : permissions.subject ?? subjectOfSession(message.publisher)
     const by = subject && subjectText(subject, mountpoint, message)
@@ -149,12 +146,11 @@ export class DelayedMessages {
         ackMode === AckMode.ReasonCode ? refusedForOwner(delayed.owner, limit) : unstorable
       )
     }
-    if (journal.isOverQuota) return this.refuse(delayed, "the store is full")
+    if (journal.admission.isOverQuota) return this.refuse(delayed, "the store is full")
     if (journal.failing !== null) return this.refuse(delayed, "the store takes no changes")
     counters.messages_delayed_total++
     const crossed = typeof message.origin === "string" ? undefined : message.origin.crossed
-    const recorded = this.store(delayed, encodeDelayed({ dueAt, message, by, crossed }), message.qos > 0)
-    return message.qos === 0 ? accepted : { ...accepted, batch: recorded.batch, recorded }
+    return this.store(delayed, encodeDelayed({ dueAt, message, by, crossed }), message.qos > 0)
   }
 
   /** Builds the index from the own store. */

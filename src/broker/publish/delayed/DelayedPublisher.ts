@@ -14,7 +14,7 @@ import { lostByFailure, operatorForbids, raisedBeside } from "../../../metrics/g
 import { Message } from "../../../mqtt/Message.ts"
 import { reasonName } from "../../../mqtt/ReasonCode.ts"
 import { hasDurableSubscriber } from "../../router/Matches.ts"
-import type { Forward } from "../../router/RemoteRoutes.ts"
+import { AckWait } from "../AckWait.ts"
 import type { Router } from "../../router/Router.ts"
 import { absentPublisher, lockOutOf, type LockOutParts } from "../absentPublisher.ts"
 import { delayedLockedOut } from "../alerts.ts"
@@ -110,7 +110,7 @@ export class DelayedPublisher extends Actor implements Timed {
       if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayContinue()) return
       if (next.record === undefined) {
         // Otherwise all messages that wait for the disk would come into memory.
-        if (journal.isReserveLow && this.lines.size > 0) return
+        if (journal.admission.isReserveLow && this.lines.size > 0) return
         return delayed.load(delayed.next(loadedAtOnce, this.scheduler.now + soonMillis), () => this.wake())
       }
       if (this.allowance-- <= 0) return
@@ -139,7 +139,7 @@ export class DelayedPublisher extends Actor implements Timed {
 
   private mayContinue(): boolean {
     const { isClosed, journal } = this.parts
-    if (!journal.takesDueMessages || isClosed()) return false
+    if (!journal.admission.takesDueMessages || isClosed()) return false
     if (this.scheduler.now < this.beginsAt || this.forwards >= maxForwards) return false
     if (!this.scheduler.spend(stepsPerMessage)) return true
     this.wake()
@@ -210,34 +210,33 @@ export class DelayedPublisher extends Actor implements Timed {
     if (message.qos > 0 && router.remote.cannotKeep(message)) {
       return this.postpone(delayed, "the store of another node fails")
     }
-    if (journal.isReserveLow && (message.retain || hasDurableSubscriber(router.match(message.topicName)))) {
+    if (journal.admission.isReserveLow && (message.retain || hasDurableSubscriber(router.match(message.topicName)))) {
       return this.postpone(delayed, "the disk is full")
     }
     // The message was acknowledged, and its record makes room. Waiting would block a store full of delayed messages.
-    const result = journal.withoutQuota(() => publish(message, source))
+    const result = journal.admission.withoutQuota(() => publish(message, source))
     if (result === later) return "awaited"
-    const { denied, forward, reasonCode } = result
+    const { denied, reasonCode } = result
     if (denied?.sourceFailed === true) return this.postpone(delayed, denied.by)
     if (denied !== undefined) return this.drop(delayed, `denied by ${denied.by}`)
     if (result.isUndecided) return this.postpone(delayed, "a plugin has no result")
     if (reasonCode >= 0x80) return this.drop(delayed, `refused by a plugin: ${reasonName(reasonCode)}`)
     counters.delayed_published_total++
+    const wait = result.wait.involvesOtherNodes ? new AckWait(result.wait) : null
     // The cluster stores a message with QoS 2 for the other nodes before it sends it.
-    if (forward === null || message.qos === 2) this.parts.delayed.remove(delayed)
-    if (forward !== null) this.awaitOtherNodes(delayed, forward)
+    if (wait === null || message.qos === 2) this.parts.delayed.remove(delayed)
+    if (wait !== null) this.awaitOtherNodes(delayed, wait)
     return "done"
   }
 
-  private awaitOtherNodes(delayed: DelayedMessage, forward: Forward): void {
-    const wake = (): void => {
+  private awaitOtherNodes(delayed: DelayedMessage, wait: AckWait): void {
+    this.forwards++
+    delayed.isLeaving = true
+    wait.afterOtherNodes(() => {
       invariant(this.forwards > 0, "a forwarded message is settled once")
       this.forwards--
       this.parts.delayed.remove(delayed)
-    }
-    this.forwards++
-    delayed.isLeaving = true
-    if (forward.settled) wake()
-    else forward.wait({ wake })
+    })
   }
 
   private postpone(delayed: DelayedMessage, reason: string): "postponed" {

@@ -212,7 +212,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   /** A burst can fill the queue before its turn, although a member has room. Returns true if a message has left. */
   private makeRoom(): boolean {
     const { key, subQueues, subQueues: { main, main: { first } }, services: { journal, router } } = this
-    if (first === undefined || journal.lacksLease || subQueues.next() !== main) return false
+    if (first === undefined || journal.lease.hasLapsed || subQueues.next() !== main) return false
     if (main.dropObsolete(first)) return true
     const group = router.share(key)
     const member = group?.tiesMessages === false ? memberForNew(group, first.message) : undefined
@@ -344,7 +344,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private giveOut(present: Present): void {
     const { journal, scheduler } = this.services
     // Another node may have this queue by now, and give out the same messages.
-    if (this.subQueues.main.isSaved && journal.lacksLease) return journal.wait(this)
+    if (this.subQueues.main.isSaved && journal.lease.hasLapsed) return journal.wait(this)
     this.awaitsNode = this.isLingering = false
     let { deferred } = this.subQueues
     for (let given = 0; given < messagesPerTurn && !scheduler.spend(stepsPerMessage); given++) {

@@ -499,7 +499,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** Another node may have this session by now, and deliver the same messages. */
   private get awaitsLease(): boolean {
-    return this.durable !== null && this.services.journal.lacksLease
+    return this.durable !== null && this.services.journal.lease.hasLapsed
   }
 
   // --- the store ---------------------------------------------------------------------------------------------------

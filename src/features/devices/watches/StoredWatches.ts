@@ -85,7 +85,7 @@ export class StoredWatches {
   /** `hasTraffic`: times of devices have changed, so the length of this run is worth a write. */
   isDue(now: number, hasTraffic: boolean, isUrgent: boolean): boolean {
     const { budget, journal, topics: { unsaved } } = this
-    if (!journal.storesLazyRecords) return false
+    if (!journal.admission.storesLazyRecords) return false
     if (isUrgent) return true
     if (this.isStateUnsaved || unsaved === "topics") return budget.waitMillis(now) === 0
     return (hasTraffic || unsaved === "times") && now - this.savedAt >= timesMillis && budget.isFull(now)

@@ -91,7 +91,7 @@ export class KafkaSources {
     const closed = closedBecause()
     if (closed !== undefined) this.disturbedAt = scheduler.clock.now()
     if (journal.failing !== null) return "the store fails"
-    if (journal.isOverQuota) return "the store is full"
+    if (journal.admission.isOverQuota) return "the store is full"
     return isMemoryHigh() || memory.isFull ? "the broker is short of memory" : closed
   }
 

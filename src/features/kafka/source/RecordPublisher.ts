@@ -119,7 +119,7 @@ export class RecordPublisher {
       for (let rest = entries; rest.length > 0;) {
         yield* until(() => this.parts.obstacle() === undefined, lookMillis)
         // Dead letters have no acknowledgement that could slow the source down. A failure is the next obstacle.
-        if (journal.isFull) yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
+        if (journal.admission.isFull) yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
         const { done, early, slow } = yield* this.attempt(rest)
         rest = rest.slice(done)
         // A backlog makes garbage faster than the runtime collects it.

@@ -49,7 +49,7 @@ export class UsageLog {
   save(): boolean {
     const { engine, journal } = this.node
     if (engine === undefined) return true
-    if (!journal.takesLazyRecords) return false
+    if (!journal.admission.takesLazyRecords) return false
     for (const [key, one] of this.recent) {
       if (one.batch <= journal.committed) this.recent.delete(key)
       else if (one.batch === Infinity) one.batch = journal.putRecordLazily(usageKind, key, encodeUsage(one.record))

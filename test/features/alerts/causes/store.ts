@@ -19,7 +19,7 @@ const fillStore = async ({ start }: Scene, isEnough: (usedPart: number, isFull: 
   const { budget, journal } = broker.services
   const topics: Array<string> = []
   const publisher = await connect(5)
-  while (!isEnough(budget.usedBytes / budget.limitBytes, journal.isOverQuota)) {
+  while (!isEnough(budget.usedBytes / budget.limitBytes, journal.admission.isOverQuota)) {
     topics.push(`t/${topics.length}`)
     await publisher.publish(`t/${topics.length - 1}`, "x".repeat(64 * 1024), { qos: 1, retain: true })
   }

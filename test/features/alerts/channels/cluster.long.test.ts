@@ -125,7 +125,7 @@ describe("the notifiers of a cluster", () => {
         dup: false,
         messageId
       })
-      return brokerOf("b").services.journal.isOverQuota &&
+      return brokerOf("b").services.journal.admission.isOverQuota &&
         alertsOf("b").active.some(({ kind }) => kind.name === "store_full")
     }, 0)
     await told(1)

@@ -26,8 +26,8 @@ const broker = await Effect.runPromise(
 const { budget, journal } = broker.services
 
 /** Time must not run away from a commit, or the store would seem to stall. */
-const committed = () => new Promise<void>((resolve) => journal.whenIdle(resolve))
-const keptUp = () => journal.oldestBatchMillis > 1_000 ? committed() : undefined
+const committed = () => new Promise<void>((resolve) => journal.commits.whenIdle(resolve))
+const keptUp = () => journal.commits.oldestBatchMillis > 1_000 ? committed() : undefined
 
 const figures = () => ({
   usedMemory: usedMemory(),
