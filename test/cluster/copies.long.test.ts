@@ -1,5 +1,6 @@
 // The copies for overlapping subscriptions have one message id. No move or merge may take them for duplicates.
 import { assert, it, onTestFinished } from "vitest"
+import { takeSubscriptions } from "../../src/broker/session/subscriptions/subscriptionRequests.ts"
 import { eventually } from "../support/eventually.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, until, withoutWait } from "./BrokerCluster.ts"
@@ -69,7 +70,7 @@ it("copies wait on disk behind a long queue, also if another copy has QoS 0", as
   await until("the sender waits for room", () => [...arrivals.moves.all][0]?.room === "queued")
   await new Promise<void>((done) => {
     const row = { topicFilter: "#", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const
-    b.broker.sessions.get(clientId)?.takeSubscriptions([{ ...row, subscriptionIdentifier: 3 }], done)
+    takeSubscriptions(b.broker.sessions.get(clientId), [{ ...row, subscriptionIdentifier: 3 }], done)
   })
   await publish(await b.connect(5), 20, 25)
   release()

@@ -9,6 +9,7 @@ import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { delayedKind } from "../../broker/publish/delayed/DelayedMessage.ts"
 import { bridgeKind } from "../../broker/session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../broker/session/groups/SubQueue.ts"
+import { beginRestored } from "../../broker/session/life/restore.ts"
 import { sentKind } from "../../broker/session/move/SessionMove.ts"
 import { takenKind } from "../../broker/session/move/TakenDeliveries.ts"
 import { applyPersistentExpiry } from "../../broker/session/persistentExpiry.ts"
@@ -76,7 +77,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   // A zone may have its own value, so each change of settings asks the sessions.
   live.afterChange(() => applyExpiry)
   const beginSessions = store.engine === undefined ? Effect.void : Effect.suspend(() => {
-    for (const { crashed, session } of recovery.found.splice(0)) session.begin(crashed)
+    for (const { crashed, session } of recovery.found.splice(0)) beginRestored(session, crashed)
     sessions.transfers.mergeRestored()
     services.groups.begin()
     return Effect.andThen(applyExpiry, services.cluster.reconciler === null ? idle(services) : Effect.void)

@@ -18,6 +18,8 @@ export interface HeldAck {
   readonly undo?: Extract<SessionCommand, { readonly _tag: "Detach" }>
 }
 
+export const noReplays: HeldAck["replays"] = []
+
 export class HeldAcks {
   private readonly journal: Journal
   private readonly owner: Waiter

@@ -22,11 +22,15 @@ import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import { BridgeSession } from "./bridges/BridgeSession.ts"
 import { changeOwner, charge } from "./charges.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
+import { type Attach, sameClientId } from "./life/attachment.ts"
+import { endInStore } from "./life/end.ts"
+import { restoreSession } from "./life/restore.ts"
+import { clientReturned } from "./life/wills.ts"
 import type { RemoteSessions } from "./move/RemoteSessions.ts"
 import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
 import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects.ts"
 import { reportDrops } from "./reportDrops.ts"
-import { type Attach, sameClientId, Session, type SessionRegistry } from "./Session.ts"
+import { Session, type SessionRegistry } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
 
 export type SessionsMessage =
@@ -217,7 +221,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
       mayResume(session, connection)
     if (session !== undefined && !resume) {
       reportForeignEnd(session, connection)
-      session.returned()
+      clientReturned(session)
       session.command({
         _tag: "End",
         reasonCode: ReasonCode.SessionTakenOver,
@@ -252,7 +256,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
    * earlier CONNECT that the client has given up, because a crash would still bring its session back.
    */
   forget(clientId: string, session: Session | undefined): number {
-    const batch = session?.forget() ?? 0
+    const batch = session === undefined ? 0 : endInStore(session)
     this.awaitEnd(clientId, batch)
     return this.unstoredEnds.get(clientId) ?? batch
   }
@@ -267,13 +271,13 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   // --- the start of the broker -------------------------------------------------------------------------------------
 
-  /** Before the broker listens, makes a session from its rows in the store. Its deadlines run from `begin` on. */
+  /** Before the broker listens, makes a session from its rows in the store. Its deadlines run from `beginRestored` on. */
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): Session {
     const clientId = sessionIdOfRow(stored.row)
     const earlier = this.byClientId.get(clientId)
     this.remove(clientId)
     const session = this.create(clientId, stored.row.zone ?? "")
-    session.restore(stored, subscriptions, committedAt)
+    restoreSession(session, stored, subscriptions, committedAt)
     if (earlier !== undefined) this.transfers.restoredTwice(earlier, session)
     return session
   }

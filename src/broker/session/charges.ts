@@ -8,7 +8,7 @@ import type { SessionUsage } from "./SessionTallies.ts"
 /** Only sessions in the registry are charged. A connection counts as soon as the registry has accepted its CONNECT. */
 export type Charged = "nothing" | "session" | "connection"
 
-interface ChargedSession {
+export interface ChargedSession {
   owner: Owner
   charged: Charged
   /** The number of stored messages that no Outgoing has taken over. */

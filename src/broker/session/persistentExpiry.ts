@@ -5,6 +5,7 @@
 import type { Work } from "../../base/otp/inSlices.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
 import { coreDefaults } from "../../config/Settings.ts"
+import { setTimer } from "./life/deadlines.ts"
 import type { Session } from "./Session.ts"
 import type { Sessions } from "./Sessions.ts"
 
@@ -45,7 +46,7 @@ const update = (session: Session): void => {
   if (!isOutOfDate(session)) return
   Object.assign(session, termsOf(session, session.services.scheduler.now))
   session.save()
-  session.setTimer()
+  setTimer(session)
 }
 
 type Terms = Pick<Session, "expiresAt" | "expiryMillis" | "expirySetting">

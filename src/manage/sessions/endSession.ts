@@ -1,4 +1,5 @@
 // Ends the session of a device, user or tenant that is removed.
+import { endInStore } from "../../broker/session/life/end.ts"
 import type { Session } from "../../broker/session/Session.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 
@@ -11,6 +12,6 @@ export const dropWill = (session: Session): void => {
 
 export const endSession = (session: Session): void => {
   dropWill(session)
-  session.forget()
+  endInStore(session)
   session.terminate(ReasonCode.AdministrativeAction, "removed by the administrator")
 }

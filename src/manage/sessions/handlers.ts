@@ -1,6 +1,7 @@
 // Lists, shows, assigns and ends sessions. It reads plain values. A change runs in the turn of the session.
 import { Effect } from "effect"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
+import { endInStore } from "../../broker/session/life/end.ts"
 import type { Session } from "../../broker/session/Session.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -39,7 +40,7 @@ export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
     const id = (yield* scopeOf(node, query)).idOf(clientId)
     const session = yield* findSession(node, id)
     const batch = yield* askSession<number>((respond) => {
-      session.command({ _tag: "Step", run: () => respond(session.forget()) })
+      session.command({ _tag: "Step", run: () => respond(endInStore(session)) })
       session.command({
         _tag: "End",
         reasonCode: ReasonCode.AdministrativeAction,
@@ -100,7 +101,7 @@ const endEach = Effect.fnUntraced(
       ended.messages += session.pending
       if (isConnected(session)) ended.connected++
       if (isDryRun) return
-      session.forget()
+      endInStore(session)
       session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
     }
     const steps = new SessionSteps()

@@ -127,7 +127,8 @@ const storedState = ({ services, sessions }) => ({
   sessions: clientIds.map((clientId) => sessions.get(clientId)).map((session) =>
     session && {
       subscriptions: [...session.subscriptions?.values() ?? []].map((one) => `${one.topicFilter} ${one.qos}`).sort(),
-      awaitingPubrel: session.openPubrels.map(({ packetIdentifier }) => packetIdentifier).sort()
+      awaitingPubrel: (session.lazyAwaitingPubrel?.toArray() ?? []).map(({ packetIdentifier }) => packetIdentifier)
+        .sort()
     }
   )
 })

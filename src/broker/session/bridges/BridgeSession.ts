@@ -116,7 +116,7 @@ export class BridgeSession extends Session {
   }
 
   /** `waiting` has the topics and the times of messages to leave out. */
-  protected override retained(topicFilter: string, waiting?: ReadonlyMap<string, number>): RetainedReading {
+  override retained(topicFilter: string, waiting?: ReadonlyMap<string, number>): RetainedReading {
     const cursor = super.retained(topicFilter)
     return {
       get done() {

@@ -11,9 +11,14 @@ import { whenCommitted } from "../../../store/whenCommitted.ts"
 import type { Route } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
 import type { DurableState } from "../DurableState.ts"
+import { loseConnection } from "../life/attachment.ts"
+import { setTimer } from "../life/deadlines.ts"
+import { discard } from "../life/end.ts"
+import { sessionRowOf } from "../life/restore.ts"
 import { costOf } from "../outgoing/MemoryHolder.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
 import type { Session } from "../Session.ts"
+import { addRoutes } from "../subscriptions/subscriptionRequests.ts"
 import { subscriptionRow } from "../subscriptions/Subscriptions.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
 import type { PageBudget, Release } from "./PageBudget.ts"
@@ -48,12 +53,12 @@ export const beginReadout = (session: Session, budget: PageBudget, onStay: OnSta
   if (client !== null) {
     session.lastWill = null
     client.post({ _tag: "Close", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
-    session.loseConnection()
+    loseConnection(session)
     session.expiresAt = scheduler.now + session.expiryMillis
   }
   move.isLeaving = true
   session.save()
-  session.setTimer()
+  setTimer(session)
   will?.arm(services, clientId, scheduler.now, Infinity)
   return new SessionReadout(session, budget, onStay)
 }
@@ -221,7 +226,7 @@ export class SessionReadout {
       counters.sessions_moved_out_total++
       log.history.record(clientId, { event: "session_left" })
       // The end has to be on disk soon: until then a crash would bring back a session that is on another node.
-      const batch = this.departing.discard()
+      const batch = discard(this.departing)
       done?.(batch)
     })
   }
@@ -239,10 +244,10 @@ export class SessionReadout {
       move.isLeaving = move.messages.isLingering = false
       move.messages.keepSequence()
       move.willChanges()
-      departing.setTimer()
+      setTimer(departing)
       // It may have left its shared groups already.
       const shared = [...subscriptions?.values() ?? []].filter(({ group }) => group !== undefined)
-      if (shared.length > 0) departing.route(shared, () => {})
+      if (shared.length > 0) addRoutes(departing, shared, () => {})
       this.onStay(done)
     })
   }
@@ -280,16 +285,19 @@ export class SessionReadout {
   }
 }
 
-const headOf = ({ durable, move: { messages }, openPubrels, row, subscriptions }: Session): SessionHead => ({
-  row,
-  subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),
-  awaitingPubrel: openPubrels,
-  restored: durable?.storedSequence ?? 0,
-  seen: messages.lastIds,
-  taken: messages.takenRanges,
-  received: messages.dedup?.state,
-  hasMissedClient: messages.hasMissedClient
-})
+const headOf = (session: Session): SessionHead => {
+  const { durable, lazyAwaitingPubrel, move: { messages }, subscriptions } = session
+  return {
+    row: sessionRowOf(session),
+    subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),
+    awaitingPubrel: lazyAwaitingPubrel?.toArray() ?? [],
+    restored: durable?.storedSequence ?? 0,
+    seen: messages.lastIds,
+    taken: messages.takenRanges,
+    received: messages.dedup?.state,
+    hasMissedClient: messages.hasMissedClient
+  }
+}
 
 /** A placeholder for a message whose PUBREC has come. After PUBREC only the packet identifier is needed. */
 const acknowledged = Message.make({

@@ -11,6 +11,7 @@ import { restoreEpoch } from "../access/sessionHolder.ts"
 import { restoreReach } from "../access/tenantReach.ts"
 import { changeOwner } from "../charges.ts"
 import { DurableState } from "../DurableState.ts"
+import { sessionRowOf } from "../life/restore.ts"
 import { costOf } from "../outgoing/MemoryHolder.ts"
 import type { Session } from "../Session.ts"
 import type { StagedMessages } from "./MovedMessages.ts"
@@ -76,7 +77,8 @@ export class Staging implements StagedMessages, Timed {
 
   /** New messages go to a donor from now on. */
   open(): void {
-    const { session, session: { row, services: { journal, scheduler } } } = this
+    const { session, session: { services: { journal, scheduler } } } = this
+    const row = sessionRowOf(session)
     if (this.target !== null) return
     const donor = this.target = this.host.makeDonor(session)
     donor.userName = session.userName

@@ -18,10 +18,13 @@ import { changeOwner } from "../charges.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { DurableState, leftAtOf } from "../DurableState.ts"
 import { LastWill } from "../LastWill.ts"
+import { setTimer } from "../life/deadlines.ts"
+import { clientReturned } from "../life/wills.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import { reportDrops } from "../reportDrops.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { takeSubscriptions } from "../subscriptions/subscriptionRequests.ts"
 import { storedSubscription } from "../subscriptions/Subscriptions.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
 import { PageBudget } from "./PageBudget.ts"
@@ -223,7 +226,7 @@ export class Transfers {
     const isStored = session.durable !== null || session.lastWill !== null
     const ended = () => wait(journal, isStored ? journal.barrier() : 0, replyNone)
     if (end) {
-      session.returned()
+      clientReturned(session)
       this.registry.forget(clientId, session)
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
     }
@@ -456,9 +459,9 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   session.save()
   if (awaitingPubrel.length > 0) session.awaitingPubrel.takeOver(awaitingPubrel)
   move.messages.install(state)
-  session.setTimer()
+  setTimer(session)
   const { batch } = journal
-  session.takeSubscriptions(subscriptions, () => done(batch))
+  takeSubscriptions(session, subscriptions, () => done(batch))
 }
 
 /** A node with a new store counts from 1 again, but the session may still know a number of its former store. */
@@ -516,7 +519,7 @@ const mergeInto = (session: Session, state: SessionState, done: (batch: number) 
   const partDone = () => {
     if (--open === 0) done(journal.barrier())
   }
-  session.takeSubscriptions(allowed(session, state.subscriptions), partDone)
+  takeSubscriptions(session, allowed(session, state.subscriptions), partDone)
   move.messages.merge(state, partDone)
 }
 

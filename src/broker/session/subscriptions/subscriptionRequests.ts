@@ -14,26 +14,29 @@ import {
   parseSharedFilter,
   validateTopicFilter
 } from "../../../mqtt/Topic.ts"
+import type { SubscriptionRow } from "../../../store/Engine.ts"
 import { isShared, type Subscription } from "../../router/Subscription.ts"
 import { shownStream } from "../../stream/tenantStreamNames.ts"
 import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
-import type { HeldAck } from "../HeldAcks.ts"
+import { type AckingSession, sendAck } from "../life/acks.ts"
 import { isWithinTenant, unmountedFilter } from "../mountpoint.ts"
-import type { SessionMove } from "../move/SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
 import { bookmarkFor, fullTopicsOf, maxStreamSubscriptions, withStreamRequests } from "../streams/streamRequests.ts"
-import { automaticAs, subscriptionCost, type SubscriptionHolder, Subscriptions } from "./Subscriptions.ts"
+import {
+  automaticAs,
+  storedSubscription,
+  subscriptionCost,
+  type SubscriptionHolder,
+  Subscriptions
+} from "./Subscriptions.ts"
 
 /** The session, as its requests for subscriptions see it. */
-export interface SubscribingSession extends SessionView, SubscriptionHolder {
+export interface SubscribingSession extends AckingSession, SubscriptionHolder {
   /** The client whose rights were checked for the subscriptions. */
   readonly checkedFor: ClientIdentity | null
   subscriptions: Subscriptions | null
-  readonly inCluster: SessionMove | null
-  /** Sends the ack once the store has the changes of the session. */
-  sendAck(ack: HeldAck): void
 }
 
 /** Limit of topic filters that one client event names. */
@@ -84,7 +87,7 @@ export const subscribed = (
   }
   record(session, "subscribed", connection, topicFilters)
   // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
-  session.sendAck({ connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays })
+  sendAck(session, { connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays })
 }
 
 export const unsubscribe = (session: SubscribingSession, connection: Requester, packet: Unsubscribe): void => {
@@ -95,7 +98,34 @@ export const unsubscribe = (session: SubscribingSession, connection: Requester, 
   record(session, "unsubscribed", connection, removed)
   if (removed.some(isShared)) session.giveBack()
   const done = { _tag: "Unsubscribed", connection, packetIdentifier: packet.packetIdentifier, reasonCodes } as const
-  if (!reasonCodes.includes(ReasonCode.Success)) session.sendAck({ connection, event: done, replays: [] })
+  if (!reasonCodes.includes(ReasonCode.Success)) sendAck(session, { connection, event: done, replays: [] })
+}
+
+export const readStreams = (session: SessionView): void => {
+  if (session.subscriptions === null || session.subscriptions.ofStreams.size === 0) return
+  for (const subscription of session.subscriptions.ofStreams.values()) session.outgoing.readStream(subscription)
+}
+
+/** Adds the subscriptions of another session of this client. Calls `done` when the router has them. */
+export const takeSubscriptions = (
+  session: SubscribingSession,
+  rows: ReadonlyArray<Omit<SubscriptionRow, "session">>,
+  done: () => void
+): void => {
+  const all = rows.flatMap(storedSubscription)
+  for (const subscription of all) {
+    ;(session.subscriptions ??= new Subscriptions(session)).set(subscription)
+    session.durable?.subscribed(subscription)
+  }
+  readStreams(session)
+  if (all.length === 0) done()
+  else addRoutes(session, all, done)
+}
+
+/** If the mailbox of the router is full, the session asks again. */
+export const addRoutes = (session: SessionView, subscriptions: ReadonlyArray<Subscription>, done: () => void): void => {
+  if (session.services.router.subscribe(session, subscriptions, done)) return
+  session.command({ _tag: "Step", run: () => addRoutes(session, subscriptions, done) })
 }
 
 /**

@@ -1,0 +1,61 @@
+// Sends the CONNACK, SUBACK and UNSUBACK of a session when the store has what they confirm, and begins the replays that
+// follow a SUBACK. HeldAcks.ts keeps the acks that wait.
+import { whenCommittedOrStalled } from "../../../store/whenCommitted.ts"
+import type { RetainedReading } from "../../retain/RetainedTree.ts"
+import { Route } from "../../router/Route.ts"
+import { AdministratorRequest, type ConnectionEvent } from "../ClientConnection.ts"
+import { type HeldAck, HeldAcks } from "../HeldAcks.ts"
+import { awaitsStoredWill, type SessionWithWill } from "./wills.ts"
+
+export interface AckingSession extends SessionWithWill {
+  /** Null: no ack waits. */
+  heldAcks: HeldAcks | null
+  /** Retained messages go in the next turn, after the connection has written SUBACK. */
+  awaitsSuback: boolean
+  retained(topicFilter: string): RetainedReading
+}
+
+/** Sends an ack to the connection as soon as the store has committed the changes that it confirms. */
+export const sendAck = (session: AckingSession, ack: HeldAck, batch = 0): void => {
+  const { journal } = session.services
+  const needed = ack.connection.asksMore === true ? 0 : Math.max(batch, session.durable?.changedIn ?? 0)
+  if (session.heldAcks === null && needed <= journal.committed) return give(session, ack)
+  session.heldAcks ??= new HeldAcks(journal, session)
+  session.heldAcks.hold(ack, needed)
+}
+
+export const releaseAcks = (session: AckingSession, heldAcks: HeldAcks): void => {
+  for (const ack of heldAcks.takeCommitted()) give(session, ack)
+  if (heldAcks.isEmpty) session.heldAcks = null
+}
+
+const give = (session: AckingSession, { event, connection, replays, undo }: HeldAck): void => {
+  if (event._tag === "Attached" && (session.services.pendingEnds.areRulesSplit || awaitsStoredWill(session))) {
+    return postLater(session, connection, event)
+  }
+  connection.post(event)
+  if (undo !== undefined) return session.command(undo)
+  if (event._tag === "Subscribed") session.inCluster?.sentSuback()
+  if (replays.length === 0 || (session.client !== connection && !(connection instanceof AdministratorRequest))) {
+    return
+  }
+  for (const subscription of replays) {
+    if (subscription.stream !== undefined) {
+      if (session.subscriptions?.get(subscription.topicFilter) === subscription) {
+        session.outgoing.readStream(subscription)
+      }
+      continue
+    }
+    const cursor = session.retained(subscription.filter)
+    // A session that has nothing to send needs no `Outgoing`.
+    if (!cursor.done) session.outgoing.replay(cursor, Route.of(session, subscription, undefined))
+  }
+  session.awaitsSuback = session.lazyOutgoing !== null
+}
+
+const postLater = (session: AckingSession, connection: HeldAck["connection"], event: ConnectionEvent): void => {
+  const { journal, pendingEnds } = session.services
+  const post = () => connection.post(event)
+  const afterEnds = () => pendingEnds.areRulesSplit ? pendingEnds.after(session.clientId, post) : post()
+  whenCommittedOrStalled(journal, awaitsStoredWill(session) ? journal.barrier() : 0, afterEnds)
+}
