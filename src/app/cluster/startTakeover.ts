@@ -3,11 +3,12 @@
 import { Effect } from "effect"
 import { limitedSources } from "../../access/tenants/sourceGrants.ts"
 import { sessionHolders } from "../../access/users/UserDeletions.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
 import { changeOver, DatabaseOwnership, hasChangedOver } from "../../cluster/sessions/database/DatabaseOwnership.ts"
-import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
+import { GossipOwnership, gossipPolicy } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import { Takeover, type TakeoverOptions } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
@@ -32,6 +33,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     (clusteredNode.guard?.restrictions.membersWithout(limitedSources).length ?? 0) > 0
   services.cluster.hasMemberWithoutHolders = () =>
     (clusteredNode.guard?.restrictions.membersWithout(sessionHolders).length ?? 0) > 0
+  const started = new SetOnce<Takeover>()
   const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
     services,
@@ -42,6 +44,7 @@ export const startTakeover = Effect.fnUntraced(function* (
         name !== membership.self && membership.table.get(name)?.status !== "left"
       ),
     retained,
+    policy: () => started.value?.ownership.policy ?? gossipPolicy,
     failingStores: routes.parts.stores.down,
     idOf: (message) => routes.idOf(message),
     post: (task) => takeover.post(task)
@@ -58,6 +61,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     // With a table of owners, a node still begins with gossip, unless its cluster has gone over to the table before.
     (made) => owners && hasChangedOver(stages) ? makeDatabase(needs, made, owners) : makeGossip(needs, made)
   )
+  started.set(takeover)
   const earlyCopies = new EarlyCopies({
     topics: services.topics,
     now: context.now,
@@ -175,11 +179,10 @@ const startDatabase = (
   table: OwnerTable,
   stages: ReadonlyMap<string, Stage>
 ): void => {
-  const { clusteredNode: { cluster, links }, core: { root, services: { log } }, reconciler } = needs
+  const { clusteredNode: { cluster, links }, core: { root, services: { log } } } = needs
   const { ownership } = takeover
   const database = ownership instanceof DatabaseOwnership ? ownership : makeDatabase(needs, takeover, table)
-  if (database === ownership) reconciler.hasDatabase = true
-  else cluster.add(database)
+  if (database !== ownership) cluster.add(database)
   const changing = changeOver({
     ...needs.context,
     table,
@@ -190,11 +193,9 @@ const startDatabase = (
     mayRefuse: (name) =>
       needs.clusteredNode.guard?.isOutsider === true && name !== links.self.name && !links.peers.has(name),
     endGossip: () => {
-      if (takeover.ownership !== database) {
-        cluster.parts.remove(database)
-        takeover.use(() => database)
-      }
-      reconciler.hasDatabase = true
+      if (takeover.ownership === database) return
+      cluster.parts.remove(database)
+      takeover.use(() => database)
     }
   }, stages)
   root.startChild({ id: "session owners", kind: "worker", restart: "permanent", start: database.batches.run })

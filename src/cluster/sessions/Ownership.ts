@@ -2,7 +2,7 @@
 // among themselves (gossip/), or a table in PostgreSQL decides (database/). The registry claims client ids here, and
 // Takeover.ts carries out the moves that follow. The methods below run in the cluster's turns.
 // Invariant: every claim gets a response, with the session if it arrives in time.
-import type { RemoteSessions, SessionHead } from "../../broker/session/move/RemoteSessions.ts"
+import type { OwnershipPolicy, RemoteSessions, SessionHead } from "../../broker/session/move/RemoteSessions.ts"
 import type { BusPart, MembersListener } from "../Bus.ts"
 import type { OwnerOrder, Wanted } from "./orderFrames.ts"
 import type { Move, MoveName } from "./step.ts"
@@ -22,6 +22,7 @@ export interface ArrivedSession extends MoveName {
 
 export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListener> {
   readonly name: "gossip" | "database"
+  readonly policy: OwnershipPolicy
   /** How many client ids this node holds, and how many claims are open. */
   readonly counts: { readonly held: number; readonly claims: number }
   /** A node that leaves the cluster offers a session. This node claims it, although no client waits for it. */

@@ -41,13 +41,12 @@ const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
   *find(node) {
     const { clusteredNode } = node
     if (clusteredNode === undefined) return
-    const { guard, links, membership, reconciler: { awaited, hasDatabase } } = clusteredNode
+    const { guard, links, membership, reconciler: { awaited, policy } } = clusteredNode
     const refusals = [...guard?.refusals ?? [], ...links.olderNodes.obstacles]
     for (const { node: subject, reason, since } of refusals) {
       yield { kind: linkRefused, subject, message: `The link is refused: ${reason}.`, since }
     }
-    // With database ownership, a recovery broker serves the sessions of an absent worker.
-    const workers = hasDatabase ? [] : awaited.absentWorkers
+    const workers = policy.awaitsAbsentWorkers ? awaited.absentWorkers : []
     for (const { name, since } of workers) {
       const message = "This worker does not run, so clients that may have a session on it are refused. " +
         `The log has the cause. To give up its sessions, run: emqttd ctl cluster remove ${name}`

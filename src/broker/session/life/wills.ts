@@ -42,9 +42,9 @@ export const renewWill = (session: SessionWithWill, { subject }: ClientConnectio
   keepWill(session)
 }
 
-/** With a shared database, CONNACK waits for the will. Its copy on the backup node does not survive that node's stop. */
+/** True if CONNACK waits for the row of `keepWill`. */
 export const awaitsStoredWill = ({ keptWill, services }: SessionWithWill): boolean =>
-  keptWill !== null && services.cluster.reconciler?.hasDatabase === true
+  keptWill !== null && services.cluster.reconciler?.policy.connackAwaitsWill === true
 
 /** The connection has ended. Returns true if the cluster does not know yet whether the will is still valid. */
 export const armWill = (session: SessionWithWill, isWanted: boolean, now: number): boolean => {

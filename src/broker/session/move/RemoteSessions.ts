@@ -135,6 +135,25 @@ export interface WillOrigin {
   readonly isRestored?: true
 }
 
+/** The decisions that depend on how the cluster finds the owner of a session. Each Ownership makes them. */
+export interface OwnershipPolicy {
+  /** True if CONNACK waits until the will of a session without an expiry is in the store. */
+  readonly connackAwaitsWill: boolean
+  /** True if a claim can miss the session of an absent member, so that its client gets a new session. */
+  readonly claimsMissSessions: boolean
+  /** True if clients that may have a session on an absent worker are refused until it returns. */
+  readonly awaitsAbsentWorkers: boolean
+  /** True if no connection record outdates a session whose claim has just been granted. */
+  readonly grantOverrulesRecords: boolean
+  /** True if a later connection record outdates a session without a connection. */
+  readonly recordsOutdateStoredSessions: boolean
+  /**
+   * True if a session that is being sent notes nothing of that in its store. It may then serve again after a crash,
+   * while the other node has the same messages.
+   */
+  readonly sentCopiesMayServe: boolean
+}
+
 /**
  * Resolves conflicts between sessions of one client after a split brain, when two nodes did not see each other.
  * cluster/sessions/reconcile implements it.
@@ -150,8 +169,8 @@ export interface Reconciler {
   readonly keepsTombstones: boolean
   /** True while this node may have missed connection records. */
   readonly isResyncing: boolean
-  /** True if the database decides which session is the current one. */
-  readonly hasDatabase: boolean
+  /** It changes when the cluster goes over to another ownership. */
+  readonly policy: OwnershipPolicy
   /** True for an absent member that is expected back with its sessions. */
   awaits(member: string): boolean
   readonly windows: DedupWindows

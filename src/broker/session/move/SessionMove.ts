@@ -75,7 +75,8 @@ export class SessionMove {
   /** True if a broken move may have left the session here, although its owner has the same messages. */
   get mayBeCopy(): boolean {
     if (this.sentTo !== "") return true
-    return !this.isConfirmed && this.mayHaveCopies && this.session.isOfClient && this.reconciler?.hasDatabase === true
+    return !this.isConfirmed && this.mayHaveCopies && this.session.isOfClient &&
+      this.reconciler?.policy.sentCopiesMayServe === true
   }
 
   /** True if the client has a later session. With a database, its connection record can say so before the row does. */
@@ -224,7 +225,7 @@ export class SessionMove {
     if (!session.isOfClient || this.isOutdated || this.reconciler === null) return
     this.isOutdated = true
     const { endedBefore, node, token, willsBefore } = this.reconciler.recordOf(session.clientId)
-    const hasMoved = this.sentTo !== "" || this.isLeaving || this.reconciler.hasDatabase
+    const hasMoved = this.sentTo !== "" || this.isLeaving || !this.reconciler.policy.claimsMissSessions
     if (!hasMoved && session.expiryMillis > 0 && this.token >= endedBefore) {
       session.services.log.warning("cluster: the client has a newer session, which gets the queue of this one", {
         client_id: session.clientId
@@ -267,8 +268,7 @@ export class SessionMove {
       this.isOutdated = true
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
     } else if (token < record.token && record.node !== reconciler.node) {
-      // A crash can lose the token of the last connection. So with a database, only the row outdates a stored session.
-      if (given !== undefined || session.connected || !reconciler.hasDatabase) this.outdate()
+      if (given !== undefined || session.connected || reconciler.policy.recordsOutdateStoredSessions) this.outdate()
       dismiss(ReasonCode.SessionTakenOver, takenOverElsewhere)
     } else if (token < record.willsBefore || reconciler.hasWillOvertaken(clientId, token)) {
       dismiss(ReasonCode.UnspecifiedError, "another node has published its will while this node was out of reach")

@@ -135,7 +135,8 @@ export class SessionReadout {
           this.count += rows.length
           this.hasReadQueued ||= rows.some(({ state }) => state === DeliveryState.Queued)
           const [named, more] = [this.departing.move.messages.named(rows), this.after < this.marked]
-          const hasNames = cluster.reconciler?.hasDatabase === true && named.some((row, at) => row !== rows[at])
+          const mayStayOwner = cluster.reconciler?.policy.sentCopiesMayServe === true
+          const hasNames = mayStayOwner && named.some((row, at) => row !== rows[at])
           // After a crash this session stays the owner. It has to know the names when the other node's copy returns.
           if (hasNames) whenCommitted(journal, journal.barrier(), () => reply(named, more))
           else reply(named, more)

@@ -240,8 +240,7 @@ export class WaitingConnects {
     const { registry, registry: { remote, services: { cluster: { reconciler }, journal }, transfers } } = this
     const { clientId, connect } = request
     const present = registry.get(clientId)
-    // No connection record overrules a grant of the database.
-    if (granted === undefined || reconciler?.hasDatabase !== true) present?.move.applyRecord()
+    if (granted === undefined || reconciler?.policy.grantOverrulesRecords !== true) present?.move.applyRecord()
     const outdated = transfers.takeOutdated(clientId)
     // Copies stay in the store for a while. A clean start ends them with a tombstone, or a crash would bring them back.
     // An absent member may have a copy too. But clean sessions have to work while the store does not.

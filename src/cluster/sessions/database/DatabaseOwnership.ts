@@ -3,7 +3,7 @@
 // RemoteSessions in its own turn, and they post their work. All other code runs in the cluster's turns.
 // Invariant: a durable client gets no session without the database, and no second one while its owner is out of reach.
 import { Effect, Schedule } from "effect"
-import type { Claimed, ClaimRequest } from "../../../broker/session/move/RemoteSessions.ts"
+import type { Claimed, ClaimRequest, OwnershipPolicy } from "../../../broker/session/move/RemoteSessions.ts"
 import { isSuperseded } from "../../../broker/session/move/WaitingConnects.ts"
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
@@ -31,8 +31,22 @@ export interface DatabaseOwnershipOptions
 /** A client with a clean session waits this long for the database, in ms. */
 const cleanPatienceMillis = 1_000
 
+const databasePolicy: OwnershipPolicy = {
+  // The copy of a will on the backup node does not survive that node's stop.
+  connackAwaitsWill: true,
+  claimsMissSessions: false,
+  // A recovery broker serves the sessions of an absent worker.
+  awaitsAbsentWorkers: false,
+  grantOverrulesRecords: true,
+  // A crash can lose the token of the last connection. So only the row in the table outdates a stored session.
+  recordsOutdateStoredSessions: false,
+  // The sender stays the owner until the receiver has taken the row.
+  sentCopiesMayServe: true
+}
+
 export class DatabaseOwnership implements Ownership {
   readonly name = "database"
+  readonly policy = databasePolicy
   readonly kinds = [FrameKind.OwnerChanged]
   readonly batches: OwnerBatches
   readonly checks: OwnerChecks

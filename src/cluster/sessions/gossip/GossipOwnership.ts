@@ -5,7 +5,7 @@
 // Invariants: a copy that was sent serves again only if its receiver has not stored it. A copy with a later rival only
 // donates its messages.
 import { forNext } from "../../../base/std/collections.ts"
-import type { Claimed, ClaimRequest, Start } from "../../../broker/session/move/RemoteSessions.ts"
+import type { Claimed, ClaimRequest, OwnershipPolicy, Start } from "../../../broker/session/move/RemoteSessions.ts"
 import type { Session } from "../../../broker/session/Session.ts"
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import { FrameKind, type MemberChange, type Peer } from "../../Bus.ts"
@@ -35,8 +35,19 @@ const checksPerTick = 500
  */
 const resubscribeMillis = 60_000
 
+export const gossipPolicy: OwnershipPolicy = {
+  connackAwaitsWill: false,
+  claimsMissSessions: true,
+  awaitsAbsentWorkers: true,
+  grantOverrulesRecords: false,
+  recordsOutdateStoredSessions: true,
+  // `SessionMove.sendTo` commits a note before the session is read.
+  sentCopiesMayServe: false
+}
+
 export class GossipOwnership implements Ownership {
   readonly name = "gossip"
+  readonly policy = gossipPolicy
   readonly kinds = [FrameKind.Index]
   readonly index: SessionIndex
   readonly locator: Locator

@@ -5,7 +5,13 @@ import { Signal } from "../../../base/std/hooks.ts"
 import type { MessageId } from "../../../broker/router/RemoteRoutes.ts"
 import { LastWill } from "../../../broker/session/LastWill.ts"
 import { DedupWindow, DedupWindows, type StoredWindows } from "../../../broker/session/move/DedupWindow.ts"
-import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "../../../broker/session/move/RemoteSessions.ts"
+import type {
+  ConnectionRecord,
+  OwnershipPolicy,
+  Reconciler,
+  WillCopy,
+  WillOrigin
+} from "../../../broker/session/move/RemoteSessions.ts"
 import type { SessionServices } from "../../../broker/session/SessionServices.ts"
 import { tickMillisAt } from "../../../config/crowding.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -30,6 +36,8 @@ export interface ClusterReconcilerOptions
     Pick<AwaitedMembersOptions, "failingStores"> {
   readonly services: SessionServices
   readonly retained: RetainedReplica
+  /** Of the ownership that is in force. */
+  readonly policy: () => OwnershipPolicy
   readonly idOf: (message: Message) => MessageId | undefined
 }
 
@@ -37,7 +45,6 @@ export interface ClusterReconcilerOptions
 const takeoverMillis = 250
 
 export class ClusterReconciler implements Reconciler, BusPart {
-  hasDatabase = false
   readonly subscribed = new Signal<[clientId: string]>()
   /** The cluster has to run these, before the ownership. */
   readonly parts: ReadonlyArray<BusPart>
@@ -91,12 +98,16 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return this.options.bus.self.name
   }
 
+  get policy(): OwnershipPolicy {
+    return this.options.policy()
+  }
+
   get isUnsettled(): boolean {
     return this.absences.isUnsettled
   }
 
   mayMissCopy(wasClaimed: boolean): boolean {
-    return this.awaited.missesWorker || (wasClaimed && !this.hasDatabase && this.absences.missesMembers)
+    return this.awaited.missesWorker || (wasClaimed && this.policy.claimsMissSessions && this.absences.missesMembers)
   }
 
   get keepsTombstones(): boolean {
@@ -139,7 +150,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   connected(clientId: string, token: number, cleanStart: boolean): void {
     const record = { node: this.node, token, endedBefore: cleanStart ? token : 0 }
     // If a crash undid the connection, this connection record would make the client's only session count as outdated.
-    if (!cleanStart && !this.hasDatabase) this.records.recordSafely(clientId, record)
+    if (!cleanStart && this.policy.recordsOutdateStoredSessions) this.records.recordSafely(clientId, record)
     else this.records.record(clientId, record)
   }
 
