@@ -108,7 +108,7 @@ it("a window full of refused QoS 2 messages", async () => {
 
 it("no advice for QoS 2 messages that a full store has refused", async () => {
   const client = await connect(5)
-  Object.defineProperty(broker.broker.services.journal, "isOverQuota", { get: () => true, set: () => {} })
+  Object.defineProperty(broker.broker.services.journal.admission, "isOverQuota", { get: () => true, set: () => {} })
   for (let messageId = 1; messageId <= 101; messageId++) {
     client.send(publishBytes(5, 0x35, "state", { messageId, payload: "on" }))
     await client.receive("pubrec", { reasonCode: 0x97 })

@@ -325,7 +325,9 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { a, b, c, world } = stage
     const client = await sleeper(stage, a)
     await stage.restart(c)
-    a.broker.sessions.get(client.id).attach = () => {}
+    const session = a.broker.sessions.get(client.id)
+    const handle = session.handle.bind(session)
+    session.handle = (command) => command._tag === "Attach" || handle(command)
     await stage.visit(client, a, 500)
     await stage.restart(a)
     await world.advance(4_000)

@@ -188,7 +188,7 @@ export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     // The store is back before the lease, for which the first PUBREC waits.
     const { journal } = a.broker.services
     let lacksLease = true
-    Object.defineProperty(journal, "lacksLease", { get: () => lacksLease })
+    Object.defineProperty(journal.lease, "hasLapsed", { get: () => lacksLease })
     start()
     await world.advance(3_000)
     assert.equal(journal.failing, null)

@@ -119,7 +119,7 @@ it("leaves messages at the remote broker while the store is full, and goes on se
   const { messageId = 0 } = await link.receive("publish")
   // The check after the next commit would undo a plain assignment.
   let isFull = true
-  Object.defineProperty(journal, "isOverQuota", { get: () => isFull, set: () => {} })
+  Object.defineProperty(journal.admission, "isOverQuota", { get: () => isFull, set: () => {} })
   link.send(publishPacket("in", "kept", 1, 9, true))
   await eventually(
     "the warning",

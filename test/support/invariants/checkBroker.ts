@@ -86,8 +86,8 @@ const checkConnection = (connection, journal): void => {
   if (aliases !== undefined) rule(aliases.aliases.size <= aliases.maximum, "Topic Alias Maximum holds")
   const oldest = connection.incoming?.gate?.held[0]
   if (oldest === undefined) return
-  rule(oldest.batch > journal.committed, "an ack leaves when its batch is committed")
-  rule(journal.waiters.has(connection), "the journal wakes a connection whose acks wait")
+  rule(oldest.neededBatch > journal.committed, "an ack leaves when its batch is committed")
+  rule(journal.batches.waiters.has(connection), "the journal wakes a connection whose acks wait")
 }
 
 const checkRouter = (router, sessions): void => {
@@ -133,7 +133,7 @@ const checkWheel = (wheel, actors): void => {
   same(wheel.size, count, "the number of timers")
 }
 
-const checkJournal = ({ batch, committed, enabled, batchInFlight }): void => {
+const checkJournal = ({ batch, committed, enabled, commits: { batchInFlight } }): void => {
   if (!enabled) return
   same(batchInFlight?.batch ?? batch, committed + 1, "the next batch to commit")
   if (batchInFlight !== null) same(batch, batchInFlight.batch + 1, "the batch that takes changes")
