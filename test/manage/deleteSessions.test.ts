@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
 import { RecordReader } from "../../src/store/records/RecordReader.ts"
 import { RecordWriter } from "../../src/store/records/RecordWriter.ts"
-import { readSession, writeSession } from "../../src/store/records/rows.ts"
+import { rowReaders, rowWriters } from "../../src/store/records/rows.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
@@ -182,8 +182,8 @@ it("a stored row keeps its terms beside its owner and the subject of its will", 
           ...terms
         }
         const to = new RecordWriter()
-        writeSession(to, row)
-        expect(readSession(new RecordReader(to.finish()), 1)).toEqual(row)
+        rowWriters.session(to, row)
+        expect(rowReaders.session(new RecordReader(to.finish()), 1)).toEqual(row)
       }
     }
   }
