@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import mqtt from "mqtt"
 import { afterEach, describe, expect, it } from "vitest"
+import { unrecordedDigest } from "../../src/broker/session/AwaitingPubrel.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { noChanges, type OpenEngine } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"

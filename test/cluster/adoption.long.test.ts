@@ -9,6 +9,7 @@ import { Publisher, Subscriber } from "../product/crash/clients.ts"
 import { PostgresStore } from "../store/TestStore.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
+import { keepingFormat3 } from "../support/formats/format3.ts"
 import { importStore } from "../support/importStore.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
@@ -72,11 +73,12 @@ const getsAll = async (subscriber: Subscriber, node: ClusterNode, publisher: Pub
   assert.deepStrictEqual(subscriber.order, [...publisher.acknowledged])
 }
 
-const sessionsIn = async ({ read }: PostgresStore): Promise<number> =>
-  (await Effect.runPromise(Effect.scoped(Effect.flatMap(read, ({ stats }) => stats)))).sessions
+const statsOf = ({ read }: PostgresStore) => Effect.runPromise(Effect.scoped(Effect.flatMap(read, ({ stats }) => stats)))
 
-/** Gives the store of a dead node the format that 0.2.0 would have left. */
-const rewriteInFormat2 = Effect.fnUntraced(function* (store: PostgresStore) {
+const sessionsIn = async (store: PostgresStore): Promise<number> => (await statsOf(store)).sessions
+
+/** Gives the store of a dead node the format that 0.5.0 would have left. */
+const rewriteInFormat3 = Effect.fnUntraced(function* (store: PostgresStore) {
   const lines: Array<string> = []
   yield* Effect.scoped(
     Effect.flatMap(
@@ -86,24 +88,23 @@ const rewriteInFormat2 = Effect.fnUntraced(function* (store: PostgresStore) {
     )
   )
   shared.query(`DROP SCHEMA ${store.schema} CASCADE`)
-  yield* importStore(yield* store.emptyFormat2(), lines, Date.now())
+  yield* importStore(yield* keepingFormat3(store.open()), lines, Date.now())
 }, Effect.scoped)
 
 const adoptsAtOnce = ["--set", "cluster.adopt_after=0s"]
 
 /** Starts the adopting node, and kills it when the session is on its way. Its own store refuses the session till then. */
 const interruptAdoption = async (own: PostgresStore, start: () => Promise<ClusterNode>) => {
-  const table = own.version === 2 ? "subscription" : "log"
   own.sql(
     "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$; " +
-      `CREATE TRIGGER refuse BEFORE INSERT ON ${table} FOR EACH ROW ` +
+      "CREATE TRIGGER refuse BEFORE INSERT ON log FOR EACH ROW " +
       "WHEN (position('load/#' IN new.body) > 0) EXECUTE FUNCTION refuse()"
   )
   const node = await start()
   await node.logged("cluster: leaving", "stand_in_for=b@test")
   await node.process.told(/store: takes no changes/)
   await node.kill()
-  own.sql(`DROP TRIGGER refuse ON ${table}`)
+  own.sql("DROP TRIGGER refuse ON log")
 }
 
 describe.skipIf(missingPostgres !== undefined).concurrent(
@@ -170,7 +171,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await getsAll(subscriber, alone, publisher)
     })
 
-    /** The node a is killed while it adopts b, whose store has format 2. `finisher` runs in its place afterwards. */
+    /** The node a is killed while it adopts b, whose store has format 3. `finisher` runs in its place afterwards. */
     const finishesAdoption = async (test: string, names: { first: string; dead: string; finisher: string }) => {
       const { nodes: [a, b], start, subscriber } = await cluster(test, [names.first, names.dead], "never")
       const publisher = new Publisher("sensor", 2)
@@ -179,17 +180,17 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await b.kill()
       await publish(publisher, 100)
       const store = new PostgresStore(shared, `${test}_b`)
-      if (store.version > 2) await Effect.runPromise(rewriteInFormat2(store))
+      if (store.version > 3) await Effect.runPromise(rewriteInFormat3(store))
       await a.kill()
       const own = new PostgresStore(shared, `${test}_a`)
       await interruptAdoption(own, () => start(names.first, ...adoptsAtOnce))
-      assert.isAbove(store.count("delivery"), 0)
+      assert.isAbove((await statsOf(store)).deliveries, 0)
 
       const finisher = await start(names.finisher, ...adoptsAtOnce)
       await finisher.logged("cluster: member adopted", "node=b@test")
       await getsAll(subscriber, finisher, publisher)
-      assert.deepStrictEqual([store.version, store.sql("SELECT to_regclass('log')")], [2, ""])
-      assert.deepStrictEqual([store.count("session"), store.count("delivery")], [0, 0])
+      assert.strictEqual(store.version, 3)
+      assert.deepInclude(await statsOf(store), { sessions: 0, deliveries: 0 })
 
       const back = await start(names.dead, "--cluster", finisher.address)
       await back.linkedTo("a@test")
@@ -198,8 +199,8 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await getsAll(subscriber, back, publisher)
     }
 
-    it("a store of format 2 is adopted in spite of a kill, and keeps its format", () =>
-      finishesAdoption("format2", { first: "a", dead: "b", finisher: "a" }))
+    it("a store of format 3 is adopted in spite of a kill, and keeps its format", () =>
+      finishesAdoption("format3", { first: "a", dead: "b", finisher: "a" }))
 
     it(
       "a new node adopts an old one, which then starts again",

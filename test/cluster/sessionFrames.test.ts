@@ -99,7 +99,7 @@ describe("a session as frames", () => {
   })
 
   it("makes progress if the head alone fills a frame", () => {
-    const awaitingPubrel = Array.from({ length: 7_000 }, (_, index) => ({ packetIdentifier: index + 1, digest: 950 }))
+    const awaitingPubrel = Array.from({ length: 12_000 }, (_, index) => ({ packetIdentifier: index + 1, digest: 950 }))
     const head = part.head && { ...part.head, awaitingPubrel }
     assert.strictEqual(sessionFrame({ ...part, head }, 0, 0).next, 1)
     assert.strictEqual(sessionFrame({ ...part, head, subscriptions: [] }, 0, 0).next, 1)

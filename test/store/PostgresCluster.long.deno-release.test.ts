@@ -13,8 +13,8 @@ import { type OwnerChange, type OwnerRow, Stage } from "../../src/store/shared/O
 import { randomOf } from "../broker/router/recorder.ts"
 import { changedRow } from "../support/changedRow.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
+import { keepingFormat3 } from "../support/formats/format3.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
-import { PostgresStore } from "./TestStore.ts"
 
 let server: PostgresDatabase
 let pooler: PgBouncer | undefined
@@ -236,11 +236,11 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
       assert.deepStrictEqual(yield* nodes[2].owners.change([{ _tag: "Read", clientId: "meter" }], 0), [undefined])
     }))
 
-  test("a node keeps a store of format 2 that it brings along, and then needs no ?schema=", () =>
+  test("a node keeps a store of format 3 that it brings along, and then needs no ?schema=", () =>
     Effect.gen(function* () {
       const url = server.url("node_1")
       yield* Effect.scoped(
-        Effect.flatMap(new PostgresStore(server, "node_1").emptyFormat2(), (one) => note(one, "old"))
+        Effect.flatMap(keepingFormat3(openPostgres({ url, durability: "process" })), (one) => note(one, "old"))
       )
       const found = (cluster: string, name: string, from: string) =>
         memberStoreUrl({ url: from, ca: "", cluster }, name)

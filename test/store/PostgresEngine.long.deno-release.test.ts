@@ -3,12 +3,12 @@ import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { isOfTheChange } from "../../src/store/Engine.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
+import { keepingFormat3 } from "../support/formats/format3.ts"
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { storeContent } from "../support/storeContent.ts"
 import { engineContract } from "./Engine.contract.ts"
 import { recordsContract } from "./records.contract.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
-import { PostgresStore } from "./TestStore.ts"
 
 let server: PostgresDatabase | undefined
 beforeAll(() => {
@@ -23,10 +23,10 @@ engineContract("postgres", harness, missingPostgres)
 recordsContract("postgres", harness, missingPostgres)
 
 const adopted = Effect.sync(() => ({
-  open: new PostgresStore(server ?? assert.fail(), `store_${++stores}`).emptyFormat2(),
+  open: keepingFormat3(openPostgres({ url: url(), durability: "process", adopts: true })),
   survives: true
 }))
-engineContract("an adopted store of format 2 in postgres", adopted, missingPostgres)
+engineContract("an adopted store of format 3 in postgres", adopted, missingPostgres)
 
 describe("postgres", () => {
   const test = (title: string, run: (url: string, server: PostgresDatabase) => Effect.Effect<void, unknown>) =>

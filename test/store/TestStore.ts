@@ -10,7 +10,7 @@ import { defaultLimits, type LogLimits } from "../../src/store/log/limits.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
-import { type MoreRows, writePostgres2, writeSqlite2 } from "../support/format2/format2.ts"
+import { type MoreRows, writePostgres2, writeSqlite2 } from "../support/formats/format2.ts"
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type SqliteFolder, sqliteFolder } from "./sqliteFolder.ts"
 
@@ -144,14 +144,6 @@ export class PostgresStore extends TestStore {
     const at = `position('${text}' IN body)`
     const body = `overlay(body PLACING '${"!".repeat(text.length)}' FROM ${at})`
     assert.notStrictEqual(this.sql(`UPDATE ${table} SET body = ${body} WHERE ${at} > 0`), "UPDATE 0")
-  }
-
-  /** Makes an empty store of format 2, which only an adopting engine can fill. */
-  emptyFormat2(): OpenEngine {
-    this.writeFormat2()
-    this.sql("TRUNCATE session, subscription, awaiting_pubrel, retained, record, delivery, message")
-    this.sql("UPDATE highest SET session = 0, message = 0, committed_at = 0")
-    return openPostgres({ url: this.url, durability: "process", adopts: true })
   }
 
   /** Deletes the start of a value that the server keeps outside its row. The server then fails to read the value. */

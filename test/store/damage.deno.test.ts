@@ -187,7 +187,7 @@ describe("a file that this broker cannot use", () => {
       const before = fs.readFileSync(folder.file)
       const failure = yield* Effect.flip(folder.open())
       assert.strictEqual(failure.kind, "newer_version")
-      assert.match(failure.message, /store version 99, this version supports 3/)
+      assert.match(failure.message, /store version 99, this version supports 4/)
       assert.isTrue(before.equals(fs.readFileSync(folder.file)))
     }).pipe(Effect.scoped))
 

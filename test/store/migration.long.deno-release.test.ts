@@ -1,12 +1,14 @@
 // A store of an earlier version. Commands read it as it is, and the first broker that opens it migrates it.
-// product/crash/format2.long.test.ts serves clients from such stores, and product/crash/compaction.long.test.ts kills the migration.
+// product/crash/releasedStores.long.test.ts serves clients from such stores, and product/crash/compaction.long.test.ts kills the migration.
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { run } from "../cli/EmqttdProcess.ts"
 import { onlyIf } from "../support/applicable.ts"
+import { keepingFormat3 } from "../support/formats/format3.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { assertSameContent, deliveriesOf, storeContent } from "../support/storeContent.ts"
 import { bytes, changes, message, numbers, queued, session } from "./rows.ts"
@@ -40,7 +42,7 @@ const assertMigrates = Effect.fnUntraced(function* (store: TestStore) {
     assertSameContent(yield* storeContent(engine), before)
     yield* engine.commit(changes({ records: [user] }), 6)
   }))
-  assert.strictEqual(store.version, 3)
+  assert.strictEqual(store.version, 4)
   assert.deepStrictEqual(yield* (yield* store.open()).readRecords("user", "", 1), [user])
 }, Effect.scoped)
 
@@ -77,10 +79,10 @@ describe("a store of version 2", () => {
   inBoth("is migrated once, and the log shows the progress", function* (store) {
     store.writeFormat2()
     yield* assertMigrates(store)
-    assert.deepInclude(store.log[0]?.[1], { from_version: 2, to_version: 3, messages: 0, of: 21 })
-    assert.deepInclude(store.log.at(-1)?.[1], { from_version: 2, to_version: 3, messages: 21 })
+    assert.deepInclude(store.log[0]?.[1], { to_version: 4, percent: 0 })
+    assert.deepInclude(store.log.at(-1)?.[1], { to_version: 4 })
     // A slow machine reports more often.
-    assert.match(store.log.map(([line]) => line).join(), /^(store: migrating,)+store: migrated$/)
+    assert.match(store.log.map(([line]) => line).join(), /^(store: migrating the tables,)+(store: migrating,)+store: migrated$/)
   })
 
   inBoth("damaged rows are named and kept, and the others are migrated", function* (store) {
@@ -116,10 +118,18 @@ describe("a store of version 2", () => {
     const within = ["unshare", "-rm", "sh", "-c", script, "sh"]
     const args = ["--data", small, "--host", "127.0.0.1", "--port", "0"]
     const { code, stderr } = yield* Effect.promise(() => run(args, { within }))
-    assert.match(stderr, /the migration to store version 3 needs 3 MB of free space, and the disk has 1 MB/)
+    assert.match(stderr, /the migration to store version 4 needs 3 MB of free space, and the disk has 1 MB/)
     assert.strictEqual(code, 74)
     assert.isTrue(fs.readFileSync(path.join(directory, "after")).equals(fs.readFileSync(file)))
   }, onlyIf(mayMount))
+
+  inPostgres("of a dead member gets format 3, which all members can adopt", function* (store) {
+    store.writeFormat2()
+    const before = yield* contentOf(store)
+    const engine = yield* keepingFormat3(openPostgres({ url: store.url, durability: "process", adopts: true }))
+    assertSameContent(yield* storeContent(engine), before)
+    assert.strictEqual(store.version, 3)
+  })
 
   inPostgres("a row that the server cannot read stays in its table", function* (store) {
     store.writeFormat2(moreRows(5, 4_000))
@@ -155,7 +165,7 @@ describe("a store of version 2", () => {
     const before = yield* contentOf(store)
     const { kind, message: text } = yield* Effect.flip(store.open())
     assert.deepStrictEqual([kind, store.version, store.sql("SELECT to_regclass('log')")], ["full", 2, ""])
-    assert.match(text, /the migration to store version 3 did not finish/)
+    assert.match(text, /the migration to store version 4 did not finish/)
     assertSameContent(yield* contentOf(store), before)
   })
 

@@ -1,15 +1,14 @@
 // What one engine exports another imports: everything, with the numbers that it had.
 import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { NewerContent } from "../../src/app/store/NewerContent.ts"
 import { DeliveryState, type OpenEngine, type OpenReader } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"
-import { deliveryLine, recordLine, sessionLine } from "../../src/store/transfer/lines.ts"
 import { importStore } from "../support/importStore.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { assertSameContent, storeContent } from "../support/storeContent.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
 import { sqliteFolder } from "./sqliteFolder.ts"
 
@@ -18,7 +17,9 @@ beforeAll(() => {
   if (missingPostgres === undefined) server = PostgresDatabase.create()
 })
 
-const { message: _, ...retained } = message(1, { packet: Uint8Array.of(0, 255, 10, 13), expiresAt: 7 })
+const { message: _, ...retained } = message(1, { packet: Uint8Array.of(0, 255, 10, 13), expiresAt: 7, owner: "user ann" })
+const id = { node: "n@1", epoch: 1_700_000_000_000, sequence: 5 }
+const attempts = { count: 2, reason: "timeout", mountLength: -1 } as const
 
 const everything = changes({
   sessions: [
@@ -38,7 +39,7 @@ const everything = changes({
     subscription(3, "a/#", { qos: 2, noLocal: true, subscriptionIdentifier: 4 }),
     subscription(5, "+", { retainAsPublished: true, retainHandling: 2 })
   ],
-  messages: [message(10, { packet: bytes("for two") }), message(11, { publisher: "\u00e9" }), message(70)],
+  messages: [message(10, { packet: bytes("for two") }), message(11, { publisher: "\u00e9", id, attempts }), message(70)],
   deliveries: [
     delivery(3, 1, 10),
     delivery(5, 1, 10, { qos: 2, state: DeliveryState.AwaitingPubcomp, packetIdentifier: 77 }),
@@ -71,20 +72,6 @@ const linesOf = (open: OpenReader) =>
     return lines
   }))
 
-it("an export counts what earlier releases cannot use", () => {
-  const newer = new NewerContent()
-  for (const zone of ["rule:$group", "", "bridge:cloud"]) {
-    newer.count([sessionLine(session(1, { zone, clientId: "rule:$group 1 $share/g/jobs" }))])
-    newer.count([1, 2].map((n) => deliveryLine({ ...delivery(1, n, n), stored: message(n) })))
-  }
-  newer.count(["user", "delayed"].map((kind) => recordLine({ kind, key: "a", value: bytes("") })))
-  assert.deepStrictEqual(newer.warnings, [
-    "releases before 0.2.0 cannot use messages for bridges and message rules: 2 in this export",
-    "releases before 0.3.0 cannot use delayed messages: 1 in this export",
-    "releases before 0.3.0 cannot use messages in the queues of shared groups: 2 in this export"
-  ])
-})
-
 describe("export and import", () => {
   const sqlite = Effect.map(sqliteFolder, (folder) => ({ open: folder.open(), read: openSqliteReader(folder.file) }))
   const postgres = (schema: string) => {
@@ -109,6 +96,7 @@ describe("export and import", () => {
           )
           assert.strictEqual(read, lines.length)
           assert.deepStrictEqual(yield* linesOf(target.read), lines)
+          assertSameContent(yield* storeContent(yield* target.read), yield* storeContent(yield* source.read))
           // A second time would mix two stores.
           const again = yield* Effect.flip(
             Effect.scoped(Effect.flatMap(target.open, (engine) => importStore(engine, lines, 1)))
@@ -129,7 +117,7 @@ describe("export and import", () => {
       assert.strictEqual(yield* refused(["{}"]), 'line 1: not a line of "emqttd store export"')
       assert.strictEqual(yield* refused(['{"retained":1}']), 'line 1: not a line of "emqttd store export"')
       assert.strictEqual(
-        yield* refused([head.replace('"version":1', '"version":4')]),
+        yield* refused([head.replace('"version":1', '"version":5')]),
         "line 1: not an export, or one of a newer version"
       )
       assert.strictEqual(yield* refused([head, head]), "line 2: another export begins here")

@@ -11,7 +11,7 @@ import { seeded } from "../../base/otp/turns.ts"
 import { changes, delivery, message, session, subscription } from "../../store/rows.ts"
 import { sqliteFolder } from "../../store/sqliteFolder.ts"
 import { onlyIf } from "../../support/applicable.ts"
-import { fixture } from "../../support/format2/format2.ts"
+import { exportOf } from "../../support/formats/released.ts"
 import { importStore } from "../../support/importStore.ts"
 import { openForTest } from "../../support/openForTest.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
@@ -91,7 +91,7 @@ const migration: Work = {
   prepare: (store, model, engine) =>
     Effect.gen(function* () {
       store.writeFormat2(stored)
-      yield* importStore(model, fixture(`${engine}.jsonl`).toString().split("\n"), 1)
+      yield* importStore(model, exportOf("0.2.0", engine), 1)
       yield* model.commit(stored, 1)
     }),
   batches: [{ now: Number.MAX_SAFE_INTEGER, changes: noChanges }]

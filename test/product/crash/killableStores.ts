@@ -4,7 +4,7 @@ import * as fs from "node:fs"
 import * as net from "node:net"
 import * as path from "node:path"
 import { EmqttdProcess, type Ended } from "../../cli/EmqttdProcess.ts"
-import { type MoreRows, writePostgres2, writeSqlite2 } from "../../support/format2/format2.ts"
+import { type MoreRows, writePostgres2, writeSqlite2 } from "../../support/formats/format2.ts"
 import type { PostgresDatabase } from "../../support/PostgresServer.ts"
 import { RecordedDisk, someSectors } from "./RecordedDisk.ts"
 

@@ -7,7 +7,6 @@ import { DatabaseSync } from "node:sqlite"
 import { keyKind } from "../../../src/access/keys/ApiKeys.ts"
 import { provenanceAtStart } from "../../../src/app/cluster/readOwnData.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
-import { NewerContent } from "../../../src/app/store/NewerContent.ts"
 import { importNode } from "../../../src/cli/store/jobs.ts"
 import { prepareJoin } from "../../../src/cli/store/prepareJoin.ts"
 import { removeSecrets } from "../../../src/features/backups/removeSecrets.ts"
@@ -152,13 +151,6 @@ it("an export and a backup without secrets have all kinds, and the export counts
       (reader) => exportStore(reader, (some) => Effect.sync(() => lines.push(...some)))
     )
   ))
-  const newer = new NewerContent()
-  newer.count(lines)
-  assert.sameMembers(
-    [...newer.warnings],
-    recordKinds.filter((kind) => kind.export === "warn")
-      .map(({ since, title }) => `releases before ${since} cannot use ${title}: 1 in this export`)
-  )
   const dataDir = join(folder, "imported")
   const settings = { ...defaultSettings, node: { ...defaultSettings.node, dataDir } }
   await Effect.runPromise(importNode(settings, lines.map((line) => JSON.stringify(line)), () => {}))

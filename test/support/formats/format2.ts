@@ -1,34 +1,12 @@
-// Stores of format 2, as the released broker left them after kill -9 (makeFixtures.ts). `moreRows` makes them larger.
+// Stores of format 2, as 0.2.0 left them (released.ts). `moreRows` makes them larger.
 // Invariant: this file uses no code of the store, so it writes format 2 whatever the store does today.
 import { createHash } from "node:crypto"
-import * as fs from "node:fs"
 import * as path from "node:path"
 import { DatabaseSync } from "node:sqlite"
-import { crc32, gunzipSync } from "node:zlib"
+import { crc32 } from "node:zlib"
 import type { Changes, MessageRow } from "../../../src/store/Engine.ts"
 import type { PostgresDatabase } from "../PostgresServer.ts"
-
-export const fixture = (name: string): Buffer =>
-  gunzipSync(fs.readFileSync(path.join(import.meta.dirname, `${name}.gz`)))
-
-/** It has all byte values, and is too large to be stored inside a delivery. */
-export const largePayload = Buffer.from(Array.from({ length: 3_000 }, (_, at) => at % 256))
-
-/** The bridge and the rule that have a queue in these stores. */
-export const format2Settings = (remotePort: number, sinkPort: number): string => `
-[bridges.cloud]
-addresses = ["mqtt://127.0.0.1:${remotePort}"]
-[[bridges.cloud.topics]]
-filter = "bridged/#"
-qos = 1
-[message_rules.archive]
-sql = 'SELECT payload FROM "ruled/#"'
-sink = "web"
-[sinks.web]
-type = "http"
-url = "http://127.0.0.1:${sinkPort}/"
-body = "lines"
-`
+import { writePostgres, writeSqlite } from "./released.ts"
 
 /** Sessions have no will, and subscriptions and deliveries have no options. All numbers must be new in the store. */
 export type MoreRows = Pick<Changes, "sessions" | "subscriptions" | "messages" | "deliveries" | "retained">
@@ -94,9 +72,7 @@ const raiseHighest = ({ messages, sessions }: MoreRows, table: string): string =
 
 /** Writes the store into the directory `data`. Without more rows, most of it is still in the write-ahead log. */
 export const writeSqlite2 = (data: string, moreRows?: MoreRows): void => {
-  for (const name of ["store.sqlite", "store.sqlite-wal"]) {
-    fs.writeFileSync(path.join(data, name), fixture(name), { mode: 0o600 })
-  }
+  writeSqlite("0.2.0", data)
   if (moreRows === undefined) return
   const database = new DatabaseSync(path.join(data, "store.sqlite"))
   database.exec("PRAGMA synchronous = OFF; BEGIN")
@@ -119,6 +95,5 @@ export const writePostgres2 = (server: PostgresDatabase, schema: string, moreRow
     ...rows.map(({ body, columns }) => [...columns.map(shown), bytea(body)].join("\t")),
     "\\."
   ])
-  const rename = `ALTER SCHEMA emqttd RENAME TO ${schema};`
-  server.load([fixture("postgres.sql"), ...copies, raiseHighest(moreRows, "emqttd.highest"), rename].join("\n"))
+  writePostgres("0.2.0", server, schema, [...copies, raiseHighest(moreRows, "emqttd.highest")].join("\n"))
 }
