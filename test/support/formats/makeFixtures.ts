@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { DatabaseSync } from "node:sqlite"
 import { setTimeout } from "node:timers/promises"
 import { gzipSync } from "node:zlib"
 import { EmqttdProcess } from "../../cli/EmqttdProcess.ts"
@@ -105,8 +106,8 @@ const fillFeatures = async (port: number, emqttd: Command): Promise<void> => {
   }
 }
 
-/** A job fails on this node, and waits in the outbox for the worker of a frozen peer. */
-const fillOutbox = async (port: number, peer: Node): Promise<void> => {
+/** A job fails on this node, and goes to the worker of a peer. That cannot store it, so it stays in the outbox. */
+const fillOutbox = async (port: number, peer: Node, peerStore: string): Promise<void> => {
   const worker = await holdJob(port, "far", passing)
   await (await connect(peer.port, "far worker")).subscribe("$share/workers/far")
   // The route of the far worker travels ahead of this message.
@@ -116,7 +117,7 @@ const fillOutbox = async (port: number, peer: Node): Promise<void> => {
   const pinging = setInterval(() => pinger.send({ cmd: "publish", topic: "ping", payload: "", qos: 0 }), 100)
   await watcher.next("publish")
   clearInterval(pinging)
-  peer.process.signal("SIGSTOP")
+  new DatabaseSync(peerStore).exec("PRAGMA busy_timeout = 60000; BEGIN IMMEDIATE")
   worker.drop()
 }
 
@@ -151,9 +152,9 @@ const make = async (engine: string, store: string, save: (cwd: string, emqttd: C
     emqttd("ctl users add bob")
     await fillFeatures(port, emqttd)
     emqttd("ctl bans add client intruder")
-    if (peer !== undefined) await fillOutbox(port, peer)
+    if (peer !== undefined) await fillOutbox(port, peer, path.join(cwd, "peer", "store.sqlite"))
     // Nobody waits for the commit of an attempt or a bookmark, so no event shows it.
-    await setTimeout(2_000)
+    await setTimeout(3_000)
     if (peer === undefined) emqttd("ctl acl add deny subscribe secret/#")
     broker.kill()
     await broker.ended

@@ -5,7 +5,7 @@ import * as path from "node:path"
 import { gunzipSync } from "node:zlib"
 import type { PostgresDatabase } from "../PostgresServer.ts"
 
-/** The store of a node whose peer was frozen. Only a cluster gives messages an id, and has outboxes. */
+/** The store of a node of a cluster. Only a cluster gives messages an id, and has outboxes. */
 export const member = "0.5.0-member"
 /** The folders of the fixtures. */
 export const releases = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", member] as const
