@@ -181,7 +181,7 @@ export interface StoredSession {
   /** The number of stored deliveries, and the highest sequence among them (0 = none). */
   readonly pending: number
   readonly lastSequence: number
-  /** The sum of `deliveryBytes` (records/rows.ts) over these deliveries. */
+  /** The sum of `deliveryBytes` (records/rows.ts) over these deliveries. After a migration it may be higher. */
   readonly pendingBytes: number
 }
 

@@ -101,8 +101,8 @@ export interface QueueTables<Wait> {
   /** These two omit messages that do not exist. */
   readMessages(numbers: ReadonlyArray<number>): Step<Wait, ReadonlyMap<number, Uint8Array>>
   readUsers(numbers: ReadonlyArray<number>): Step<Wait, ReadonlyMap<number, number>>
-  /** The messages above `after`, ascending. Missing in the tables that the migration shows. */
-  listUsers?(after: number, limit: number): Step<Wait, ReadonlyArray<MessageUsers>>
+  /** The messages above `after`, ascending, with their bytes. Missing in the tables that the migration shows. */
+  listUsers?(after: number, limit: number): Step<Wait, ReadonlyArray<MessageUsers & { readonly size: number }>>
   countMessages(): Step<Wait, number>
 }
 
@@ -162,7 +162,7 @@ export const sumsIn = (row: Row): QueueSums => ({
   pendingBytes: Number(row["owed_bytes"])
 })
 
-export const usersIn = (row: Row): MessageUsers => ({ message: Number(row["message"]), users: Number(row["users"]) })
+export const usersIn = (row: Row) => ({ message: Number(row["message"]), users: Number(row["users"]), size: Number(row["size"]) })
 
 export const headIn = (row: Row): ChunkHead => ({
   ...sumsIn(row),

@@ -50,10 +50,10 @@ interface Converted<Wait> {
 type Pass<Wait> = (tables: Tables<Wait>, maxBytes: number) => Step<Wait, Converted<Wait>>
 
 const sessionsAtOnce = 1_000
-/** These rows may be large. */
 const namedAtOnce = 64
 const queuesAtOnce = 256
 const headsAtOnce = 64
+const messagesAtOnce = 256
 
 export class RowMigration<Wait> {
   private readonly tables: Tables<Wait>
@@ -65,7 +65,7 @@ export class RowMigration<Wait> {
     retained(""),
     ...migratedKinds.map((kind) => records<Wait>(kind, "")),
     queues(0, []),
-    sharedMessages(0, 1)
+    sharedMessages(0)
   ]
   private readBytes = 0
 
@@ -117,9 +117,9 @@ const sessions = <Wait>(after: number): Pass<Wait> =>
     return { writes: { rows: tableRows(changes) }, readBytes, next: sessions(last) }
   }
 
-/** Reads pages until they have `maxBytes`. `last` is undefined at the end of the table. */
+/** These rows may be large, so the pages begin with one row and grow. `last` is undefined at the end of the table. */
 function* readNamed<Wait>(
-  read: (after: string) => Step<Wait, ReadonlyArray<KeyedRow<string>>>,
+  read: (after: string, limit: number) => Step<Wait, ReadonlyArray<KeyedRow<string>>>,
   after: string,
   maxBytes: number
 ) {
@@ -127,7 +127,7 @@ function* readNamed<Wait>(
   let last: string | undefined = after
   let readBytes = 0
   while (last !== undefined && readBytes < maxBytes / 4) {
-    const page: ReadonlyArray<KeyedRow<string>> = yield* read(last)
+    const page: ReadonlyArray<KeyedRow<string>> = yield* read(last, Math.min(rows.length + 1, namedAtOnce))
     rows.push(...page)
     readBytes += bytesOf(page)
     last = page.at(-1)?.key
@@ -137,7 +137,7 @@ function* readNamed<Wait>(
 
 const retained = <Wait>(after: string): Pass<Wait> =>
   function* (tables, maxBytes) {
-    const { last, readBytes, rows } = yield* readNamed((key) => tables.readRetained(key, namedAtOnce), after, maxBytes)
+    const { last, readBytes, rows } = yield* readNamed(tables.readRetained.bind(tables), after, maxBytes)
     const changed = rows.flatMap(({ body }) => {
       const from = new RecordReader(body)
       const [topic, former] = [from.text(), readMessage(from, Infinity)]
@@ -150,7 +150,7 @@ const retained = <Wait>(after: string): Pass<Wait> =>
 
 const records = <Wait>(kind: string, after: string): Pass<Wait> =>
   function* (tables, maxBytes) {
-    const read = (key: string) => tables.readRecords(kind, key, namedAtOnce)
+    const read = (key: string, limit: number) => tables.readRecords(kind, key, limit)
     const { last, readBytes, rows } = yield* readNamed(read, after, maxBytes)
     const changed: Changes["records"] = rows.flatMap(({ body }) => {
       const former = readRecord(new RecordReader(body))
@@ -225,10 +225,14 @@ const currentChunk = (head: ChunkHead, body: Uint8Array): Chunk | undefined => {
   return { ...head, pendingBytes, size: to.length, body: to.written() }
 }
 
-/** A list of messages does not tell their sizes. So each step reads as many as would have fitted into the last one. */
-const sharedMessages = <Wait>(after: number, limit: number): Pass<Wait> =>
+const sharedMessages = <Wait>(after: number): Pass<Wait> =>
   function* ({ queues }, maxBytes) {
-    const listed = yield* queues.listUsers?.(after, limit) ?? ready([])
+    let readBytes = 0
+    const listed = (yield* queues.listUsers?.(after, messagesAtOnce) ?? ready([])).filter(({ size }) => {
+      if (readBytes >= maxBytes) return false
+      readBytes += size
+      return true
+    })
     const last = listed.at(-1)?.message
     if (last === undefined) return { writes: {}, readBytes: 0, next: undefined }
     const bodies = yield* queues.readMessages(listed.map(({ message }) => message))
@@ -242,9 +246,5 @@ const sharedMessages = <Wait>(after: number, limit: number): Pass<Wait> =>
       writeMessageRecord(to, row)
       return recordsIn(seal(to.written())).map((record) => ({ message, users, record }))
     })
-    const readBytes = sumOf(bodies.values(), ({ length }) => length)
-    const fitting = Math.min(2 * limit, maxMessagesAtOnce, Math.ceil(limit * maxBytes / (readBytes + 1)))
-    return { writes: { addedMessages }, readBytes, next: sharedMessages(last, fitting) }
+    return { writes: { addedMessages }, readBytes, next: sharedMessages(last) }
   }
-
-const maxMessagesAtOnce = 256

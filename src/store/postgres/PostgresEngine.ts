@@ -14,7 +14,7 @@ import {
   type StoreFailure,
   storeFailure
 } from "../Engine.ts"
-import type { LogLimits } from "../log/limits.ts"
+import { defaultLimits, type LogLimits } from "../log/limits.ts"
 import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder, nameOf } from "../log/LossRecorder.ts"
 import { packBatch } from "../log/packBatch.ts"
@@ -56,7 +56,6 @@ export interface PostgresOptions {
 
 /** A checkpoint step holds the event loop, so a large batch is followed by several short steps. */
 const maxStepWork = 2 * 1024 * 1024
-const migrationStepBytes = maxStepWork / 2
 
 interface Parts {
   readonly name: string
@@ -209,7 +208,7 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
     const parts = { name, access, tables, store, feed, takesAllTexts, turn: Semaphore.makeUnsafe(1) }
-    const engine = new PostgresEngine({ ...parts, migration: yield* openMigration(parts, { schema, version, log }) })
+    const engine = new PostgresEngine({ ...parts, migration: yield* openMigration(parts, { schema, version, log }, limits) })
     // The sessions are read next, which is quicker without a tail. If a checkpoint fails, maintenance reports it.
     if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.checkpointStep, { until: (isDone) => isDone }))
     return engine
@@ -217,7 +216,8 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
 
 const openMigration = (
   { access, name, store, tables, turn }: Omit<Parts, "migration">,
-  { log, schema, version }: { readonly log: LogSink; readonly schema: string; readonly version: number }
+  { log, schema, version }: { readonly log: LogSink; readonly schema: string; readonly version: number },
+  { stepBytes } = defaultLimits
 ) => {
   const rows = new RowMigration(tables, store)
   const inTransaction = <A>(work: PgStep<A>) =>
@@ -229,7 +229,7 @@ const openMigration = (
     log,
     setVersion: (next) =>
       inTransaction(Effect.andThen(access.query(`UPDATE "${schema}".highest SET version = ${next}`), access.commit)),
-    step: inTransaction(runSteps(name, () => rows.step(migrationStepBytes))),
+    step: inTransaction(runSteps(name, () => rows.step(stepBytes))),
     size: access.reading(runSteps(name, () => tables.readSize()))
   })
 }

@@ -101,7 +101,7 @@ export const queueTables = (run: Query, schema: string): PgQueueTables => {
     listUsers: (after, limit) =>
       Effect.map(
         run(
-          `SELECT m.message::float8, users FROM ${messages} m WHERE m.message > ${bigint(1)} ` +
+          `SELECT m.message::float8, users, length(body) AS size FROM ${messages} m WHERE m.message > ${bigint(1)} ` +
             `ORDER BY m.message LIMIT ${bigint(2)}`,
           number(after),
           number(limit)

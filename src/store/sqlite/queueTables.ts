@@ -53,7 +53,7 @@ export const queueTables = (statements: Statements): QueueTables<never> => ({
   listUsers: (after, limit) =>
     ready(
       statements.all(
-        "SELECT message, users FROM shared_message WHERE message > ? ORDER BY message LIMIT ?",
+        "SELECT message, users, length(body) AS size FROM shared_message WHERE message > ? ORDER BY message LIMIT ?",
         after,
         limit
       )
