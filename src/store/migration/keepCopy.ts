@@ -27,16 +27,17 @@ const withFile = <A>(file: string, flags: string, work: (handle: number) => A): 
   }
 }
 
-/** A write-ahead log may have a newer header. */
-const mayHaveOtherFormat = (file: string): boolean => {
+/** A write-ahead log may have a newer header. Infinity: the file is no store. */
+const versionInHeader = (file: string): number => {
   const header = Buffer.alloc(Header.end)
   withFile(file, "r", (handle) => fs.readSync(handle, header, 0, header.length, 0))
-  return header.readUInt32BE(Header.applicationId) === applicationId &&
-    header.readUInt32BE(Header.userVersion) < storeVersion
+  return header.readUInt32BE(Header.applicationId) === applicationId
+    ? header.readUInt32BE(Header.userVersion)
+    : Infinity
 }
 
 export const keepCopy = ({ copyMillis, file, name, storesOnDisk = 1 }: OpenOptions, notice: LogSink): void => {
-  if (copyMillis === undefined || !mayHaveOtherFormat(file)) return
+  if (copyMillis === undefined || versionInHeader(file) >= storeVersion) return
   const [copy, unfinished] = [`${file}.before-upgrade`, `${file}.copying`]
   const removeUnfinished = () =>
     ["", "-wal", "-shm"].forEach((ending) => fs.rmSync(unfinished + ending, { force: true }))
@@ -57,8 +58,12 @@ export const keepCopy = ({ copyMillis, file, name, storesOnDisk = 1 }: OpenOptio
       reportedAt = performance.now()
       reportProgress(notice, "store: copying before the migration", name, copiedBytes / size)
     })
-    if (versionAfterCheckpoint(unfinished) >= storeVersion) return
+    const version = versionAfterCheckpoint(unfinished)
+    if (version >= storeVersion) return
     syncFile(unfinished)
+    // The migration of an earlier start may have stopped at format 3. Only its copy is of use for going back.
+    const before = fs.existsSync(copy) ? versionInHeader(copy) : version
+    if (before < version) fs.renameSync(copy, `${copy}-${before}`)
     fs.renameSync(unfinished, copy)
     syncFolder(path.dirname(copy))
     const advice = "to go back, restore it with the release that you had; delete it once you stay with this one"
