@@ -162,7 +162,11 @@ export const sumsIn = (row: Row): QueueSums => ({
   pendingBytes: Number(row["owed_bytes"])
 })
 
-export const usersIn = (row: Row) => ({ message: Number(row["message"]), users: Number(row["users"]), size: Number(row["size"]) })
+export const usersIn = (row: Row) => ({
+  message: Number(row["message"]),
+  users: Number(row["users"]),
+  size: Number(row["size"])
+})
 
 export const headIn = (row: Row): ChunkHead => ({
   ...sumsIn(row),

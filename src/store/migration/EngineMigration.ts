@@ -38,15 +38,15 @@ export class EngineMigration implements Migration {
     this.version = store.version
   }
 
-  /** Returns undefined for a store of today's format. On a full disk, the store opens with rows of both formats. */
+  /** Returns undefined for a store of today's format. On a full disk, the store opens before that is finished. */
   static open(store: MigratedStore): Effect.Effect<EngineMigration | undefined, StoreFailure> {
     return Effect.gen(function* () {
       if (store.version === storeVersion) return undefined
       const migration = new EngineMigration(store, yield* KeptFormat)
       if (migration.kept !== undefined) return migration
-      yield* migration.begin
+      const whole = Effect.andThen(migration.begin, migration.finish(Effect.void))
       yield* Effect.catchIf(
-        migration.finish(Effect.void),
+        whole,
         ({ kind }) => kind === "full",
         ({ message }) =>
           Effect.sync(() => store.log("warning", "store: the migration waits for free space", { reason: message }))
@@ -65,6 +65,11 @@ export class EngineMigration implements Migration {
 
   get writers(): RowWriters {
     return this.version === format3 && this.kept !== undefined ? this.kept : rowWriters
+  }
+
+  /** A full disk may have had no room for the new version. Then each commit tries that first, and fails with it. */
+  guarding(commit: Effect.Effect<void, StoreFailure>): Effect.Effect<void, StoreFailure> {
+    return this.version === format3 && this.kept === undefined ? Effect.andThen(this.begin, commit) : commit
   }
 
   get begin(): Effect.Effect<void, StoreFailure> {

@@ -101,7 +101,7 @@ class PostgresEngine extends PageReader implements Engine {
 
   commit(changes: Changes, now: number): Effect.Effect<void, StoreFailure> {
     const { migration, name, store } = this.parts
-    return Effect.gen({ self: this }, function* () {
+    const commit = Effect.gen({ self: this }, function* () {
       yield* this.requireStorableTexts(changes)
       // The log keeps the changes if these steps fail, and `tidy` reports the failure.
       if (store.isCheckpointDue) {
@@ -111,6 +111,7 @@ class PostgresEngine extends PageReader implements Engine {
       yield* runSteps(name, () => store.append(packBatch(changes, now, migration?.writers)))
       store.catchUp()
     }).pipe(this.turn.withPermits(1))
+    return migration?.guarding(commit) ?? commit
   }
 
   /** If the server cannot read a chunk, its head still shows which sequences it may have. */
@@ -208,7 +209,10 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
     const parts = { name, access, tables, store, feed, takesAllTexts, turn: Semaphore.makeUnsafe(1) }
-    const engine = new PostgresEngine({ ...parts, migration: yield* openMigration(parts, { schema, version, log }, limits) })
+    const engine = new PostgresEngine({
+      ...parts,
+      migration: yield* openMigration(parts, { schema, version, log }, limits)
+    })
     // The sessions are read next, which is quicker without a tail. If a checkpoint fails, maintenance reports it.
     if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.checkpointStep, { until: (isDone) => isDone }))
     return engine

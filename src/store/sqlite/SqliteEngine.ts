@@ -193,12 +193,13 @@ class SqliteEngine extends PageReader implements Engine {
   }
 
   commit(changes: Changes, now: number) {
-    return Effect.suspend(() => {
+    const commit = Effect.suspend(() => {
       const { buffer, length } = packBatch(changes, now, this.migration?.writers)
       return Effect.map(this.writer.ask({ _tag: "Commit", batch: buffer, length }, [buffer]), (used) => {
         this.writer.usedBytes = Number(used)
       })
     })
+    return this.migration?.guarding(commit) ?? commit
   }
 
   get tidy() {
