@@ -8,6 +8,7 @@ import * as path from "node:path"
 import { serviceEnvironment } from "../../src/config/environment.ts"
 import { socketAddress } from "../../src/base/platform/notifySocket.ts"
 import { onlyIf } from "../support/applicable.ts"
+import { writeSqlite } from "../support/formats/released.ts"
 import { freePort } from "../support/freePort.ts"
 import { EmqttdProcess } from "./EmqttdProcess.ts"
 
@@ -137,6 +138,20 @@ describe("the service manager's socket", onlyIf(process.platform === "linux"), (
     await datagrams.until((text) => text.endsWith(", health ok\n"))
     emqttd.signal("SIGTERM")
     assert.strictEqual((await emqttd.ended).code, 0)
+  })
+
+  it.each([1, 2])("a migration asks for more time to start, with %i processes", async (workers) => {
+    const name = path.join(directory, `migration-${workers}`)
+    const datagrams = new Datagrams(name)
+    await datagrams.until((text) => text === "bound\n")
+    const data = `${name}-data`
+    fs.mkdirSync(data, { mode: 0o700 })
+    // Workers keep format 3 at their start, so only the tables of format 2 make them wait.
+    writeSqlite("0.2.0", data)
+    const args = ["--host", "127.0.0.1", "--port", `${await freePort()}`, "--data", data, "--workers", `${workers}`]
+    opened.push(new EmqttdProcess(args, { environment: { NOTIFY_SOCKET: name } }))
+    await datagrams.until((text) => text.includes("READY=1"))
+    assert.strictEqual(datagrams.all[0], "EXTEND_TIMEOUT_USEC=600000000")
   })
 
   it("without a watchdog only READY and STOPPING", async () => {

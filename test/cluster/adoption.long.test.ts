@@ -73,7 +73,8 @@ const getsAll = async (subscriber: Subscriber, node: ClusterNode, publisher: Pub
   assert.deepStrictEqual(subscriber.order, [...publisher.acknowledged])
 }
 
-const statsOf = ({ read }: PostgresStore) => Effect.runPromise(Effect.scoped(Effect.flatMap(read, ({ stats }) => stats)))
+const statsOf = ({ read }: PostgresStore) =>
+  Effect.runPromise(Effect.scoped(Effect.flatMap(read, ({ stats }) => stats)))
 
 const sessionsIn = async (store: PostgresStore): Promise<number> => (await statsOf(store)).sessions
 

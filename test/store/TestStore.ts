@@ -11,6 +11,7 @@ import { openPostgres, openPostgresReader } from "../../src/store/postgres/Postg
 import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import { type MoreRows, writePostgres2, writeSqlite2 } from "../support/formats/format2.ts"
+import { writePostgres, writeSqlite } from "../support/formats/released.ts"
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type SqliteFolder, sqliteFolder } from "./sqliteFolder.ts"
 
@@ -20,12 +21,15 @@ export abstract class TestStore {
   /** The arguments with which a command finds this store. */
   abstract readonly args: ReadonlyArray<string>
   abstract readonly version: number
+  /** The file or the address. */
+  abstract readonly location: string
   readonly log: Array<readonly [message: string, fields: LogFields]> = []
   protected readonly sink: LogSink = (_, message, fields) => void this.log.push([message, fields])
 
   abstract open(limits?: Partial<LogLimits>): OpenEngine
   /** Runs `work`, and leaves the store as a kill would. */
   abstract crashAfter(work: (engine: Engine) => Effect.Effect<unknown, unknown>): Effect.Effect<void, unknown>
+  abstract writeReleased(release: string): void
   abstract writeFormat2(moreRows?: MoreRows): void
   /** Runs one statement, and returns the first value of its result. */
   abstract sql(statement: string): string
@@ -57,6 +61,10 @@ export class SqliteStore extends TestStore {
     this.args = ["--data", folder.directory]
   }
 
+  get location(): string {
+    return this.folder.file
+  }
+
   get version(): number {
     return Number(this.sql("PRAGMA user_version"))
   }
@@ -73,6 +81,10 @@ export class SqliteStore extends TestStore {
       Effect.map(Effect.andThen(work(engine), engine.recordKinds), () =>
         files.map((file) => [file, fs.readFileSync(file)] as const))))
       .pipe(Effect.map((saved) => saved.forEach(([file, bytes]) => fs.writeFileSync(file, bytes))))
+  }
+
+  writeReleased(release: string): void {
+    writeSqlite(release, this.folder.directory)
   }
 
   writeFormat2(moreRows?: MoreRows): void {
@@ -118,6 +130,10 @@ export class PostgresStore extends TestStore {
     this.args = ["--set", "store.engine=postgres", "--set", `store.url=${url}`]
   }
 
+  get location(): string {
+    return this.url
+  }
+
   get version(): number {
     return Number(this.sql("SELECT version FROM highest"))
   }
@@ -130,6 +146,10 @@ export class PostgresStore extends TestStore {
   /** This engine writes nothing when it closes. */
   crashAfter(work: (engine: Engine) => Effect.Effect<unknown, unknown>) {
     return Effect.asVoid(Effect.scoped(Effect.flatMap(this.open(), work)))
+  }
+
+  writeReleased(release: string): void {
+    writePostgres(release, this.server, this.schema)
   }
 
   writeFormat2(moreRows?: MoreRows): void {

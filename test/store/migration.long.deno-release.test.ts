@@ -82,7 +82,10 @@ describe("a store of version 2", () => {
     assert.deepInclude(store.log[0]?.[1], { to_version: 4, percent: 0 })
     assert.deepInclude(store.log.at(-1)?.[1], { to_version: 4 })
     // A slow machine reports more often.
-    assert.match(store.log.map(([line]) => line).join(), /^(store: migrating the tables,)+(store: migrating,)+store: migrated$/)
+    assert.match(
+      store.log.map(([line]) => line).join(),
+      /^(store: migrating the tables,)+(store: migrating,)+store: migrated$/
+    )
   })
 
   inBoth("damaged rows are named and kept, and the others are migrated", function* (store) {

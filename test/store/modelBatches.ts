@@ -50,7 +50,10 @@ export class RandomBatches {
     }
     while (random.chance(2)) {
       const { message: _, ...content } = this.messageRow(0)
-      batch.retained.push({ topic: this.key(), message: random.chance(4) ? null : content })
+      batch.retained.push({
+        topic: this.key(),
+        message: random.chance(4) ? null : { ...content, ...random.chance(2) && { owner: "user größe" } }
+      })
     }
     while (random.chance(3)) {
       const value = random.chance(4) ? null : this.bytes()
@@ -77,6 +80,11 @@ export class RandomBatches {
       session(number, { connected: false, expiresAt: now + 1_000, userName: null }),
       session(number, { owner: "address 10.0.0.7" }),
       session(number, { owner: 'user "ä"]', will: { packet: this.bytes(), delaySeconds: 0, dueAt: now, by: '["a"]' } }),
+      session(number, {
+        expirySetting: random.one([null, 0, Infinity]),
+        leftAt: now,
+        reachesTenants: random.chance(2)
+      }),
       session(number, { outdated: true, will: { packet: this.bytes(), delaySeconds: 5, dueAt: now } }),
       { ...whole, session: number }
     ])
@@ -93,6 +101,15 @@ export class RandomBatches {
     })
   }
 
+  private queuedRow(number: number) {
+    const { now, random } = this
+    return {
+      ...this.messageRow(number),
+      ...random.chance(2) && { id: { node: "a@größe", epoch: now, sequence: number } },
+      ...random.chance(6) && { attempts: { count: 1 + random.below(300), reason: "timeout", mountLength: -1 } }
+    }
+  }
+
   private changeSession(number: number): void {
     const { batch, now, random } = this
     if (random.chance(10)) batch.sessions.push(this.sessionRow(number))
@@ -103,7 +120,8 @@ export class RandomBatches {
         noLocal: random.chance(2),
         retainAsPublished: random.chance(2),
         retainHandling: random.one([0, 1, 2]),
-        subscriptionIdentifier: random.one([0, 268_435_455])
+        subscriptionIdentifier: random.one([0, 268_435_455]),
+        ...random.chance(3) && { bookmark: `a/# ${now}` }
       }))
     }
     if (random.chance(6)) {
@@ -116,7 +134,7 @@ export class RandomBatches {
   private publish(living: ReadonlyArray<number>): void {
     const { batch, random } = this
     const isOld = this.recent.length > 0 && random.chance(8)
-    const row = isOld ? random.one(this.recent) : this.messageRow(this.highest.message += random.one([1, 1, 1, 300]))
+    const row = isOld ? random.one(this.recent) : this.queuedRow(this.highest.message += random.one([1, 1, 1, 300]))
     if (!isOld && this.recent.push(row) > 50) takeOne(random, this.recent)
     if (!batch.messages.includes(row)) batch.messages.push(row)
     for (const number of random.shuffled(living).slice(0, random.one([1, 1, 1, 2, living.length]))) {

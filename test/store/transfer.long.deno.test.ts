@@ -17,7 +17,11 @@ beforeAll(() => {
   if (missingPostgres === undefined) server = PostgresDatabase.create()
 })
 
-const { message: _, ...retained } = message(1, { packet: Uint8Array.of(0, 255, 10, 13), expiresAt: 7, owner: "user ann" })
+const { message: _, ...retained } = message(1, {
+  packet: Uint8Array.of(0, 255, 10, 13),
+  expiresAt: 7,
+  owner: "user ann"
+})
 const id = { node: "n@1", epoch: 1_700_000_000_000, sequence: 5 }
 const attempts = { count: 2, reason: "timeout", mountLength: -1 } as const
 
@@ -39,7 +43,11 @@ const everything = changes({
     subscription(3, "a/#", { qos: 2, noLocal: true, subscriptionIdentifier: 4 }),
     subscription(5, "+", { retainAsPublished: true, retainHandling: 2 })
   ],
-  messages: [message(10, { packet: bytes("for two") }), message(11, { publisher: "\u00e9", id, attempts }), message(70)],
+  messages: [
+    message(10, { packet: bytes("for two") }),
+    message(11, { publisher: "\u00e9", id, attempts }),
+    message(70)
+  ],
   deliveries: [
     delivery(3, 1, 10),
     delivery(5, 1, 10, { qos: 2, state: DeliveryState.AwaitingPubcomp, packetIdentifier: 77 }),

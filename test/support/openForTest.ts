@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import type { OpenEngine } from "../../src/store/Engine.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
-import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
+import { openSqlite, type SqliteOptions } from "../../src/store/sqlite/SqliteEngine.ts"
 import { Random } from "../mqtt/generators.ts"
 
 /** The options of both engines. Any of them must give the same content. */
@@ -24,11 +24,11 @@ const failOnError = (level: string, text: string): void => {
 }
 
 /** `location` is the file of SQLite or the address of PostgreSQL. */
-export const openForTest = (location: string, random = new Random(0)): OpenEngine =>
+export const openForTest = (location: string, random = new Random(0), more: Partial<SqliteOptions> = {}): OpenEngine =>
   location.startsWith("postgres:")
     // A start is refused if an engine that has lost its connection updates its lease at the same moment.
-    ? Effect.retry(openPostgres({ url: location, ...engineOptions(random) }), {
+    ? Effect.retry(openPostgres({ url: location, ...engineOptions(random), ...more }), {
       times: 5,
       while: ({ kind }) => kind === "locked"
     })
-    : openSqlite({ file: location, log: failOnError, ...engineOptions(random) })
+    : openSqlite({ file: location, log: failOnError, ...engineOptions(random), ...more })

@@ -1,28 +1,34 @@
-// A process is killed while it cleans up a store, or while it migrates one of format 2. After any number of kills, the
+// A process is killed while it cleans up a store, or while it migrates one. After any number of kills, the
 // store has the same content as the memory engine. CRASH_ROUNDS sets the number of stores.
 // CRASH_SEED repeats a run.
 import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { randomInt } from "node:crypto"
+import * as fs from "node:fs"
+import { DatabaseSync } from "node:sqlite"
 import { type Changes, type Engine, growingChanges, noChanges } from "../../../src/store/Engine.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
+import { openSqliteReader } from "../../../src/store/sqlite/openReader.ts"
 import { Random } from "../../mqtt/generators.ts"
 import { seeded } from "../../base/otp/turns.ts"
 import { changes, delivery, message, session, subscription } from "../../store/rows.ts"
 import { sqliteFolder } from "../../store/sqliteFolder.ts"
 import { onlyIf } from "../../support/applicable.ts"
+import { withHiddenValues, writeFormat3 } from "../../support/formats/format3.ts"
 import { exportOf } from "../../support/formats/released.ts"
 import { importStore } from "../../support/importStore.ts"
 import { openForTest } from "../../support/openForTest.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { hasManySeeds } from "../../support/manySeeds.ts"
-import { assertSameContent, storeContent } from "../../support/storeContent.ts"
+import { assertMigratedContent, assertSameContent, storeContent } from "../../support/storeContent.ts"
 import { killablePostgres, killableSqlite, type KillableStore } from "./killableStores.ts"
 import { canRecord, missingRecorder } from "./RecordedDisk.ts"
 
 const rounds = Number(process.env["CRASH_ROUNDS"] ?? (hasManySeeds ? 2 : 1))
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
 const timeout = 60_000 + rounds * 30_000
+/** These are the first steps of a process. The change of the version is among them. */
+const stepsOfCopy = 16
 
 // --- the content -----------------------------------------------------------------------------------------------------
 
@@ -68,6 +74,8 @@ interface Work {
   readonly prepare: (store: KillableStore, model: Engine, engine: string) => Effect.Effect<unknown, unknown>
   /** The batches that the killed process commits. */
   readonly batches: ReadonlyArray<Batch>
+  readonly keepsCopy?: true
+  readonly compare?: typeof assertSameContent
 }
 
 const cleanUp: Work = {
@@ -97,12 +105,45 @@ const migration: Work = {
   batches: [{ now: Number.MAX_SAFE_INTEGER, changes: noChanges }]
 }
 
+const ofFormat3 = withHiddenValues({
+  ...stored,
+  messages: stored.messages.filter(({ message }) => message >= 2_800),
+  deliveries: stored.deliveries.filter(({ message }) => message >= 2_800)
+})
+
+const migrationOfRows: Work = {
+  prepare: ({ location }, model) => Effect.andThen(writeFormat3(location, [ofFormat3]), model.commit(ofFormat3, 1)),
+  batches: migration.batches,
+  compare: assertMigratedContent
+}
+
 // --- the kills -------------------------------------------------------------------------------------------------------
 
-const assertSame = Effect.fnUntraced(function* (engine: Engine, model: Engine) {
-  assertSameContent(yield* storeContent(engine), yield* storeContent(model))
+const assertSame = Effect.fnUntraced(function* (engine: Engine, model: Engine, work: Work) {
+  const { compare = assertSameContent } = work
+  compare(yield* storeContent(engine), yield* storeContent(model))
   assert.deepStrictEqual({ ...yield* engine.stats, bytes: 0 }, yield* model.stats)
 })
+
+/** A copy that has its name is complete, and has no row of format 4. It exists before the store changes its format. */
+const assertCopy = Effect.fnUntraced(function* (file: string, model: Engine) {
+  const copy = `${file}.before-upgrade`
+  if (!fs.existsSync(copy)) return assert.strictEqual(yield* versionOf(file), 3)
+  assert.strictEqual(yield* versionOf(copy), 3)
+  assertMigratedContent(yield* storeContent(yield* openSqliteReader(copy)), yield* storeContent(model))
+  // The tag and the name of the node, as only format 4 writes them.
+  assert.isFalse(fs.readFileSync(copy).includes("\x01\x06a@test"))
+}, Effect.scoped)
+
+const versionOf = (file: string) =>
+  Effect.sync(() => {
+    const database = new DatabaseSync(file, { readOnly: true })
+    try {
+      return database.prepare("PRAGMA user_version").get()?.["user_version"]
+    } finally {
+      database.close()
+    }
+  })
 
 /** Runs the process once for each of `kills`, or once without a kill. Then it checks the store and finishes the work. */
 const round = Effect.fnUntraced(
@@ -112,11 +153,16 @@ const round = Effect.fnUntraced(
     let reported = 0
     const runs = []
     for (const killAt of kills) {
-      const input = JSON.stringify({ seed, batches: work.batches.filter(({ now }) => now > reported) })
+      const input = JSON.stringify({
+        seed,
+        keepsCopy: work.keepsCopy,
+        batches: work.batches.filter(({ now }) => now > reported)
+      })
       const ended = yield* Effect.promise(() => store.run(input, killAt))
       assert.oneOf(ended.code, killAt === undefined ? [0] : [0, null], ended.stderr)
       reported = Math.max(reported, ...ended.stdout.split("\n").map(Number))
       runs.push(ended)
+      if (work.keepsCopy) yield* assertCopy(store.location, model)
     }
 
     const engine = yield* openForTest(store.location, new Random(seed))
@@ -124,13 +170,13 @@ const round = Effect.fnUntraced(
     assert.deepStrictEqual([session, message], [others.at(-1), stored.messages.at(-1)?.message])
     assert.isAtLeast(committedAt, reported, "a batch that was reported as committed is lost")
     for (const { changes, now } of work.batches) if (now <= committedAt) yield* model.commit(changes, now)
-    yield* assertSame(engine, model)
+    yield* assertSame(engine, model, work)
 
     for (const { changes, now } of work.batches.filter((batch) => batch.now > committedAt)) {
       for (const one of [engine, model]) yield* one.commit(changes, now)
     }
     while (yield* engine.tidy) continue
-    yield* assertSame(engine, model)
+    yield* assertSame(engine, model, work)
     return runs
   },
   Effect.scoped
@@ -149,9 +195,16 @@ const engines = [
   }
 ]
 
-for (const [title, work] of [["clean-up", cleanUp], ["the migration of format 2", migration]] as const) {
+const works: ReadonlyArray<readonly [string, Work]> = [
+  ["clean-up", cleanUp],
+  ["the migration of format 2", migration],
+  ["the migration of format 3", migrationOfRows],
+  ["the copy before a migration", { ...migrationOfRows, keepsCopy: true }]
+]
+
+for (const [title, work] of works) {
   describe(`kills during ${title}, seed ${seed}`, () => {
-    for (const { applies, make, missing, name } of engines) {
+    for (const { applies, make, missing, name } of work.keepsCopy ? engines.slice(0, 1) : engines) {
       it.live(`${name}: ${rounds} stores, and each has everything`, (context) => {
         context.skip(missing !== undefined, missing)
         const random = seeded(seed)
@@ -165,7 +218,8 @@ for (const [title, work] of [["clean-up", cleanUp], ["the migration of format 2"
           // The number of steps varies a little, so a late kill may miss its process.
           for (let count = 0; count < rounds || (killed === 0 && count < 5); count++) {
             // The first kills of all rounds cover the whole work. Later ones meet a process that continues it.
-            const first = 1 + Math.floor((count % rounds * steps + random(steps)) / rounds)
+            const span = work.keepsCopy ? stepsOfCopy : steps
+            const first = 1 + Math.floor((count % rounds * span + random(span)) / rounds)
             const runs = yield* inNewStore([first, ...Array.from({ length: random(3) }, () => 1 + random(steps >> 1))])
             killed += runs.filter(({ code }) => code === null).length
           }

@@ -18,7 +18,7 @@ export interface KillableStore {
 
 const program = "test/product/crash/compaction.ts"
 
-/** Half of the kills are power cuts. */
+/** Half of the kills are power cuts, unless there is a copy: the recorder does not see how that is written. */
 export const killableSqlite = (folder: string, random: (below: number) => number): KillableStore => {
   const data = path.join(folder, "data")
   const disk = new RecordedDisk(data, folder)
@@ -30,7 +30,7 @@ export const killableSqlite = (folder: string, random: (below: number) => number
       disk.begin()
       if (killAt !== undefined) disk.killAt(killAt)
       const ended = await new EmqttdProcess([location], { program, input, environment: disk.environment }).ended
-      if (random(2) === 0) disk.cutPower(someSectors(random))
+      if (random(2) === 0 && !JSON.parse(input).keepsCopy) disk.cutPower(someSectors(random))
       return { ...ended, steps: disk.steps }
     }
   }

@@ -1,55 +1,23 @@
-// Stores, backups and exports of format 2 open completely. The released broker has written them and was then killed
-// (test/support/format2/makeFixtures.ts). Its own export says what each of them contains.
+// A broker migrates the store of each release, and its clients get all that was stored (support/formats/).
+// store/migration/released.long.deno-release.test.ts compares the rows of these stores, their backups and exports.
 import * as fs from "node:fs"
 import * as http from "node:http"
-import * as os from "node:os"
+import * as net from "node:net"
 import * as path from "node:path"
-import type { Packet } from "mqtt-packet"
-import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
-import { EmqttdProcess, run } from "../../cli/EmqttdProcess.ts"
+import { Effect } from "effect"
+import { generate, type Packet, parser } from "mqtt-packet"
+import { describe, expect, onTestFinished } from "vitest"
+import { EmqttdProcess } from "../../cli/EmqttdProcess.ts"
+import { runInProcess } from "../../cli/runInProcess.ts"
+import { sqliteFolder } from "../../store/sqliteFolder.ts"
+import { inSqlite, type TestStore, withPostgres } from "../../store/TestStore.ts"
 import { eventually } from "../../support/eventually.ts"
-import { fixture, format2Settings, largePayload, writePostgres2, writeSqlite2 } from "../../support/formats/format2.ts"
+import { connect, passing, password } from "../../support/formats/manualClient.ts"
+import { exportOf, featuresOf, largePayload, member, releases, settingsOf } from "../../support/formats/released.ts"
 import { freePort } from "../../support/freePort.ts"
-import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { MiniClient } from "./MiniClient.ts"
 
-let server: PostgresDatabase
-beforeAll(() => void (missingPostgres === undefined && (server = PostgresDatabase.create())))
-
-let cwd = ""
-beforeEach(() => {
-  cwd = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-format2-"))
-  fs.mkdirSync(path.join(cwd, "data"), { mode: 0o700 })
-})
-afterEach(() => fs.rmSync(cwd, { recursive: true, force: true }))
-
-const write = (name: string, content: string | Buffer) => fs.writeFileSync(path.join(cwd, name), content)
-const inPostgres = (schema: string) => `[store]\nengine = "postgres"\nurl = "${server.url(schema)}"\n`
-
-const emqttd = async (...args: ReadonlyArray<string>): Promise<string> => {
-  const { code, stderr, stdout } = await run(args, { cwd })
-  expect(code, stderr).toBe(0)
-  return stdout
-}
-
-/** Compares all lines but the first, which has the version of the export and the time of the last commit. */
-const expectExportOf = async (engine: string): Promise<void> => {
-  await emqttd("store", "export", "found.jsonl")
-  const [head = "", ...lines] = fs.readFileSync(path.join(cwd, "found.jsonl"), "utf8").split("\n")
-  expect(JSON.parse(head).emqttd_store).toMatchObject({ session: 9, message: 18 })
-  expect(lines).toEqual(fixture(`${engine}.jsonl`).toString().split("\n").slice(1))
-}
-
-const startBroker = async (...args: ReadonlyArray<string>): Promise<number> => {
-  const port = await freePort()
-  const broker = new EmqttdProcess(["--host", "127.0.0.1", "--port", `${port}`, ...args], { cwd })
-  onTestFinished(async () => {
-    broker.kill()
-    await broker.ended
-  })
-  await broker.told(/listening/)
-  return port
-}
+const { inBoth } = withPostgres()
 
 const shown = (packet: Packet): string => {
   if (packet.cmd !== "publish") return `${packet.cmd} ${packet.messageId}`
@@ -75,21 +43,28 @@ const listen = async (port: number, clientId: string, topic?: string) => {
   }
 }
 
-/** Starts a broker on the store, with a remote for its bridge and a sink for its rule. Everyone gets what was stored. */
-const expectEveryoneServed = async (storeSettings: string): Promise<void> => {
-  let posted = ""
-  const sink = http.createServer((request, response) => {
-    request.on("data", (chunk) => (posted += chunk)).on("end", () => response.end())
-  })
-  const sinkPort = await freePort()
-  await new Promise<void>((resolve) => sink.listen(sinkPort, "127.0.0.1", resolve))
-  onTestFinished(() => void sink.close())
-  write("peer.toml", `[node]\nname = "peer@127.0.0.1"\ndata_dir = "peer"\n`)
-  const remotePort = await startBroker("--config", "peer.toml")
-  const atRemote = await listen(remotePort, "reader", "bridged/#")
-  write("emqttd.toml", storeSettings + format2Settings(remotePort, sinkPort))
-  const port = await startBroker()
+const listening = async (server: net.Server): Promise<number> => {
+  const port = await freePort()
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve))
+  onTestFinished(() => void server.close())
+  return port
+}
 
+/** The far end of the bridge. */
+const remote = (bridged: Array<string>) =>
+  net.createServer((socket) => {
+    const incoming = parser({ protocolVersion: 5 })
+    const send = (packet: Packet) => socket.write(generate(packet, { protocolVersion: 5 }))
+    incoming.on("packet", (packet) => {
+      if (packet.cmd === "connect") send({ cmd: "connack", reasonCode: 0, sessionPresent: false })
+      if (packet.cmd !== "publish") return
+      bridged.push(String(packet.payload))
+      if (packet.qos > 0) send({ cmd: "puback", messageId: packet.messageId })
+    })
+    socket.on("error", () => {}).on("data", (chunk) => incoming.parse(chunk))
+  })
+
+const expectQueuesServed = async (port: number): Promise<void> => {
   const expected = {
     sleeper: [
       "news/a 1: for two",
@@ -113,49 +88,108 @@ const expectEveryoneServed = async (storeSettings: string): Promise<void> => {
   for (const packet of ["state/a 1: on", "state/b 0: off", "state/größe 2: large"]) {
     await (await listen(port, packet, packet.split(" ")[0]))(packet)
   }
-  await atRemote("bridged/a 1: bridged 1", "bridged/a 1: bridged 2", "bridged/a 1: bridged 3")
-  await eventually("the results of the rule", () => posted.includes("ruled 3"))
-  expect(posted.match(/ruled \d/g)).toEqual(["ruled 1", "ruled 2", "ruled 3"])
   await expect(listen(port, "intruder")).rejects.toThrow(/"reasonCode":138/)
 }
 
-const counts = { sessions: 9, subscriptions: 7, messages: 17, deliveries: 21, retained: 3, records: 5 }
+/** With a wrong digest, the broker would take the message for a new one. */
+const expectRepeatRecognised = async (port: number): Promise<void> => {
+  const expectAtWatcher = await listen(port, "watcher", "news/open")
+  const publisher = await connect(port, "publisher")
+  await publisher.ask(
+    { cmd: "publish", topic: "news/open", payload: "no pubrel", qos: 2, messageId: 9, dup: true },
+    "pubrec"
+  )
+  await publisher.publish("news/open", "marker")
+  await expectAtWatcher("news/open 1: marker")
+}
 
-describe("format 2 in sqlite", () => {
-  it("the commands read a store, and a broker delivers all of it", async () => {
-    writeSqlite2(path.join(cwd, "data"))
-    expect(JSON.parse(await emqttd("store", "stats", "--json"))).toMatchObject(counts)
-    await expectExportOf("sqlite")
-    await expectEveryoneServed("")
-  })
+const expectFeaturesServed = async (port: number, release: string, ctl: (words: string) => Promise<unknown>) => {
+  const { hasDelayed, hasJobs, hasStreams, hasTenants } = featuresOf(release)
+  const madeAt = JSON.parse(exportOf(release, "sqlite")[0]).emqttd_store.committed_at
+  // Some day the message is due, and then it is published at the start.
+  if (hasDelayed && Date.now() < madeAt + 3.9e9) expect(await ctl("delayed list")).toMatchObject({ total: 1 })
+  if (hasStreams) await (await listen(port, "historian"))("home/a 1: unread")
+  if (hasJobs) {
+    const expectDeadLetters = await listen(port, "undertaker", "dead/#")
+    const worker = await connect(port, "worker of tasks")
+    await worker.next("publish")
+    worker.drop()
+    await expectDeadLetters("dead/workers/disconnected/2/tasks 1: failed once")
+  }
+  if (!hasTenants) return
+  await expect(connect(port, "", { ...passing, username: "bob", password })).rejects.toThrow(/refused/)
+  const device = await connect(port, "device", { username: "acme/dev", password })
+  expect(shown(await device.next("publish"))).toBe("config 1 again as 1: of acme")
+  // The stored message uses up the quota of its owner.
+  expect(await device.publish("another", "x", { retain: true })).toMatchObject({ reasonCode: 0x97 })
+}
 
-  it("a backup is restored", async () => {
-    write("backup.sqlite", fixture("backup.sqlite"))
-    await emqttd("store", "restore", "backup.sqlite")
-    await expectExportOf("sqlite")
-    await expectEveryoneServed("")
-  })
+/** These clients come without their passwords. */
+const withoutLogins = ["--set", "access.anonymous=loopback", "--set", "authentication.takeover=anyone"]
 
-  it("an export is imported", async () => {
-    write("old.jsonl", fixture("postgres.jsonl"))
-    await emqttd("store", "import", "old.jsonl")
-    await expectExportOf("postgres")
+const expectServed = Effect.fnUntraced(function* (store: TestStore, release: string, ...args: ReadonlyArray<string>) {
+  const { directory } = yield* sqliteFolder
+  const data = store.engine === "sqlite" ? store.args : ["--data", directory]
+  yield* Effect.promise(async () => {
+    let posted = ""
+    const bridged: Array<string> = []
+    const sink = http.createServer((request, response) => {
+      request.on("data", (chunk) => (posted += chunk)).on("end", () => response.end())
+    })
+    const file = path.join(directory, "emqttd.toml")
+    fs.writeFileSync(file, settingsOf(release, await listening(remote(bridged)), await listening(sink)))
+    const port = await freePort()
+    const own = [
+      "--config",
+      file,
+      "--host",
+      "127.0.0.1",
+      "--port",
+      `${port}`,
+      ...withoutLogins,
+      ...data
+    ]
+    const broker = new EmqttdProcess([...own, ...store.engine === "sqlite" ? [] : store.args, ...args])
+    try {
+      await broker.told(/is ready/)
+      await expectQueuesServed(port)
+      await eventually(
+        "the messages of the bridge and the rule",
+        () => bridged.length >= 3 && posted.includes("ruled 3")
+      )
+      expect(bridged).toEqual(["bridged 1", "bridged 2", "bridged 3"])
+      expect(posted.match(/ruled \d/g)).toEqual(["ruled 1", "ruled 2", "ruled 3"])
+      await expectRepeatRecognised(port)
+      const ctl = async (words: string) =>
+        JSON.parse((await runInProcess(["ctl", ...words.split(" "), "--json", ...data])).stdout)
+      await expectFeaturesServed(port, release, ctl)
+    } finally {
+      broker.kill()
+      await broker.ended
+    }
   })
 })
 
-describe.skipIf(missingPostgres !== undefined)("format 2 in postgres", () => {
-  it("the commands read a store, and a broker delivers all of it", async () => {
-    writePostgres2(server, "released")
-    write("emqttd.toml", inPostgres("released"))
-    expect(JSON.parse(await emqttd("store", "stats", "--json"))).toMatchObject(counts)
-    await expectExportOf("postgres")
-    await expectEveryoneServed(inPostgres("released"))
+for (const release of releases.filter((one) => one !== member)) {
+  inBoth(`the store of ${release} is migrated and served`, function* (store) {
+    store.writeReleased(release)
+    yield* expectServed(store, release)
+    expect(store.version).toBe(4)
+  })
+}
+
+describe("a member whose peer is away", () => {
+  const asMember = ("--node-name a@test --cluster-listen 127.0.0.1:0 --set cluster.forget_after=3650d " +
+    "--set cluster.wait_after_crash=false").split(" ")
+
+  inSqlite("serves its store after the migration", function* (store) {
+    store.writeReleased(member)
+    yield* Effect.scoped(store.open())
+    yield* expectServed(store, member, ...asMember)
   })
 
-  it("an export is imported", async () => {
-    write("emqttd.toml", inPostgres("imported"))
-    write("old.jsonl", fixture("sqlite.jsonl"))
-    await emqttd("store", "import", "old.jsonl")
-    await expectExportOf("sqlite")
+  inSqlite("serves its store without a migration", function* (store) {
+    store.writeReleased(member)
+    yield* expectServed(store, member, ...asMember)
   })
 })

@@ -107,7 +107,7 @@ const fillFeatures = async (port: number, emqttd: Command): Promise<void> => {
 }
 
 /** A job fails on this node, and goes to the worker of a peer. That cannot store it, so it stays in the outbox. */
-const fillOutbox = async (port: number, peer: Node, peerStore: string): Promise<void> => {
+const fillOutbox = async (port: number, peer: Node, peerStore: string, hasOutbox: () => boolean) => {
   const worker = await holdJob(port, "far", passing)
   await (await connect(peer.port, "far worker")).subscribe("$share/workers/far")
   // The route of the far worker travels ahead of this message.
@@ -117,8 +117,12 @@ const fillOutbox = async (port: number, peer: Node, peerStore: string): Promise<
   const pinging = setInterval(() => pinger.send({ cmd: "publish", topic: "ping", payload: "", qos: 0 }), 100)
   await watcher.next("publish")
   clearInterval(pinging)
-  new DatabaseSync(peerStore).exec("PRAGMA busy_timeout = 60000; BEGIN IMMEDIATE")
+  const lock = new DatabaseSync(peerStore)
+  lock.exec("PRAGMA busy_timeout = 60000; BEGIN IMMEDIATE")
   worker.drop()
+  // The node takes the job back if the peer stays silent, so the kill has to follow at once.
+  while (!hasOutbox()) await setTimeout(5)
+  return () => lock.close()
 }
 
 interface Node {
@@ -126,7 +130,12 @@ interface Node {
   readonly process: EmqttdProcess
 }
 
-const make = async (engine: string, store: string, save: (cwd: string, emqttd: Command) => void): Promise<void> => {
+const make = async (
+  engine: string,
+  store: string,
+  hasOutbox: (cwd: string) => boolean,
+  save: (cwd: string, emqttd: Command) => void
+): Promise<void> => {
   const cwd = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-released-"))
   const absentPort = await freePort()
   const settings = `${settingsOf(release, absentPort, absentPort)}\n[http]\nenabled = false\n`
@@ -143,7 +152,9 @@ const make = async (engine: string, store: string, save: (cwd: string, emqttd: C
   }
   try {
     const door = `127.0.0.1:${await freePort()}`
-    const { port, process: broker } = await start(release === member ? `--node-name a@test --cluster-listen ${door}` : "")
+    const { port, process: broker } = await start(
+      release === member ? `--node-name a@test --cluster-listen ${door}` : ""
+    )
     const peer = release === member
       ? await start(`-c peer.toml --data peer --node-name b@test --cluster-listen 127.0.0.1:0 --cluster ${door}`)
       : undefined
@@ -152,12 +163,13 @@ const make = async (engine: string, store: string, save: (cwd: string, emqttd: C
     emqttd("ctl users add bob")
     await fillFeatures(port, emqttd)
     emqttd("ctl bans add client intruder")
-    if (peer !== undefined) await fillOutbox(port, peer, path.join(cwd, "peer", "store.sqlite"))
+    emqttd("ctl acl add deny subscribe secret/#")
     // Nobody waits for the commit of an attempt or a bookmark, so no event shows it.
     await setTimeout(3_000)
-    if (peer === undefined) emqttd("ctl acl add deny subscribe secret/#")
+    const unlock = peer && await fillOutbox(port, peer, path.join(cwd, "peer", "store.sqlite"), () => hasOutbox(cwd))
     broker.kill()
     await broker.ended
+    unlock?.()
     save(cwd, emqttd)
     emqttd("store export export.jsonl")
     keep(`${engine}.jsonl`, fs.readFileSync(path.join(cwd, "export.jsonl")))
@@ -173,7 +185,10 @@ const keep = (name: string, bytes: Buffer | string): void => {
   fs.writeFileSync(path.join(import.meta.dirname, release, `${name}.gz`), gzipSync(bytes, { level: 9 }))
 }
 
-await make("sqlite", "", (cwd, emqttd) => {
+const inWal = (cwd: string) =>
+  /cluster_outbox.{0,199}rule:\$job/s.test(fs.readFileSync(path.join(cwd, "data/store.sqlite-wal"), "latin1"))
+
+await make("sqlite", "", inWal, (cwd, emqttd) => {
   for (const name of ["store.sqlite", "store.sqlite-wal"]) keep(name, fs.readFileSync(path.join(cwd, "data", name)))
   emqttd("store backup backup.sqlite")
   keep("backup.sqlite", fs.readFileSync(path.join(cwd, "backup.sqlite")))
@@ -184,6 +199,8 @@ try {
   await make(
     "postgres",
     `engine = "postgres"\nurl = "${server.url("emqttd")}"`,
+    () =>
+      server.query("SELECT 1 FROM emqttd.log WHERE encode(body, 'escape') LIKE '%cluster_outbox%rule:$job%'") !== "",
     () => keep("postgres.sql", server.dump("emqttd"))
   )
 } finally {

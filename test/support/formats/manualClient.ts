@@ -40,4 +40,3 @@ export const connect = async (port: number, clientId: string, more: object = {})
       ask({ cmd: "publish", topic, payload, qos: 1, ...options }, "puback")
   }
 }
-
