@@ -15,6 +15,7 @@ import {
   lastSequence,
   noWrites,
   type QueueRange,
+  type QueueSums,
   ready,
   type Step,
   type Tables,
@@ -52,6 +53,7 @@ type Pass<Wait> = (tables: Tables<Wait>, maxBytes: number) => Step<Wait, Convert
 const sessionsAtOnce = 1_000
 const namedAtOnce = 64
 const queuesAtOnce = 256
+const deliveriesAtOnce = 4_096
 const headsAtOnce = 64
 const messagesAtOnce = 256
 
@@ -161,33 +163,41 @@ const records = <Wait>(kind: string, after: string): Pass<Wait> =>
     return { writes, readBytes, next: last === undefined ? undefined : records(kind, last) }
   }
 
+type WaitingQueue = QueueRange & Pick<QueueSums, "deliveries">
+
+/** Returns the first items, up to the one with which their sizes reach `limit`. */
+const upTo = <Item>(limit: number, items: ReadonlyArray<Item>, sizeOf: (item: Item) => number): ReadonlyArray<Item> => {
+  let sum = 0
+  const last = items.findIndex((item) => (sum += sizeOf(item)) >= limit)
+  return last < 0 ? items : items.slice(0, last + 1)
+}
+
 /** `waiting` has the rest of the queues of the sessions up to `after`. */
-const queues = <Wait>(after: number, waiting: ReadonlyArray<QueueRange>): Pass<Wait> =>
+const queues = <Wait>(after: number, waiting: ReadonlyArray<WaitingQueue>): Pass<Wait> =>
   function* (tables, maxBytes) {
     if (waiting.length === 0) {
       const last = (yield* tables.readSessions(after, queuesAtOnce)).at(-1)?.key
       if (last === undefined) return { writes: {}, readBytes: 0, next: undefined }
       const sums = yield* tables.queues.readSums(after + 1, last)
-      const ranges = sums.map(({ session }) => ({ session, from: 0, to: lastSequence }))
+      const ranges = sums.map(({ deliveries, session }) => ({ session, deliveries, from: 0, to: lastSequence }))
       return { writes: {}, readBytes: 0, next: queues(last, ranges) }
     }
-    const { heads, readBytes, rest } = chooseChunks(
-      waiting,
-      yield* tables.queues.readHeads(waiting, headsAtOnce),
-      maxBytes
-    )
+    // A long queue fills the step alone, so the heads of the others would be read in vain.
+    const due = upTo(deliveriesAtOnce, waiting, ({ deliveries }) => deliveries)
+    const { heads, readBytes, rest } = chooseChunks(due, yield* tables.queues.readHeads(due, headsAtOnce), maxBytes)
     const bodies = heads.length === 0 ? [] : yield* tables.queues.readChunks(heads)
     const changed = heads.flatMap((head, index) => currentChunk(head, bodies[index] ?? new Uint8Array(0)) ?? [])
-    return { writes: { removedChunks: changed, addedChunks: changed }, readBytes, next: queues(after, rest) }
+    const next = queues<Wait>(after, [...rest, ...waiting.slice(due.length)])
+    return { writes: { removedChunks: changed, addedChunks: changed }, readBytes, next }
   }
 
 const chooseChunks = (
-  ranges: ReadonlyArray<QueueRange>,
+  ranges: ReadonlyArray<WaitingQueue>,
   found: ReadonlyArray<ReadonlyArray<ChunkHead>>,
   maxBytes: number
 ) => {
   const heads: Array<ChunkHead> = []
-  const rest: Array<QueueRange> = []
+  const rest: Array<WaitingQueue> = []
   let readBytes = 0
   for (const [index, range] of ranges.entries()) {
     const all = found[index] ?? []
@@ -227,12 +237,7 @@ const currentChunk = (head: ChunkHead, body: Uint8Array): Chunk | undefined => {
 
 const sharedMessages = <Wait>(after: number): Pass<Wait> =>
   function* ({ queues }, maxBytes) {
-    let readBytes = 0
-    const listed = (yield* queues.listUsers?.(after, messagesAtOnce) ?? ready([])).filter(({ size }) => {
-      if (readBytes >= maxBytes) return false
-      readBytes += size
-      return true
-    })
+    const listed = upTo(maxBytes, yield* queues.listUsers?.(after, messagesAtOnce) ?? ready([]), ({ size }) => size)
     const last = listed.at(-1)?.message
     if (last === undefined) return { writes: {}, readBytes: 0, next: undefined }
     const bodies = yield* queues.readMessages(listed.map(({ message }) => message))
@@ -246,5 +251,5 @@ const sharedMessages = <Wait>(after: number): Pass<Wait> =>
       writeMessageRecord(to, row)
       return recordsIn(seal(to.written())).map((record) => ({ message, users, record }))
     })
-    return { writes: { addedMessages }, readBytes, next: sharedMessages(last) }
+    return { writes: { addedMessages }, readBytes: sumOf(listed, ({ size }) => size), next: sharedMessages(last) }
   }
