@@ -4,7 +4,7 @@ import { assert } from "@effect/vitest"
 import { Deferred, Effect } from "effect"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import { Random } from "../../mqtt/generators.ts"
-import { createFormat3, keepingFormat3, withHiddenValues, writeFormat3 } from "../../support/formats/format3.ts"
+import { createFormat3, keepingFormat3, withHiddenValues } from "../../support/formats/format3.ts"
 import { hasManySeeds } from "../../support/manySeeds.ts"
 import { openForTest } from "../../support/openForTest.ts"
 import { assertMigratedContent, storeContent } from "../../support/storeContent.ts"
@@ -75,7 +75,7 @@ for (let seed = 0; seed < seeds; seed++) {
   inBoth(`commits and reads between the steps, seed ${seed}`, (store) => history(store, new Random(seed)))
 }
 
-inBoth("a store with more sessions, deliveries and shared messages than a step reads", function* (store) {
+inBoth("a log with more sessions, deliveries and shared messages than a step reads", function* (store) {
   const sessions = numbers(1_100).map((number) => session(number))
   const batch = withHiddenValues({
     ...queued(numbers(6_000), (number) => number % 20 === 0 ? [2, 3] : [number < 4_900 ? 1 : number - 4_899], 600),
@@ -84,8 +84,11 @@ inBoth("a store with more sessions, deliveries and shared messages than a step r
   })
   const model = yield* openMemory
   yield* model.commit(batch, 1)
-  yield* writeFormat3(store.location, [batch])
-  const engine = yield* store.open()
+  yield* createFormat3(store.location)
+  const engine = yield* keepingFormat3(store.open())
+  yield* engine.commit(batch, 1)
+  yield* engine.migration.begin
+  yield* engine.migration.finish(Effect.void)
   assert.strictEqual(store.version, 4)
   assertMigratedContent(yield* storeContent(engine), yield* storeContent(model))
 })
