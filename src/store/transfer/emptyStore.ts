@@ -14,11 +14,12 @@ import {
   watchedTopicsKind,
   watchStateKind
 } from "../StoredState.ts"
-import { provenanceKind, storedMemberKind } from "../workers/storedMember.ts"
+import { provenanceKind, storedMemberKind, versionKind } from "../workers/storedMember.ts"
 
 const aboutTheNode = [
   storedMemberKind,
   provenanceKind,
+  versionKind,
   watchStateKind,
   watchedTopicsKind,
   curveKind,

@@ -8,6 +8,8 @@ import type { Engine, RecordRow, StoreFailure } from "../Engine.ts"
 export const storedMemberKind = "cluster_self"
 /** The record of cluster/membership/Provenance.ts. */
 export const provenanceKind = "cluster_provenance"
+/** The record of cluster/membership/ClusterVersion.ts. */
+export const versionKind = "cluster_version"
 /** The records of cluster/forward/ReplacedStores.ts. The key is the name of a peer. */
 export const peerStoreKind = "cluster_peer_store"
 /**
