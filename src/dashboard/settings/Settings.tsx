@@ -99,7 +99,7 @@ const ListAndForm = () => {
 }
 
 /** A common key of a named table stands for all tables of its kind. Each row goes to the first task that has it. */
-const byTask = (rows: ReadonlyArray<Listed>, { tables, tasks = [] }: ConfigSchema) => {
+const byTask = (rows: ReadonlyArray<Listed>, { tables, tasks }: ConfigSchema) => {
   const left = new Set(rows.filter(({ key }) => isOfferedSetting(key)))
   return tasks.map(({ keys, title }) => ({
     title,

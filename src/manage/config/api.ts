@@ -101,8 +101,8 @@ export const TableDeclaration = Schema.Struct({
 
 export const ConfigSchema = Schema.Struct({
   tables: Schema.Array(TableDeclaration),
-  /** The common settings, by task. The name of a named table in a key is an example. Earlier releases omit this. */
-  tasks: Schema.optional(Schema.Array(Schema.Struct({ title: Schema.String, keys: Lines })))
+  /** The common settings, by task. The name of a named table in a key is an example. */
+  tasks: Schema.Array(Schema.Struct({ title: Schema.String, keys: Lines }))
 })
 
 /** The number of a revision, or its id. A revision that has lost after a split can only be named by its id. */
