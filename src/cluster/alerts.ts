@@ -152,11 +152,6 @@ export const onlyReordered: NoAlert = {
   counters: ["cluster_barriers_missed_total"]
 }
 
-export const neverCounted: NoAlert = {
-  because: "The counter stays at 0. It exists for queries that name it.",
-  counters: ["cluster_words_dropped_total"]
-}
-
 export const groupHasEnded: NoAlert = {
   because: "The shared group has no member any more, so the message has no subscriber.",
   counters: ["forward_nobody_total"]

@@ -296,8 +296,6 @@ export class Counters {
    * these sessions may be lost.
    */
   cluster_gaps_dropped_total = 0
-  /** Always 0. It stays for the dashboards and queries that name it. */
-  cluster_words_dropped_total = 0
   /** With cluster.ownership = "database": calls to the table of owners, and the rows that they have read or changed. */
   cluster_owner_batches_total = 0
   cluster_owner_changes_total = 0

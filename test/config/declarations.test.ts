@@ -58,11 +58,11 @@ describe("a required setting", () => {
 
 describe("a reload", () => {
   it("applies a live setting of a table that needs a restart", () => {
-    const next = settingsOf("[cluster]\nallow_protocol_1 = true\nmax_members = 5")
+    const next = settingsOf('[cluster]\ntoken_file = "/token"\nmax_members = 5')
     assert.deepStrictEqual(changedForRestart(defaultSettings, next), ["cluster.max_members"])
     assert.deepStrictEqual(withLiveTables(defaultSettings, next).cluster, {
       ...defaultSettings.cluster,
-      allowProtocol1: true
+      tokenFile: "/token"
     })
   })
 
@@ -82,7 +82,7 @@ describe("a reload", () => {
 })
 
 describe("the settings that nodes compare", () => {
-  it("have the keys and the notation of release 0.2.0", () => {
+  it("have keys and a notation that do not change", () => {
     const rules = '[message_rules.b]\nsql = ""\n[message_rules.a]\nsql = ""'
     assert.include(Object.fromEntries(uniformSettings(settingsOf(rules))), {
       "access.anonymous": "loopback",

@@ -83,8 +83,6 @@ export const cluster = section({
       starts, and if secret or secret_file is set.`,
     tokenFile: setting("token_file", "Token file", file, "", "live")`
       A file with the token, instead of token. Later starts do not need the file.`,
-    allowProtocol1: setting("allow_protocol_1", "Accept protocol 1 (no effect)", trueOrFalse, false, "live")`
-      Has no effect, so remove it.`,
     tls: setting("tls", "Use TLS", trueOrFalse, false)`
       TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one
       checks it with ca. SIGHUP reads the files again, for new links.`,
