@@ -115,7 +115,6 @@ test-cluster: $(READY) #- kill, restart and split real clusters under load; CLUS
 
 test-upgrade: dist/emqttd #- run mixed clusters and rolling upgrades with the previous release; FORMER=/path/to/emqttd
 	@$(call find_release,FORMER,lastRelease) && $(call find_release,OLDER,olderRelease) && \
-		$(call find_release,INTERMEDIATE,intermediateRelease) && \
 		FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=2 $$(grep -rlE 'env\["(FORMER|OLDER)"\]' test) $(ARGS)
 
 test-failover: dist/emqttd #- kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3

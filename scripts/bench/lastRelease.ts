@@ -8,16 +8,12 @@ import { projectRoot } from "./brokers.ts"
 
 /** 0.5.0. Set it to the new commit after each release. */
 export const lastReleaseCommit = "46495d01"
-/** 0.3.0. A cluster refuses its nodes. */
-const olderReleaseCommit = "c9556edf"
-/** 0.4.0, the last release that links to those nodes. */
-const intermediateReleaseCommit = "963614f6"
+/** 0.4.0. A cluster refuses its nodes. */
+const olderReleaseCommit = "963614f6"
 
 export const lastRelease = (): string => executableOf(lastReleaseCommit)
 
 export const olderRelease = (): string => executableOf(olderReleaseCommit)
-
-export const intermediateRelease = (): string => executableOf(intermediateReleaseCommit)
 
 const executableOf = (commit: string): string => {
   const program = path.join(cacheFolder(), "releases", `emqttd-${commit}`)

@@ -7,7 +7,7 @@
 
 /**
  * The byte after the length of a frame. Each kind belongs to one part. A peer ignores unknown kinds, so that versions
- * can mix. Release 0.4.0 can still send 0xb8, 0xc8, 0xd8 and the free numbers in 0x40 to 0x5c and 0x88 to 0x8c.
+ * can mix.
  */
 export const FrameKind = {
   /** Links.ts: handshake, credit, heartbeat. 0x00 to 0x0f */
@@ -23,6 +23,8 @@ export const FrameKind = {
   Invited: 0x07,
   /** JoinGuard.ts */
   Standing: 0x0b,
+  /** ClusterVersion.ts */
+  Version: 0x0c,
   /** Membership. 0x10 to 0x1f */
   Probe: 0x10,
   ProbeAck: 0x11,
@@ -103,8 +105,6 @@ export const FrameKind = {
   StreamResponse: 0xb1,
   StreamCancel: 0xb2,
   /** Sessions during a restart. 0x88 to 0x8f */
-  /** Only 0.4.0 sends this (OlderNodes.ts). */
-  OlderMembers: 0x8d,
   /** AwaitedMembers.ts: the members that have stopped */
   Stopped: 0x8e,
   /** SessionIndex.ts */

@@ -74,6 +74,6 @@ export const map = <A>(layout: Layout<A>, count?: Layout<number>) =>
     (all) => Array.from(all, ([key, value]) => ({ key, value }))
   )
 
-/** Earlier releases end the frame before this field. */
+/** A lower version of the protocol ends the frame before this field. */
 export const optional = <A>(layout: Layout<A>, absent: NoInfer<A>) =>
   make<A>((from) => from.atEnd ? absent : layout.readFrom(from), layout.writeTo)

@@ -47,8 +47,7 @@ export class StoreStates implements BusPart {
     const fullness = reader.uint8()
     if (fullness === Fullness.Roomy) this.full.delete(name)
     else this.full.set(name, fullness === Fullness.ReserveLow)
-    // Release 0.4.0 sends no third byte.
-    if (reader.atEnd || reader.uint8() === 0) this.cutOff.delete(name)
+    if (reader.uint8() === 0) this.cutOff.delete(name)
     else this.cutOff.add(name)
   }
 

@@ -6,7 +6,6 @@ import { createHash } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
 import { ascending } from "../base/std/collections.ts"
 import { sectionsOf } from "./Catalog.ts"
-import { leastCapacity } from "./sections/queue.ts"
 import type { Settings } from "./Settings.ts"
 import { valueAt } from "./SettingsSource.ts"
 import type { Fields, Named } from "./table.ts"
@@ -16,18 +15,14 @@ const eachTable = ".*"
 /** Other nodes get no longer value. Above it, one digest stands for all tables. */
 const maxDigestsLength = 2_000
 
-/** Values as texts, by keys such as "queue.capacity". Members compare these texts, so their form is a protocol. */
+/** Values as texts, by keys such as "queue.capacity". Other nodes compare them with their own. */
 export const uniformSettings = (settings: Settings): ReadonlyMap<string, string> => {
   const values: Array<readonly [key: string, value: string]> = []
   const names: typeof values = []
-  // In that form, an automatic capacity is the least that it holds, and "auto" as the wait after a crash is false.
-  const queue = { ...settings.queue, capacity: leastCapacity(settings.queue) }
-  const cluster = { ...settings.cluster, waitAfterCrash: settings.cluster.waitAfterCrash === true }
-  const compared = { ...settings, cluster, queue }
   for (const [table, { fields, hasUniformNames, hasUniformTables }] of sectionsOf(settings)) {
     for (const [name, { codec, key, marks }] of Object.entries(fields)) {
       if (!marks.includes("uniform")) continue
-      values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema())(valueAt(compared, [table, name])))])
+      values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema())(valueAt(settings, [table, name])))])
     }
     const tables = settings[table]
     if (!Array.isArray(tables)) continue

@@ -42,7 +42,7 @@ export interface Merged<A> {
 export type Combining<A> =
   | { readonly _tag: "Alone"; readonly isNeverPassedOn?: true }
   | Merged<A>
-  | { readonly _tag: "Pages"; readonly preferences?: Readonly<Record<string, string>> }
+  | { readonly _tag: "Pages" }
   | { readonly _tag: "Holder" }
   | { readonly _tag: "Everyone"; readonly among: Among }
   | { readonly _tag: "Anyone"; readonly when: (request: RequestParts) => boolean }
@@ -72,9 +72,6 @@ export const merged = <A>(
 
 /** The pages of all members become one page, and each row names its node. The handler has to use `pageResponse`. */
 export const mergedPages = { _tag: "Pages" } as const
-
-/** An older node refuses these query parameters. It is then asked without them, so that its rows are not missing. */
-export const mergedPagesWith = (preferences: Readonly<Record<string, string>>) => ({ ...mergedPages, preferences })
 
 /** The member that has the client responds, and the others respond with 404. */
 export const holder = { _tag: "Holder" } as const

@@ -16,8 +16,6 @@ export interface RecordKind<A = unknown> {
   readonly name: string
   /** A plural for messages, such as "API keys". */
   readonly title: string
-  /** The first release that has the kind. */
-  readonly since: `${number}.${number}.${number}`
   readonly codec: RecordCodec<A>
   /** The largest number of records. */
   readonly limit: (settings: Settings) => number
@@ -34,8 +32,6 @@ export interface RecordKind<A = unknown> {
   readonly damage: "lock" | "report"
   /** For a backup without secrets. `withoutSecrets` returns the same entry if it has none, or null to leave it out. */
   readonly backup: "whole" | { withoutSecrets(entry: A): A | null }
-  /** An export has all records. With "warn" it counts them, because releases before `since` would ignore them. */
-  readonly export: "warn" | "silent"
   /** True if a node may leave its cluster before another member has committed these records. */
   readonly isExpendable?: boolean
   /** Only for a kind that belongs to another state than "access". That state restores the records. */

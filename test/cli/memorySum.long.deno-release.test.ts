@@ -100,15 +100,15 @@ describe("a worker", () => {
   })
 })
 
-it("the parent counts an equal share for a worker that never reports, and tells all only of changes", () => {
+it("the parent responds to the reporter, and tells all only of changes", () => {
   const told: Array<string> = []
   const tell = (name: string) => (isHigh: boolean) => void told.push(`${name} ${isHigh}`)
-  const current = { isReady: true, residentBytes: 150, tellMemory: tell("current") }
-  const earlier = { isReady: false, residentBytes: undefined, tellMemory: tell("earlier") }
-  const review = memorySum(new Map<number, MeasuredWorker>([[1, current], [2, earlier]]), 2, 100)
-  review(current)
-  earlier.isReady = true
-  review()
-  review(current)
-  assert.deepStrictEqual(told, ["current false", "current true", "earlier true", "current true"])
+  const first = { residentBytes: 150, tellMemory: tell("first") }
+  const second = { residentBytes: undefined, tellMemory: tell("second") }
+  const review = memorySum(new Map<number, MeasuredWorker>([[1, first], [2, second]]), 2, 100)
+  review(first)
+  second.residentBytes = 100
+  review(second)
+  review(first)
+  assert.deepStrictEqual(told, ["first false", "first true", "second true", "first true"])
 })

@@ -5,9 +5,9 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:f
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { defaultSettings } from "../../src/app/settings/catalog.ts"
-import { Refusal } from "../../src/cluster/links/handshake.ts"
+import { Refusal, versionsSpoken } from "../../src/cluster/links/handshake.ts"
 import { Broker } from "../../src/app/Broker.ts"
-import { DeclaredRestrictions } from "../../src/app/cluster/declaredRestrictions.ts"
+import { SpokenVersions } from "../../src/app/cluster/makeClusterVersion.ts"
 import { ClusterRoutes } from "../../src/cluster/routes/ClusterRoutes.ts"
 import type { LoadedSettings } from "../../src/config/loadSettings.ts"
 import type { Settings } from "../../src/config/Settings.ts"
@@ -15,6 +15,9 @@ import { type ConnectOptions, TestClient, type Version } from "../support/TestCl
 
 const files = ["store.sqlite", "store.sqlite-wal"]
 const patienceMillis = 20_000
+
+/** For `startOne`: a node that is not upgraded yet. */
+export const lowerVersion = { lowest: versionsSpoken.lowest, highest: versionsSpoken.lowest }
 
 /** The clients of a node that has crashed or is cut off get new sessions at once. */
 export const withoutWait = (settings: Settings): Settings => ({
@@ -79,7 +82,7 @@ export class BrokerCluster {
     return started
   }
 
-  async startOne(name: string, restrictions = DeclaredRestrictions.defaultValue()): Promise<ClusteredBroker> {
+  async startOne(name: string, versions = versionsSpoken): Promise<ClusteredBroker> {
     const folder = this.folders.get(name) ?? this.newFolder()
     this.folders.set(name, folder)
     const scope = Scope.makeUnsafe()
@@ -104,7 +107,7 @@ export class BrokerCluster {
     const broker = await Effect.runPromise(
       Broker.start(settings).pipe(
         Effect.provideService(Scope.Scope, scope),
-        Effect.provideService(DeclaredRestrictions, restrictions),
+        Effect.provideService(SpokenVersions, versions),
         Effect.provide(Logger.layer([]))
       )
     )

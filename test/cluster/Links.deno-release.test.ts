@@ -29,7 +29,7 @@ const pair = async (options: LinkedOptions = {}): Promise<readonly [LinkedNode, 
   const [a, b] = [await node("a", options), await node("b", options)]
   a.call(b)
   await until(() => a.seen.length > 0 && b.seen.length > 0)
-  assert.deepStrictEqual([a.seen, b.seen], [["up b v2"], ["up a v2"]])
+  assert.deepStrictEqual([a.seen, b.seen], [["up b v3"], ["up a v3"]])
   a.seen.length = b.seen.length = 0
   return [a, b]
 }
@@ -130,29 +130,29 @@ describe("Links", () => {
         b.pass(100)
         await until(() => !a.scheduler.busy && !b.scheduler.busy)
       }
-      assert.deepStrictEqual([a.seen, b.seen[0], b.seen.length], [[`up b${round} v2`], `up a${round} v2`, 51])
+      assert.deepStrictEqual([a.seen, b.seen[0], b.seen.length], [[`up b${round} v3`], `up a${round} v3`, 51])
     }
   })
 
   it("nodes without a common version refuse each other with a reason, and others use the highest common version", async () => {
-    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 3, highest: 4 } })]
+    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 4, highest: 5 } })]
     young.call(old)
-    const reason = "no common version of the protocol between nodes: old speaks 1 to 2, the other one 3 to 4"
+    const reason = "no common version of the protocol between nodes: old speaks 2 to 3, the other one 4 to 5"
     await until(() => old.logged.length > 0 && young.logged.length > 0)
     assert.deepStrictEqual(old.logged, [`cluster: node refused {"reason":"${reason}"}`])
     assert.include(young.logged.join(), `cluster: refused by a node {"reason":"${reason}"`)
-    const both = await node("both", { versions: { lowest: 2, highest: 3 } })
+    const both = await node("both", { versions: { lowest: 3, highest: 4 } })
     both.call(old)
     both.call(young)
     await until(() => both.seen.length === 2)
-    assert.deepStrictEqual(both.seen.toSorted(), ["up old v2", "up young v3"])
+    assert.deepStrictEqual(both.seen.toSorted(), ["up old v3", "up young v4"])
   })
 
   it("fields that only a later version knows are ignored", async () => {
-    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 2, highest: 3 } })]
+    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 3, highest: 4 } })]
     young.call(old)
     await until(() => old.seen.length === 1 && young.seen.length === 1)
-    assert.deepStrictEqual([old.seen, young.seen], [["up young v2"], ["up old v2"]])
+    assert.deepStrictEqual([old.seen, young.seen], [["up young v3"], ["up old v3"]])
     const unknown = [0x0f, 0x1f, 0x2f, 0x80, 0xff].map((kind) => kind as FrameKind)
     for (let round = 0; round < 200; round++) {
       for (const kind of unknown) assert.isTrue(young.links.send("old", kind, Buffer.alloc(10_000)))
@@ -160,7 +160,7 @@ describe("Links", () => {
     }
     young.links.send("old", FrameKind.Messages, text("last"))
     await until(() => old.seen.length > 1)
-    assert.deepStrictEqual(old.seen, ["up young v2", "young: last"])
+    assert.deepStrictEqual(old.seen, ["up young v3", "young: last"])
     assert.deepStrictEqual([old.counters.cluster_frames_bad_total, young.counters.cluster_queue_full_total], [0, 0])
   })
 
@@ -178,7 +178,7 @@ describe("Links", () => {
       dialer.call(b)
       b.call(called)
       await until(() => dialer.seen.length === 1 && called.seen.length === 1)
-      assert.deepStrictEqual([dialer.seen, called.seen], [["up b v2"], ["up b v2"]])
+      assert.deepStrictEqual([dialer.seen, called.seen], [["up b v3"], ["up b v3"]])
     }
     b.links.useSecrets([after, before])
     assert.strictEqual(a.links.links.get("b")?.phase, "up")
@@ -186,8 +186,8 @@ describe("Links", () => {
     assert.strictEqual(a.links.useSecrets([after]), 1)
     a.live()
     b.live()
-    await until(() => a.seen.includes("up b v2") && b.seen.includes("up a v2"))
-    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v2"], ["down a", "up a v2"]])
+    await until(() => a.seen.includes("up b v3") && b.seen.includes("up a v3"))
+    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v3"], ["down a", "up a v3"]])
     assert.strictEqual(b.links.links.get("a")?.secret, after)
     const late = await node("late", { secrets: [before] })
     late.call(a)
@@ -305,7 +305,7 @@ describe("Links", () => {
     a.live()
     b.live()
     await until(() => a.seen.filter((one) => one.startsWith("up")).length === 1)
-    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v2"], ["down a", "up a v2"]])
+    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v3"], ["down a", "up a v3"]])
     assert.isTrue(b.logged.some((line) => line.includes("invalid bytes: bad")))
     assert.strictEqual(b.counters.cluster_frames_bad_total, 1)
   })
@@ -347,8 +347,8 @@ describe("Links", () => {
     again.call(a)
     again.pass(100)
     await until(() => again.seen.length > 0 && a.seen.length === 2)
-    assert.deepStrictEqual(a.seen, ["down b", "up b v2"])
-    assert.deepStrictEqual(again.seen, ["up a v2"])
+    assert.deepStrictEqual(a.seen, ["down b", "up b v3"])
+    assert.deepStrictEqual(again.seen, ["up a v3"])
     assert.isFalse(b.links.peers.has("c"))
   })
 
@@ -381,7 +381,7 @@ describe("Links", () => {
     const exit = await Effect.runPromise(Fiber.await(lives))
     assert.isTrue(Exit.isFailure(exit))
     await until(() => b.seen.length === 2)
-    assert.deepStrictEqual([a.seen, b.seen], [["up b v2", "down b"], ["up a v2", "down a"]])
+    assert.deepStrictEqual([a.seen, b.seen], [["up b v3", "down b"], ["up a v3", "down a"]])
     a.cluster.live(Effect.runFork)
     a.pass(500)
     await until(() => a.seen.length === 3 && b.seen.length === 3)

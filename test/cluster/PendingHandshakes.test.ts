@@ -68,7 +68,7 @@ describe("300 silent connections of one address that are opened again and again"
     a.live()
     await until(() => closed > 300)
     b.live().call(a)
-    await until(() => a.seen.includes("up b v2") && b.seen.includes("up a v2"))
+    await until(() => a.seen.includes("up b v3") && b.seen.includes("up a v3"))
     const told = a.warnings.filter((line) => line.includes("cluster.max_handshakes_per_address is reached"))
     // A slow run also gets summaries, which count the repeats.
     assert.strictEqual(told.filter((line) => !line.includes('"times":')).length, 1)

@@ -1,5 +1,5 @@
 // Access rules with claims in a cluster.
-import { assert, it, onTestFinished } from "vitest"
+import { it, onTestFinished } from "vitest"
 import { byMethod, login, renew, siteRule, tokenWith, willAt, withTokens } from "../broker/connection/tokenClients.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { BrokerCluster, until } from "./BrokerCluster.ts"
@@ -25,22 +25,4 @@ it("another node publishes the will of a dead node's client by its renewed claim
   await watcher.receive("publish", { topic: "a/renewed" })
   await cluster.kill("a")
   await watcher.receive("publish", { topic: "a/will" })
-})
-
-it("a cluster with an older node takes no access rule with claims", async () => {
-  const cluster = startCluster()
-  await cluster.startOne("b", [])
-  const a = await cluster.startOne("a")
-  await cluster.sees("a", "b", true)
-  const plain = await adminCall(a, "POST", "/api/v1/rules", { rule: { effect: "deny" } })
-  for (const rule of [siteRule, { effect: "deny", claims: { a: "b" } }]) {
-    for (const [method, path] of [["POST", ""], ["PATCH", `/${plain.body.number}`]]) {
-      const { body } = await adminCall(a, method, `/api/v1/rules${path}`, { rule })
-      assert.include(body.message, "access rules with claims need release 0.4.0 or later on all members")
-    }
-  }
-  const restrictions = a.broker.clusteredNode?.guard?.restrictions
-  assert.isUndefined(restrictions?.whyTooOld("d"))
-  a.broker.builtIn.rules.add(siteRule, undefined)
-  assert.include(restrictions?.whyTooOld("d"), "would ignore access rules with claims")
 })

@@ -38,9 +38,10 @@ describe("emqttd ctl cluster", () => {
     assert.match(status.stdout, /^sessions +0 on this node, 0 moving$/m)
     const json = JSON.parse((await a.ctlInProcess("cluster", "status", "--json")).stdout)
     assert.deepInclude(json, { cluster: "emqttd", node: "a@test", state: "member", majority: true, secrets: 0 })
-    assert.deepInclude(json, { minority: "serve", program: packageJson.version, protocol: { lowest: 2, highest: 2 } })
+    assert.deepInclude(json, { minority: "serve", program: packageJson.version })
+    assert.strictEqual(json.protocol.highest, 3)
     const [, other] = json.members
-    assert.deepInclude(other, { name: "b@test", link: "up", link_fault: "", protocol: 2, program: packageJson.version })
+    assert.deepInclude(other, { name: "b@test", link: "up", link_fault: "", protocol: 3, program: packageJson.version })
     assert.isAtLeast(other.link_since, other.started)
 
     assert.deepInclude(await b.ctl("cluster", "leave"), { code: 0, stdout: "left the cluster\n" })

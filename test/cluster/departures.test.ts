@@ -66,7 +66,6 @@ const departing = (...others: ReadonlyArray<string>) => {
     gaps: { leaves: () => {}, hasLeft: () => {}, stayed: () => {} },
     backlogs: { comesFrom: () => false },
     isBlocked: () => false,
-    takesPages: () => true,
     onStep: () => {},
     sessions: {
       transfers: { yieldTo: (_, __, reply) => reply(readout) },

@@ -31,6 +31,7 @@ const identity = (name: string, given: Partial<Identity> = {}): Identity => ({
   secretFile: "",
   database: "",
   standing: "",
+  clusterVersion: 2,
   ...given
 })
 

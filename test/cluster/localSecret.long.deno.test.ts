@@ -82,7 +82,7 @@ describe("the secret in the data directory", () => {
     const [a, b] = [await node("a"), await node("b")]
     b.call(a)
     await until(() => a.seen.length > 0 && b.seen.length > 0)
-    assert.deepStrictEqual([a.seen, b.seen], [["up b v2"], ["up a v2"]])
+    assert.deepStrictEqual([a.seen, b.seen], [["up b v3"], ["up a v3"]])
     // As for a process of another user: it can read none of the files that a names.
     const c = await node("c", { localSecret: { file: join(directory, "nobody", "cluster-secret"), text: "made up" } })
     a.call(c)
@@ -91,7 +91,7 @@ describe("the secret in the data directory", () => {
       a.logged.join("\n"),
       /different cluster secret","hint":"nodes of several users .* need cluster\.secret_file/
     )
-    assert.isFalse(c.seen.includes("up a v2"))
+    assert.isFalse(c.seen.includes("up a v3"))
   })
 
   it("works for nodes of one user on file systems with other owners or permissions", async () => {
@@ -105,7 +105,7 @@ describe("the secret in the data directory", () => {
     const [a, b] = [await node("a", { localSecret: one }), await node("b", { localSecret: other })]
     b.call(a)
     await until(() => a.seen.length + b.logged.filter((line) => line.includes("refused")).length > 0)
-    assert.deepStrictEqual(a.seen, ["up b v2"])
+    assert.deepStrictEqual(a.seen, ["up b v3"])
     const { writtenAs } = one
     for (const another of [{ uid: writtenAs.uid + 1 }, { dev: writtenAs.dev + 1 }, { mode: writtenAs.mode ^ 1 }]) {
       assert.isUndefined(await readLocalSecret(one.file, { ...writtenAs, ...another }))

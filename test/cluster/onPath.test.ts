@@ -64,7 +64,7 @@ describe("an attacker on the path between two nodes", () => {
       isMeddling = true
       b.links.send("a", FrameKind.Messages, message)
       await until(() => a.seen.includes("down b"))
-      assert.includeMembers(["up b v2", `b: ${message}`, "down b"], a.seen)
+      assert.includeMembers(["up b v3", `b: ${message}`, "down b"], a.seen)
       assert.strictEqual(a.counters.cluster_frames_bad_total, 1)
     })
   }
@@ -79,7 +79,7 @@ describe("an attacker on the path between two nodes", () => {
     await until(() => left === 1)
     b.links.send("a", FrameKind.Messages, message)
     await until(() => a.seen.includes("down b"))
-    assert.deepStrictEqual(a.seen, ["up b v2", "down b"])
+    assert.deepStrictEqual(a.seen, ["up b v3", "down b"])
   })
 
   const speaksBoth = { versions: { lowest: 1, highest: 2 } }

@@ -143,7 +143,7 @@ describe("changes while the cluster runs", () => {
     const a = await farm.start("a@test", "--set", "cluster.secret=s3cret", ...patient)
     const [host = "", port = ""] = a.address.split(":")
     young = new LinkedNode("young@test", {
-      versions: { lowest: 2, highest: 3 },
+      versions: { lowest: 3, highest: 4 },
       settings: { heartbeatIntervalMillis: 60_000 }
     })
     young.live().links.dialer.add([{ host, port: Number(port) }], young.now)
@@ -158,11 +158,11 @@ describe("changes while the cluster runs", () => {
     await until(() => links.links.get("a@test")?.queue.bytes === 0)
     const { members } = JSON.parse((await a.ctlInProcess("cluster", "status", "--json")).stdout)
     const member = members.find(({ name }: { name: string }) => name === "young@test")
-    assert.deepInclude(member, { link: "up", protocol: 2, program: "" })
+    assert.deepInclude(member, { link: "up", protocol: 3, program: "" })
     assert.notMatch(a.process.stderr, /invalid frame|link down/)
-    const tooYoung = new LinkedNode("later@test", { versions: { lowest: 3, highest: 4 } })
+    const tooYoung = new LinkedNode("later@test", { versions: { lowest: 4, highest: 5 } })
     tooYoung.live().links.dialer.add([{ host, port: Number(port) }], tooYoung.now)
-    await a.logged("cluster: node refused", "a@test speaks 1 to 2, the other one 3 to 4")
+    await a.logged("cluster: node refused", "a@test speaks 2 to 3, the other one 4 to 5")
     await tooYoung.close()
   })
 })

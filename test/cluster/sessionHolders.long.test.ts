@@ -1,14 +1,12 @@
 // Who may take a session, with default settings: on its own node, and on another one with each kind of ownership.
 import { afterEach, describe, expect, it } from "vitest"
-import { DeclaredRestrictions } from "../../src/app/cluster/declaredRestrictions.ts"
-import { sessionHolders } from "../../src/access/users/UserDeletions.ts"
 import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { asUser, hash, withLogins } from "../support/logins.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { TestClient } from "../support/TestClient.ts"
-import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+import { BrokerCluster, type ClusteredBroker, lowerVersion, until } from "./BrokerCluster.ts"
 
 let cluster: BrokerCluster
 let database: PostgresDatabase | undefined
@@ -260,8 +258,7 @@ describe("a deletion", () => {
 
   it("asks an older member to disconnect the clients, and writes no marker", async () => {
     makeCluster("gossip")
-    const older = DeclaredRestrictions.defaultValue().filter((one) => one !== sessionHolders)
-    const [a, b] = await Promise.all([cluster.startOne("a"), cluster.startOne("b", older)])
+    const [a, b] = await Promise.all([cluster.startOne("a"), cluster.startOne("b", lowerVersion)])
     await cluster.settled()
     await addUser("fleet")
     const client = await b.connect(5, asUser("fleet"))

@@ -31,7 +31,8 @@ const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buff
       isProtected: false,
       secretFile: "",
       database: "",
-      standing: ""
+      standing: "",
+      clusterVersion: lowest
     })
     const header = Buffer.alloc(5)
     header.writeUInt32BE(body.length + 1, 0)

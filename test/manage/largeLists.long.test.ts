@@ -10,7 +10,6 @@ import { freePort } from "../support/freePort.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { startHttpBroker } from "../support/httpBroker.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
-import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 
 const running: Array<InnerBroker> = []
 afterEach(async () => {
@@ -63,20 +62,6 @@ describe.skipIf(opensslMissing)("an uploaded CRL", () => {
     fs.rmSync(join(dataDir, "files"), { recursive: true })
     await start({ ...joining, "node.data_dir": dataDir })
     assert.isTrue(fs.readFileSync(join(dataDir, "files", name)).equals(list))
-  })
-
-  it("above 128 KiB is refused while a member runs an earlier release", async (test) => {
-    const cluster = new BrokerCluster((settings) =>
-      fromToml("http.enabled = false", { "node.name": settings.node.name, "cluster.listen": settings.cluster.listen })(
-        settings
-      )
-    )
-    test.onTestFinished(() => cluster.stop())
-    const [node, old] = [await cluster.startOne("a@t"), await cluster.startOne("b@t", [])]
-    await adminCall(old, "POST", "/api/v1/cluster/join", { address: node.broker.currentSettings.cluster.listen })
-    await until("a member", () => node.broker.clusteredNode?.membership.status("b@t") === "alive")
-    assert.include((await upload(node, crl(3_000))).message, "Upgrade and start b@t")
-    assert.isString((await upload(node, crl(3))).name)
   })
 
   it("is refused when large ones have 48 MiB, but a certificate is not", async () => {

@@ -4,11 +4,9 @@ import { Effect } from "effect"
 import { makeUser } from "../../src/access/users/makeUser.ts"
 import { storedUser, userOf } from "../../src/access/users/User.ts"
 import { run } from "../cli/EmqttdProcess.ts"
-import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { startHttpBroker } from "../broker/http/httpBroker.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { frame, text } from "../support/bytes.ts"
-import { fromToml } from "../support/fromToml.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { connectBytes, props } from "../support/packets.ts"
 import { clientFinal } from "../support/scramClient.ts"
@@ -94,24 +92,4 @@ it("the record keeps the flags", async () => {
   const user = await Effect.runPromise(makeUser("bob", "pencil", true, { mechanisms: [method], iterations: 4_096 }))
   const stored = storedUser({ ...user, isDisabled: true, clientId: "a" })
   assert.include(userOf("bob", stored), { isDisabled: true, clientId: "a", superuser: true })
-})
-
-it("no user can be disabled while a member would ignore that", async () => {
-  const cluster = new BrokerCluster((settings) =>
-    fromToml("", {
-      "node.name": settings.node.name,
-      "http.enabled": "false",
-      "cluster.listen": settings.cluster.listen
-    })(settings)
-  )
-  try {
-    const [a, b] = [await cluster.startOne("a@t"), await cluster.startOne("b@t", [])]
-    await adminCall(a, "POST", "/api/v1/cluster/join", { address: b.broker.currentSettings.cluster.listen })
-    await until("a member", () => a.broker.clusteredNode?.membership.status("b@t") === "alive")
-    await adminCall(a, "POST", "/api/v1/users/generate", { names: ["bob"] })
-    const { body } = await adminCall(a, "PATCH", "/api/v1/users/bob", { disabled: true })
-    assert.include(body.message, "disabled and bound users need release 0.4.0")
-  } finally {
-    await cluster.stop()
-  }
 })

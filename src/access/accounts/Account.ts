@@ -54,7 +54,6 @@ const accountLimits = { operator: 1_000, tenant: 20, tenants: 200_000 }
 export const accountKind = {
   name: "account",
   title: "accounts",
-  since: "0.3.0",
   codec: { decode: accountOf, encode: storedAccount },
   limit: () => accountLimits.operator + accountLimits.tenants,
   share: {
@@ -66,8 +65,7 @@ export const accountKind = {
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",
-  backup: "whole",
-  export: "warn"
+  backup: "whole"
 } satisfies RecordKind<Account>
 
 export const accountNameError = (name: string): string | undefined => {

@@ -74,7 +74,6 @@ type Login = typeof Login.Type
 export const loginKind = {
   name: "login",
   title: "logins",
-  since: "0.3.0",
   codec: jsonCodec(Login),
   limit: () => keyRoles.length * (slotCounts.link + slotCounts.key + slotCounts.account) + tenantSlotCount,
   share: { by: "broker", rule: "Tenants have a fixed number of slots, and the one with the most loses a login." },
@@ -84,8 +83,7 @@ export const loginKind = {
   // A lost login gives nobody a right.
   damage: "report",
   backup: "whole",
-  isExpendable: true,
-  export: "silent"
+  isExpendable: true
 } satisfies RecordKind<Login>
 
 /** The cookie is the key of the HMAC, so the record is no help in guessing a short secret of `http.keys_file`. */

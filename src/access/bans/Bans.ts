@@ -19,7 +19,6 @@ import { BanList, type Banned } from "./BanList.ts"
 export const banKind = {
   name: "ban",
   title: "bans",
-  since: "0.1.0",
   codec: { decode: (_key, value) => decodeBan(value), encode: encodeBan },
   limit: ({ bans }: { readonly bans: BansSettings }) => bans.maxBans,
   share: { by: "broker", rule: "Flapping gets a tenth of the bans for one tenant, and half for all tenants." },
@@ -27,8 +26,7 @@ export const banKind = {
   // Clients can cause any number of bans for flapping, and a ban that comes back gives nobody a right.
   deletion: "expires",
   damage: "lock",
-  backup: "whole",
-  export: "silent"
+  backup: "whole"
 } satisfies RecordKind<Ban>
 
 export interface BansParts {

@@ -21,15 +21,13 @@ const maxUses = 200_000
 export const certificateUseKind: RecordKind<Use> = {
   name: "certificate_use",
   title: "uses of client certificates",
-  since: "0.4.0",
   codec: jsonCodec(Use),
   limit: () => maxUses,
   share: { by: "broker", rule: "Each certificate that the operator has issued has one record." },
   join: { ...mergeByKey, describe: ({ length }) => [`uses of client certificates: ${length}`] },
   deletion: "never",
   damage: "report",
-  backup: "whole",
-  export: "silent"
+  backup: "whole"
 }
 
 export class CertificateUses extends NamedRecords<Use> {

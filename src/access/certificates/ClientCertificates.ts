@@ -46,7 +46,6 @@ const decode = (key: string, value: Uint8Array): ClientCertificate | undefined =
 export const clientCertificateKind = {
   name: "client_certificate",
   title: "client certificates and revocations",
-  since: "0.3.0",
   codec: { ...json, decode },
   limit: () => maxClientCertificates,
   share: { by: "broker", rule: "Only the operator issues certificates, and a tenant can revoke each one once." },
@@ -58,8 +57,7 @@ export const clientCertificateKind = {
   },
   deletion: "never",
   damage: "lock",
-  backup: "whole",
-  export: "warn"
+  backup: "whole"
 } satisfies RecordKind<ClientCertificate>
 
 /** The part of an id that names the CA (platform/revocation.ts). */

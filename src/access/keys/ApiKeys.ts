@@ -12,7 +12,6 @@ const keyLimits = { operator: 10_000, tenant: 20, tenants: 200_000 }
 export const keyKind = {
   name: "api_key",
   title: "API keys",
-  since: "0.2.0",
   codec: { decode: keyOf, encode: storedKey },
   limit: () => keyLimits.operator + keyLimits.tenants,
   share: {
@@ -24,8 +23,7 @@ export const keyKind = {
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",
-  backup: "whole",
-  export: "warn"
+  backup: "whole"
 } satisfies RecordKind<ApiKey>
 
 /** Checking an unknown name takes as long as checking a wrong secret. */

@@ -38,7 +38,6 @@ export const credentialOfMarker = (marker: string) => {
 export const leakKind: RecordKind<Leak> = {
   name: "leak",
   title: "markers of leaked credentials",
-  since: "0.5.0",
   codec: jsonCodec(Leak),
   limit: () => maxMarkers,
   share: {
@@ -54,16 +53,7 @@ export const leakKind: RecordKind<Leak> = {
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "permanent",
   damage: "report",
-  backup: "whole",
-  export: "warn"
-}
-
-/** An older node records no epoch, so its upgrade would drop the messages of later logins. It blocks no link. */
-export const declaredLeaks = {
-  name: "declared leaks",
-  title: "declarations of leaked credentials",
-  since: "0.5.0",
-  isOn: () => false
+  backup: "whole"
 }
 
 export const credentialOfCa = (certificateId: string): string => `ca ${issuerOf({ id: certificateId })}`

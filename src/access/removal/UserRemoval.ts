@@ -23,7 +23,6 @@ const maxOfTenant = 1_000
 export const userRemovalKind: RecordKind<UserRemoval> = {
   name: "user_removal",
   title: "markers of removed users",
-  since: "0.4.0",
   codec: jsonCodec(UserRemoval),
   limit: () => maxMarkers,
   share: {
@@ -37,16 +36,7 @@ export const userRemovalKind: RecordKind<UserRemoval> = {
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "expires",
   damage: "report",
-  backup: "whole",
-  export: "silent"
-}
-
-/** An older node would get the marker with its upgrade, and delete the data of a later user. It blocks no link. */
-export const removalOfUsers = {
-  name: "removal of users",
-  title: "removals of users with their data",
-  since: "0.4.0",
-  isOn: () => false
+  backup: "whole"
 }
 
 export class UserMarkers<Marker extends UserRemoval> extends NamedRecords<Marker> {

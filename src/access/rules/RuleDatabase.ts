@@ -97,10 +97,6 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     return this.rules.map((one) => counts.get(one.number) === 1 ? one : { ...one, number: aliasOf(one) })
   }
 
-  get hasClaimRules(): boolean {
-    return this.rules.some(({ rule }) => usesClaims(rule))
-  }
-
   /** `before` is the number of the rule that the new one precedes. Undefined adds it at the end. */
   add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | InputError {
     if (this.isFull) return new InputError("there are authorization.max_built_in_rules rules already")
@@ -260,7 +256,6 @@ const stored = ({ number, table }: KeptRule): Uint8Array =>
 export const ruleKind = {
   name: "rule",
   title: "access rules",
-  since: "0.1.0",
   codec: { decode: keptRuleOf, encode: stored },
   limit: ({ authorization }) => authorization.maxBuiltInRules,
   share: { by: "operator" },
@@ -271,6 +266,5 @@ export const ruleKind = {
   },
   deletion: "permanent",
   damage: "lock",
-  backup: "whole",
-  export: "silent"
+  backup: "whole"
 } satisfies RecordKind<Ranked>

@@ -18,7 +18,6 @@ export interface ScramSettings {
 export const scramKind = {
   name: "scram",
   title: "SCRAM secrets",
-  since: "0.1.0",
   codec: { decode: (_key, value) => value, encode: (value) => value },
   limit: () => 1,
   share: { by: "operator" },
@@ -26,8 +25,7 @@ export const scramKind = {
   join: { ...mergeByKey, needsConsent: () => false },
   deletion: "never",
   damage: "lock",
-  backup: "whole",
-  export: "silent"
+  backup: "whole"
 } satisfies RecordKind<Uint8Array>
 
 /** SCRAM authenticates the users of [auth_users]. So if a listener lists its authenticators, it needs "users". */

@@ -64,13 +64,11 @@ const withoutRemoval = (row: RecordRow): ReadonlyArray<RecordRow> => {
 export const tenantKind: RecordKind<Tenant> = {
   name: "tenant",
   title: "tenants",
-  since: "0.4.0",
   codec,
   limit: ({ tenants }) => tenants.maxTenants,
   share: { by: "broker", rule: "Each tenant has one record, and logins stop at tenants.create_up_to." },
   join: { ...mergeByKey, kept: (rows, merge) => mergeByKey.kept(rows, merge).flatMap(withoutRemoval) },
   deletion: "permanent",
   damage: "lock",
-  backup: "whole",
-  export: "warn"
+  backup: "whole"
 }

@@ -17,7 +17,7 @@ import { hasLoggedIn } from "./fence.ts"
 import { listenersAmongTenants, mountRefusal } from "./sharedMounts.ts"
 import { grantOf, pluginsGrant, type SourceGrant, trustsCertificates } from "./sourceGrants.ts"
 import type { Tenants } from "./Tenants.ts"
-import { namesTenants } from "./usedTenants.ts"
+import { namesTenants } from "./namesTenants.ts"
 
 export type Identity = Pick<Subject, "tenant" | "tenantSource" | "userName">
 

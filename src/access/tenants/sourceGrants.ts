@@ -8,12 +8,10 @@ import {
   mayName,
   operator,
   orDefault,
-  outsideTenants,
-  splitEntry
+  outsideTenants
 } from "../../config/grants.ts"
 import { authenticatorDeclarations } from "../../config/sections/authentication.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { isTenantName } from "../../config/tenantNames.ts"
 import type { Subject } from "../rules/Rule.ts"
 import { caSource } from "./ClientCas.ts"
 import { type Fence, fencedFilters, hasLoggedIn } from "./fence.ts"
@@ -83,17 +81,3 @@ export const fenceOf = (settings: Settings): Fence => ({
   whyFenced: (subject) => whyFenced(settings, subject),
   isDeclared: (subject) => isDeclared(grantOf(settings, subject).grant)
 })
-
-/** A node of 0.4.0 knows such limits only for issuers (cluster/membership/Restrictions.ts). */
-export const limitedSources = {
-  name: "limited sources",
-  title: "sources of logins that may name only some tenants",
-  since: "0.5.0",
-  isOn: (settings: Settings): boolean =>
-    [
-      ...[...types.map((type) => settings[`auth_${type}`]), ...settings.listeners]
-        .map((one) => "allowedTenants" in one && one !== settings.auth_jwt ? one.allowedTenants : []),
-      settings.tenants.allowedForPlugins,
-      settings.tenants.allowedForLibrary
-    ].flat().some((entry) => isTenantName(splitEntry(entry).name))
-}

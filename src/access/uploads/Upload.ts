@@ -124,7 +124,6 @@ const joinedAccountName = (name: string, time: number): string =>
 export const uploadKind = {
   name: "upload",
   title: "uploads",
-  since: "0.3.0",
   codec: { decode: uploadOf, encode: ({ text }) => Buffer.from(text) },
   limit: () => 500,
   share: { by: "operator" },
@@ -142,6 +141,5 @@ export const uploadKind = {
   },
   deletion: "permanent",
   damage: "lock",
-  backup: { withoutSecrets: (upload) => hasPrivateKey(upload.text) ? null : upload },
-  export: "warn"
+  backup: { withoutSecrets: (upload) => hasPrivateKey(upload.text) ? null : upload }
 } satisfies RecordKind<Upload>

@@ -13,7 +13,7 @@ import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { harmlessLimit, upkeepFailed } from "../../metrics/generalAlerts.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { type NodeRecords, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { largestUploadBytes, type Upload, uploadKind } from "./Upload.ts"
 
 export const maxUploads = uploadKind.limit()
@@ -22,15 +22,6 @@ export const maxUploads = uploadKind.limit()
 const maxLargeBytes = 48 * 2 ** 20
 
 export const isLarge = ({ text }: Upload): boolean => text.length > largestUploadBytes
-
-/** A node of 0.3.0 with a small `cluster.max_frame` would close its link at each attempt to send it such an upload. */
-export const largeUploads = {
-  name: "large uploads",
-  title: "uploads above 128 KiB",
-  since: "0.4.0",
-  isOn: (_settings: unknown, { all }: NodeRecords): boolean =>
-    all.some((records) => records instanceof Uploads && records.all().some(isLarge))
-}
 
 /** Only the broker's user can read the file. The workers of a node may write it at the same time. Throws. */
 export const writeUpload = (folder: string, { name, text }: Upload): void => {

@@ -110,7 +110,6 @@ export const userOf = (name: string, value: Uint8Array): User | undefined => {
 export const userKind = {
   name: "user",
   title: "users",
-  since: "0.1.0",
   codec: { decode: userOf, encode: storedUser },
   limit: ({ auth_users }) => auth_users.maxUsers,
   share: {
@@ -132,6 +131,5 @@ export const userKind = {
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",
-  backup: "whole",
-  export: "silent"
+  backup: "whole"
 } satisfies RecordKind<User>

@@ -35,10 +35,6 @@ export class UserDatabase extends NamedRecords<User> {
     return this.chosenPasswords > 0
   }
 
-  get hasRestricted(): boolean {
-    return this.restricted > 0
-  }
-
   /**
    * Refuses the client of a disabled user, and one with another client id than its user is bound to. The caller has
    * checked the names, by any authenticator. `key` is `auth_users.key`.

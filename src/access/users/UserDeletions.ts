@@ -19,21 +19,9 @@ export const userDeletionKind: RecordKind<UserDeletion> = {
   ...userRemovalKind,
   name: "user_deletion",
   title: "markers of deleted users",
-  since: "0.6.0",
   codec: jsonCodec(UserDeletion),
   share: { by: "broker", rule: "A tenant's deletion replaces its oldest marker, once the tenant has 1,000." },
   backup: "whole"
-}
-
-/**
- * An older node records no epoch, so the sessions of a later user would count as those of the deleted one. It also
- * refuses a verified user the session that has no user. It blocks no link.
- */
-export const sessionHolders = {
-  name: "session holders",
-  title: "markers of deleted users",
-  since: "0.6.0",
-  isOn: () => false
 }
 
 export class UserDeletions extends UserMarkers<UserDeletion> {

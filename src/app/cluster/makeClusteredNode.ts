@@ -9,12 +9,10 @@ import { markManagementPort } from "../../base/platform/outbound/addressGuard.ts
 import { tcp } from "../../base/platform/runtimeTcp.ts"
 import { hostPort, unixPath } from "../../base/platform/Tcp.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
-import { FrameKind } from "../../cluster/Bus.ts"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { ackKind, DelayedHandOver, intentKind } from "../../cluster/DelayedHandOver.ts"
 import { discovering } from "../../cluster/discovery.ts"
 import type { Links } from "../../cluster/links/Links.ts"
-import { OlderMembers } from "../../cluster/links/OlderNodes.ts"
 import { RouteBarrier } from "../../cluster/routes/RouteBarrier.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
@@ -73,7 +71,6 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   serveWorkers(node)
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
-  watchOlderMembers(node)
   if (routes.members.expectsPeers) prepared.merge.begin(services.publish.hooks)
   core.live.beforeChange(({ isReload, next, refuse }) =>
     isReload
@@ -112,22 +109,6 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     prepareStop: () => prepareStop(node, sessions)
   }
 })
-
-/** Tells the links about members with too old a release that this node has not met: its store or a peer names them. */
-const watchOlderMembers = ({ cluster, guard, links: { olderNodes }, membership, takeover }: RestoredNode): void => {
-  const stored = guard?.restrictions.membersWithoutCapabilities ?? []
-  for (const name of stored) if (!membership.machines.workers.has(name)) olderNodes.remember(name)
-  membership.listen(olderNodes)
-  cluster.add({
-    kinds: [FrameKind.OlderMembers],
-    linkDown: ({ name }) => olderNodes.reported(name, false),
-    receive: (peer, _, body) => {
-      const { hasChanged, knowsOlder } = OlderMembers.read(body)
-      olderNodes.reported(peer.name, knowsOlder && takeover.remote.name === "gossip")
-      if (hasChanged) takeover.ownership.linkUp?.(peer)
-    }
-  })
-}
 
 const connect = Effect.fnUntraced(function* (
   { cluster, links, membership, transport }: PreparedNode,

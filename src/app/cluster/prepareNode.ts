@@ -12,6 +12,7 @@ import { HybridClock } from "../../cluster/HybridClock.ts"
 import { Introductions } from "../../cluster/Introductions.ts"
 import { Refusal } from "../../cluster/links/handshake.ts"
 import { Links } from "../../cluster/links/Links.ts"
+import type { ClusterVersion } from "../../cluster/membership/ClusterVersion.ts"
 import { JoinGuard, type OwnData } from "../../cluster/membership/JoinGuard.ts"
 import { Membership } from "../../cluster/membership/Membership.ts"
 import { PeerClocks } from "../../cluster/PeerClocks.ts"
@@ -25,6 +26,7 @@ import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import { type ClusterSettings, nodeAddressOf } from "../../config/sections/cluster.ts"
 import { bridgeClientId } from "../../config/sessionIds.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
 import { type Lifecycle, type PreparedNode, RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
@@ -38,9 +40,12 @@ import type { Foundation } from "../start/makeFoundation.ts"
 import { thisNode } from "../start/startSystemTopics.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { clockKind } from "../store/StoredClock.ts"
+import { unsupportedRelease } from "../upgrade/formerHandshake.ts"
 import { translationsFor } from "../upgrade/formerLink.ts"
+import { formerRelease, formerUniform } from "../upgrade/formerRelease.ts"
 import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
+import { makeClusterVersion, readStoredVersion, SpokenVersions, type VersionNeeds } from "./makeClusterVersion.ts"
 import { nextEpoch } from "./nextEpoch.ts"
 import { readOwnData } from "./readOwnData.ts"
 import { hasPermanentTombstone, type ReplicatedParts } from "./startReplication.ts"
@@ -62,7 +67,12 @@ export const prepareNode = Effect.fnUntraced(function* (
   const former = engine === undefined ? undefined : yield* readStoredMember(engine)
   const replaced = Math.max(former?.epoch ?? 0, (yield* RecoveryDetails)?.replacedEpoch ?? 0)
   const epoch = yield* nextEpoch(settings.node.dataDir, Math.max(lease?.epoch ?? Date.now(), replaced + 1))
-  const node = yield* makeParts({ ...foundation, journal, core, epoch }, lease, data)
+  const ofVersion = {
+    storedVersion: yield* readStoredVersion(settings, store, data),
+    records: replicated.records,
+    isRecovery: (yield* RecoveryDetails) !== undefined
+  }
+  const node = yield* makeParts({ ...foundation, ...ofVersion, journal, core, epoch }, lease, data)
   yield* restoreClusterTime(node.time, store)
   const since = former === undefined || former.since === "restored" ? epoch : former.since
   const { key, kind, value } = storedMemberRecord({ ...node.links.self, since })
@@ -71,7 +81,7 @@ export const prepareNode = Effect.fnUntraced(function* (
   return { ...node, recordTimestamps }
 })
 
-interface NodeNeeds extends ClusterRoutesNeeds {
+interface NodeNeeds extends VersionNeeds {
   readonly epoch: number
 }
 
@@ -81,7 +91,7 @@ const makeParts = Effect.fnUntraced(function* (
   data: OwnData | undefined
 ): Effect.fn.Return<Omit<PreparedNode, "recordTimestamps">, ClusterFailed> {
   const { core, counters, log, scheduler, settings } = needs
-  const { cluster, guard, lifecycle, links, membership, transport } = yield* makeLinksAndMembership(
+  const { cluster, guard, lifecycle, links, membership, transport, version } = yield* makeLinksAndMembership(
     needs,
     lease,
     data,
@@ -115,11 +125,18 @@ const makeParts = Effect.fnUntraced(function* (
   membership.listen(clocks)
   cluster.add(clocks)
   const { merge, routes } = makeClusterRoutes(needs, { cluster, links, membership, requests, tokens })
+  let shared: Settings | undefined
+  const share = () =>
+    shared && introductions.change({ settings: uniformSettings(version.isCurrent ? shared : formerUniform(shared)) })
+  version.onRisen.listen(share)
+  const others = otherNodes({ apiRequests, lifecycle, membership }, settings)
   return {
     lifecycle,
     cluster,
     links,
     guard,
+    version,
+    former: formerRelease({ otherNodes: others, version }, log),
     membership,
     introductions,
     bridges,
@@ -132,9 +149,12 @@ const makeParts = Effect.fnUntraced(function* (
     transport,
     routes,
     merge,
-    otherNodes: otherNodes({ apiRequests, lifecycle, membership }, settings),
+    otherNodes: others,
     goAway: inClusterTurn(cluster, () => membership.goAway()),
-    shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
+    shareSettings: (current) => {
+      shared = current
+      cluster.post(share)
+    },
     reload: (next) => reloadClusterFiles(needs, { cluster, links, transport }, next)
   }
 })
@@ -151,6 +171,7 @@ const makeLinksAndMembership = Effect.fnUntraced(
       secrets,
       localSecret: yield* ownSecret(settings.node.dataDir),
       program: packageJson.version,
+      versions: yield* SpokenVersions,
       name: settings.node.name,
       epoch: needs.epoch,
       database: lease?.access.database.id,
@@ -160,6 +181,8 @@ const makeLinksAndMembership = Effect.fnUntraced(
       wake: () => cluster.wake(),
       tls: transport.tls,
       guard: () => guard,
+      clusterVersion: () => version.shown,
+      versionObjection: (theirs, peer) => unsupportedRelease(theirs) ?? version.objection(peer, theirs.clusterVersion),
       isMember: (name) => membership.status(name) !== undefined,
       admits: (name, epoch) =>
         isReplaced?.(name, epoch) ? Refusal.Adopted : membership.admits(name) ? undefined : Refusal.Full,
@@ -169,17 +192,16 @@ const makeLinksAndMembership = Effect.fnUntraced(
       onPortClosed: (name) => cluster.post(() => membership.refused(name))
     })
     const cluster = new Cluster(scheduler, links)
-    const members = (): ReadonlySet<string> => {
-      const known = [...membership.table.members.keys()].filter((name) => membership.status(name) !== undefined)
-      return new Set([...links.peers.keys(), ...routes().others(), ...known].filter((name) => name !== membership.self))
-    }
-    const guard = data && new JoinGuard(links, members, () => scheduler.now, data)
+    const guard = data && new JoinGuard(links, () => scheduler.now, data)
     // The first part sends the first frame on a link.
     if (guard !== undefined) cluster.add(guard)
     const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: new Set() }
     const membership: Membership = makeMembership(needs, { lifecycle, links }, lease, routes)
+    const version: ClusterVersion = makeClusterVersion(needs, { cluster, lifecycle, links, membership }, lease, routes)
+    // A peer learns the version before any data that needs it.
+    cluster.add(version)
     const isReplaced = lease && followLeaseHolders({ cluster, links, membership }, lease)
-    return { cluster, guard, lifecycle, links, membership, transport }
+    return { cluster, guard, lifecycle, links, membership, transport, version }
   }
 )
 

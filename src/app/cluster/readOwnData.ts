@@ -11,7 +11,6 @@ import {
   provenanceRecord,
   wasMember
 } from "../../cluster/membership/Provenance.ts"
-import { capabilitiesCodec, capabilitiesKind } from "../../cluster/membership/Restrictions.ts"
 import { recordTimeKind, splitKey } from "../../cluster/replicas/RecordReplica.ts"
 import { timestampOf, type Timestamps } from "../../cluster/replicas/Timestamps.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -20,11 +19,11 @@ import { readRevisions } from "../../manage/config/stored/Revisions.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import { wasInCluster } from "../../store/migration/wasInCluster.ts"
-import { loader, recordState } from "../../store/StoredState.ts"
+import { recordState } from "../../store/StoredState.ts"
 import { provenanceKind } from "../../store/workers/storedMember.ts"
 import { recordKinds } from "../recordKinds.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import { DeclaredRestrictions } from "./declaredRestrictions.ts"
+import { formerStanding } from "../upgrade/formerHandshake.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
 
 type Reader = Pick<Engine, "readRecords">
@@ -43,13 +42,19 @@ const isOwnData = ({ key, kind, value }: RecordRow): boolean =>
     ? timestampOf(value)?.deleted === true && needsConsent(...splitKey(key))
     : needsConsent(kind, key)
 
+export interface DataAtStart extends OwnData {
+  readonly isEmpty: boolean
+  /** True if the node is no member yet, and will take the records of the cluster that it finds. */
+  readonly isJoining: boolean
+}
+
 /** Returns undefined if the cluster consists of the workers of one node. */
 export const readOwnData = Effect.fnUntraced(function* (
   settings: Settings,
   store: DurableStore,
-  { records, removals, settings: inForce }: ReplicatedParts,
+  { removals }: ReplicatedParts,
   timestamps: Timestamps
-): Effect.fn.Return<OwnData | undefined, StoreFailure> {
+): Effect.fn.Return<DataAtStart | undefined, StoreFailure> {
   const { engine = emptyStore, journal } = store
   const { name, worker } = settings.node
   // This reports a damaged record. The store then counts as one without a provenance.
@@ -59,11 +64,9 @@ export const readOwnData = Effect.fnUntraced(function* (
     journal.putRecord(kind, key, value)
     return undefined
   }
-  if (!wasMember(yield* readProvenance(engine, settings))) removals.join()
+  const isFirstStart = !wasMember(yield* readProvenance(engine, settings))
+  if (isFirstStart) removals.join()
   const provenance = yield* provenanceAtStart(engine, settings)
-  const stored: Array<readonly [string, ReadonlyArray<string>]> = []
-  const restore = loader(capabilitiesCodec.decode, (members) => stored.push(...members))
-  yield* recordState(store, { [capabilitiesKind]: restore }).restore
   return {
     provenance: provenance ?? noProvenance,
     belongs: provenance === undefined ? worker <= 1 : provenance.accepts !== undefined,
@@ -71,7 +74,10 @@ export const readOwnData = Effect.fnUntraced(function* (
     family: worker === 0 ? [] : [nodeOf(name), `${process.pid} ${performance.timeOrigin}`],
     hasData: () => timestamps.some((key) => needsConsent(...splitKey(key))),
     hasSeen: ({ node, time }) => timestamps.some((_, one) => one.node === node && one.time >= time),
-    restrictions: { declared: yield* DeclaredRestrictions, settings: inForce, records, journal, stored }
+    journal,
+    moreStanding: formerStanding,
+    isEmpty: provenance === undefined,
+    isJoining: isFirstStart && (provenance === undefined || provenance.accepts === "all")
   }
 })
 

@@ -1,8 +1,6 @@
 // Starts the parts that let sessions follow their clients between the nodes of a cluster. It also chooses who decides
 // which node owns a session: gossip, or the table of owners (cluster/sessions/database/DatabaseOwnership.ts).
 import { Effect } from "effect"
-import { limitedSources } from "../../access/tenants/sourceGrants.ts"
-import { sessionHolders } from "../../access/users/UserDeletions.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
@@ -17,6 +15,7 @@ import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../start/startCore.ts"
+import { secondMark } from "../upgrade/formerRelease.ts"
 import { shareQuotas } from "./shareQuotas.ts"
 
 /** Called once the store has been read. */
@@ -29,10 +28,7 @@ export const startTakeover = Effect.fnUntraced(function* (
   const { services, sessions } = core
   const { cluster, membership, routes } = clusteredNode
   const context = makeContext(clusteredNode, core)
-  services.cluster.hasOlderMember = () =>
-    (clusteredNode.guard?.restrictions.membersWithout(limitedSources).length ?? 0) > 0
-  services.cluster.hasMemberWithoutHolders = () =>
-    (clusteredNode.guard?.restrictions.membersWithout(sessionHolders).length ?? 0) > 0
+  services.cluster.secondMark = secondMark(clusteredNode)
   const started = new SetOnce<Takeover>()
   const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
@@ -126,7 +122,6 @@ const takeoverOptions = ({ clusteredNode, context, core, reconciler }: Ownership
     gaps: routes.parts.gaps,
     backlogs: routes.parts.backlogs,
     reconciler,
-    takesPages: (peer) => clusteredNode.guard?.restrictions.has(peer, limitedSources) !== false,
     afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
     post: (task) => cluster.post(task),
     isFull: () =>

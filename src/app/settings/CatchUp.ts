@@ -2,7 +2,6 @@
 // access rules, keys and bans. This wait has a time-out.
 // With database ownership, it needs the records of one member that has caught up, or else those of all members. There,
 // a node whose store has never caught up waits without a time-out.
-// With any ownership, a node lets nobody in while it cannot join because its cluster has too old a release.
 import { Effect } from "effect"
 import { clientsLockedOut } from "../../access/alerts.ts"
 import { until } from "../../base/otp/until.ts"
@@ -47,7 +46,7 @@ export class CatchUp {
   }
 
   get closedBecause(): string | undefined {
-    return this.node?.links.olderNodes.closedBecause ?? (this.isWaiting ? waitingReason : undefined)
+    return this.isWaiting ? waitingReason : undefined
   }
 
   /** Waits for a moment, and then goes on in the background, because an adoption begins only after the start. */

@@ -52,10 +52,6 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     filesForHttp: connectionsOverHttp(settings)
   })
   services.bans.onBanned.listen((ban) => disconnectBanned(listeners, ban))
-  // Clients that were faster than the first handshake would stay apart from the cluster.
-  clusteredNode?.links.olderNodes.onClosed.listen((reason) => {
-    for (const listener of listeners.open) listener.disconnectAll(ReasonCode.ServerBusy, reason)
-  })
   shutdown.listeners.set(listeners)
   live.afterChange(Effect.fnUntraced(function* ({ failedListeners, former, isReload, next }) {
     for (const name of yield* listeners.apply(live.current)) {

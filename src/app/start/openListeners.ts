@@ -19,7 +19,9 @@ import type { Core } from "./startCore.ts"
 export const openListeners = Effect.fnUntraced(function* (joined: Joined, broker: RunningNode) {
   const { core, foundation: { log, settings }, isRecovery, node: { catchUp }, shutdown, store } = joined
   const { clusteredNode, recorders: { curves } } = broker
-  clusteredNode?.serveApi(broker.settingsPeers.serve(broker.api.handler))
+  clusteredNode?.serveApi(
+    clusteredNode.former.serve(broker.settingsPeers.serve(broker.api.handler), broker.nodeSettings.revisions)
+  )
   // A recovery broker must not go on with the curves of the dead node.
   if (store.engine !== undefined && !isRecovery) yield* curves.restore(store.engine, store.journal)
   shutdown.onBegin.listen(() => clusteredNode?.state !== "left" && curves.save())

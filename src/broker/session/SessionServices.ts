@@ -23,10 +23,11 @@ import type { Publish } from "../publish/publish.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
 import type { Streams } from "../stream/Streams.ts"
+import type { ClientConnection } from "./ClientConnection.ts"
 import type { DigestBudget } from "./DigestBudget.ts"
 import type { Groups } from "./groups/Groups.ts"
 import type { Jobs } from "./groups/Jobs.ts"
-import type { Reconciler } from "./move/RemoteSessions.ts"
+import type { Objection, Reconciler } from "./move/RemoteSessions.ts"
 import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
 import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
 import type { PendingEnds } from "./PendingEnds.ts"
@@ -73,10 +74,8 @@ export interface SessionServices {
   /** The cluster puts its part here before the broker listens. */
   readonly cluster: {
     reconciler: Reconciler | null
-    /** True while a member runs 0.4.0. */
-    hasOlderMember?: () => boolean
-    /** True while a member runs a release before 0.6.0. */
-    hasMemberWithoutHolders?: () => boolean
+    /** Returns the mark with which a refused claim is repeated once, or undefined if the refusal holds. */
+    secondMark?: (connection: ClientConnection, mark: string, objection: Objection) => string | undefined
   }
   readonly pendingEnds: PendingEnds
   readonly digestBudget: DigestBudget

@@ -33,7 +33,7 @@ export class WorkerProcess {
   isLoaded = false
   isReady = false
   residentBytes: number | undefined
-  /** A worker of an earlier release reports none. */
+  /** Undefined until the first report. */
   health: BriefHealth | undefined
   /** True if a SIGHUP arrived before the worker could handle one. */
   private isHangUpPending = false
@@ -68,8 +68,7 @@ export class WorkerProcess {
       }
       if (message === migratingMessage) return events.migrating()
       if (message === restartMessage) return events.asksToRestart()
-      // A worker of an earlier release only says that it is ready.
-      if (!this.isLoaded && (message === loadedMessage || message === readyMessage)) {
+      if (!this.isLoaded && message === loadedMessage) {
         this.isLoaded = true
         events.loaded()
       }
@@ -159,8 +158,6 @@ export const hearOfFailures = (): () => boolean => {
   return () => isFailing
 }
 
-/** The parent of an earlier release does not respond. In ms. */
-const responseMillis = 3_000
 const reminderMillis = 10_000
 
 /** Runs in the worker when it has read its store. Waits for the others, up to `cluster.restart_timeout`. */
@@ -172,9 +169,8 @@ export const awaitOtherWorkers = Effect.fnUntraced(function* ({ cluster }: Setti
   })
   // Without a callback, a closed channel would crash the worker.
   process.send(loadedMessage, () => {})
-  yield* Effect.timeoutOption(until(() => loading !== undefined), responseMillis)
   const remind = Effect.suspend(() => Effect.logWarning("waiting for other workers to start", { workers: loading }))
-  const waiting = Effect.raceFirst(until(() => !loading), Effect.forever(Effect.delay(remind, reminderMillis)))
+  const waiting = Effect.raceFirst(until(() => loading === ""), Effect.forever(Effect.delay(remind, reminderMillis)))
   yield* Effect.timeoutOption(waiting, cluster.restartTimeoutMillis)
   if (!loading) return
   yield* Effect.logError("other workers have not started in time, and their clients are refused", {

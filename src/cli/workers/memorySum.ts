@@ -15,7 +15,7 @@ interface ParentChannel {
   on(event: "message", listener: (message: unknown) => void): unknown
 }
 
-/** Runs in the worker. At most one report is under way. The parent of an earlier release never responds. */
+/** Runs in the worker. At most one report is under way. */
 export const reportMemory = (parent: ParentChannel, bytesAtStart: number): SumCheck => {
   let isHigh: boolean | undefined
   let reportedBytes = 0
@@ -41,19 +41,17 @@ export const reportMemory = (parent: ParentChannel, bytesAtStart: number): SumCh
 }
 
 export interface MeasuredWorker {
-  readonly isReady: boolean
   /** The last report. It stays valid while the worker is frozen. */
   readonly residentBytes: number | undefined
   tellMemory(isHigh: boolean): void
 }
 
-/** Runs in the parent. Call the result when a worker has reported, is ready, or has left the pool. */
+/** Runs in the parent. Call the result when a worker has reported or has left the pool. */
 export const memorySum = (pool: ReadonlyMap<number, MeasuredWorker>, workers: number, bytesPerWorker: number) => {
   let wasHigh = false
   return (reporter?: MeasuredWorker): void => {
     const all = [...pool.values()]
-    // A worker of an earlier release does not report. It keeps to its equal share.
-    const sum = sumOf(all, ({ isReady, residentBytes }) => residentBytes ?? (isReady ? bytesPerWorker : 0))
+    const sum = sumOf(all, ({ residentBytes }) => residentBytes ?? 0)
     const isHigh = sum > workers * bytesPerWorker
     for (const one of all) if (one === reporter || isHigh !== wasHigh) one.tellMemory(isHigh)
     wasHigh = isHigh

@@ -125,7 +125,6 @@ export const runWorkers = (
         loaded: tellLoading,
         migrating,
         ready: () => {
-          reviewMemory()
           showHealth()
           const all = [...pool.values()]
           if (all.length === workers && all.every(({ isReady }) => isReady)) {

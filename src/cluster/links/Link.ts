@@ -35,7 +35,6 @@ import {
   versionsText
 } from "./handshake.ts"
 import type { Exchange } from "./invitation.ts"
-import type { OlderNodes } from "./OlderNodes.ts"
 import { longestRecord, RecordOpener, SealedWriter, type Writer } from "./Seal.ts"
 import { mayWait, needsCredit, SendQueue } from "./SendQueue.ts"
 
@@ -85,7 +84,8 @@ export interface LinkOwner {
   greeted(link: Link): void
   /** Serves a new node that presents a token. Its connection has the limits of a handshake, and never comes up. */
   readonly invited: SetOnce<(socket: TcpSocket) => Exchange<void>>
-  readonly olderNodes: Pick<OlderNodes, "whyRefused">
+  /** Returns why an authenticated node may have no link with its version. */
+  versionObjection(theirs: Identity, peer: Peer): Objection | undefined
   /** By the kind of the frame. Undefined if the peer speaks this node's highest version. */
   translationsFor(peer: Peer): ReadonlyMap<number, FrameTranslation> | undefined
   /** Called when the link has input to handle. */
@@ -274,10 +274,9 @@ export class Link {
     this.owner.woken(this)
   }
 
-  refuse(code: Refusal, now: number, given = detailOf(code)): void {
+  refuse(code: Refusal, now: number, detail = detailOf(code)): void {
     if (this.phase === "closed") return
-    const { secret, theirs } = this
-    const detail = (code === Refusal.TooOld && theirs && this.owner.olderNodes.whyRefused(theirs)) || given
+    const { secret } = this
     const isProved = code === Refusal.Foreign && secret !== undefined
     const proof = isProved ? refusalProofOf(secret, detail, ...this.transcript) : undefined
     this.say(FrameKind.Refused, refusedBody(code, detail, proof))
@@ -360,8 +359,7 @@ export class Link {
 
   /** Refuses the other node if it returns false. */
   private passesFirstSight(theirs: Identity): boolean {
-    const cannotProve = theirs.versions.highest === 1 && this.owner.secrets.length === 0
-    const refusal = firstSight(this.ours, theirs) ?? (cannotProve ? Refusal.TooOld : undefined)
+    const refusal = firstSight(this.ours, theirs)
     if (refusal !== undefined) this.refuse(refusal, this.lastHeard)
     return refusal === undefined
   }
@@ -407,7 +405,9 @@ export class Link {
 
   /** Refuses the other node if it returns false. */
   private passesGuard(): boolean {
-    const objection = this.theirs && this.owner.guard?.objection(this.theirs.name, this.theirs.standing ?? "")
+    const { ours, owner, theirs } = this
+    const objection = theirs &&
+      (owner.versionObjection(theirs, peerOf(ours, theirs)) ?? owner.guard?.objection(theirs.name, theirs.standing))
     if (objection !== undefined) this.refuse(objection.code, this.lastHeard, objection.detail)
     return objection === undefined
   }

@@ -2,7 +2,6 @@
 // Invariant: there is at most one link to each node. Parts get `linkUp` and `linkDown` in turn. The number and the
 // duration of unauthenticated connections are limited (PendingHandshakes.ts).
 import { randomBytes } from "node:crypto"
-import { clientsLockedOut } from "../../access/alerts.ts"
 import type { Scheduler, Task } from "../../base/otp/Scheduler.ts"
 import { isLoopback, networkKey } from "../../base/platform/addresses.ts"
 import { type ClientTls, connect } from "../../base/platform/outbound/connect.ts"
@@ -18,9 +17,8 @@ import type { Bus, FrameKind, Parts, Peer } from "../Bus.ts"
 import type { Carrier } from "../Cluster.ts"
 import { Dialer, keyOf, type Target } from "./Dialer.ts"
 import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
-import { lastBytesMillis, Link, type LinkGuard, type LinkOwner } from "./Link.ts"
+import { lastBytesMillis, Link, type LinkGuard, type LinkOwner, type Objection } from "./Link.ts"
 import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
-import { OlderNodes } from "./OlderNodes.ts"
 import { PendingHandshakes } from "./PendingHandshakes.ts"
 import { WritePacer } from "./SendQueue.ts"
 
@@ -73,6 +71,9 @@ export interface LinksOptions {
   readonly onAdopted?: () => void
   /** Called when no process listens at the address of a member. */
   readonly onPortClosed?: (name: string) => void
+  /** The version of this node's cluster. */
+  readonly clusterVersion?: () => number
+  readonly versionObjection?: LinkOwner["versionObjection"]
   readonly translationsFor?: LinkOwner["translationsFor"]
   readonly tls?: ClientTls | undefined
   readonly random?: () => number
@@ -85,11 +86,10 @@ export interface LinksOptions {
 export class Links implements Bus, Carrier, LinkOwner, Task {
   readonly self: Peer
   readonly peers = new Map<string, Peer>()
-  readonly identity: Omit<Identity, "nonce" | "isProtected" | "secretFile" | "standing">
+  readonly identity: Omit<Identity, "nonce" | "isProtected" | "secretFile" | "standing" | "clusterVersion">
   readonly maxFrameBytes: number
   readonly maxSendQueueBytes: number
   readonly dialer: Dialer
-  readonly olderNodes: OlderNodes
   /** The epoch of each member whose store was adopted. That process gets no link any more. */
   readonly adopted = new Map<string, number>()
   secrets: ReadonlyArray<string>
@@ -130,10 +130,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       program: options.program ?? "",
       database: options.database ?? ""
     }
-    this.olderNodes = new OlderNodes(epoch, settings.maxBackoffMillis, () => options.scheduler.now)
-    this.olderNodes.onClosed.listen((reason) =>
-      options.log.error("cluster: clients are refused", { reason }, clientsLockedOut)
-    )
     this.dialer = new Dialer({
       self: name,
       maxBackoffMillis: settings.maxBackoffMillis,
@@ -155,9 +151,14 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       ...this.identity,
       nonce: randomBytes(nonceBytes),
       standing: this.guard?.standing ?? "",
+      clusterVersion: this.options.clusterVersion?.() ?? 0,
       isProtected: this.tls !== undefined || remotePort === 0,
       secretFile: isNamed ? this.options.localSecret.file : ""
     }
+  }
+
+  versionObjection(theirs: Identity, peer: Peer): Objection | undefined {
+    return this.options.versionObjection?.(theirs, peer)
   }
 
   translationsFor(peer: Peer): ReturnType<LinkOwner["translationsFor"]> {
@@ -332,8 +333,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   authorize(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isLoopback(link.socket.remoteAddress)) return Refusal.Secret
-    this.olderNodes.met(theirs)
-    if (this.olderNodes.whyRefused(theirs) !== undefined) return Refusal.TooOld
     if (theirs.database === "" && this.options.requiresLease?.()) return Refusal.Ownership
     const { database } = this.identity
     if (database !== "" && theirs.database !== "" && theirs.database !== database) return Refusal.Database

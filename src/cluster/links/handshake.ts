@@ -13,11 +13,8 @@ export interface Versions {
   readonly highest: number
 }
 
-/**
- * The versions of the protocol between nodes. No link uses version 1. It is offered so that a node of 0.1.0 proves the
- * secret, and then gets the reason for its refusal (OlderNodes.ts).
- */
-export const versionsSpoken: Versions = { lowest: 1, highest: 2 }
+/** The versions of the protocol between nodes. A cluster with the highest one refuses the others (ClusterVersion.ts). */
+export const versionsSpoken: Versions = { lowest: 2, highest: 3 }
 
 export const nonceBytes = 32
 const instanceBytes = 16
@@ -47,22 +44,20 @@ export const Identity = Layout.struct({
   nonce: Layout.bytes(nonceBytes),
   /** Number of bytes that the node accepts before it confirms that it has handled them. */
   window: Layout.uint32,
-  // The following fields are optional only so that a node before 0.3.0 can be told why it is refused.
   /** The version of the node's program. "" if unknown. */
-  program: Layout.optional(Layout.shortText(64), ""),
+  program: Layout.shortText(64),
   /** True if TLS or a Unix socket protects the connection, from this node's point of view. */
-  isProtected: Layout.optional(Layout.flag, false),
+  isProtected: Layout.flag,
   /**
    * The file with the secret that this node has created, for other nodes on the machine. "" if a secret is configured.
    */
-  secretFile: Layout.optional(Layout.text, ""),
+  secretFile: Layout.text,
   /** The id of the shared database in which the node has its lease. "" without one. */
-  database: Layout.optional(Layout.text, ""),
+  database: Layout.text,
   /** Says where the data of the node comes from (JoinGuard.ts). "" among the workers of a single node. */
-  standing: Layout.make<string | undefined>(
-    (from) => from.atEnd ? undefined : from.text(),
-    (to, standing) => standing === undefined ? to : to.text(standing)
-  )
+  standing: Layout.text,
+  /** The version of the node's cluster (ClusterVersion.ts). Version 2 of the protocol lacks this field. */
+  clusterVersion: Layout.optional(Layout.uint16, 0)
 })
 export type Identity = Layout.Type<typeof Identity>
 
@@ -83,8 +78,7 @@ export const Refusal = {
   Adopted: 10,
   Ownership: 11,
   Database: 12,
-  Foreign: 13,
-  TooOld: 14
+  Foreign: 13
 } as const
 export type Refusal = (typeof Refusal)[keyof typeof Refusal]
 
@@ -101,8 +95,7 @@ const reasons: { readonly [code: number]: string } = {
   [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted",
   [Refusal.Ownership]: "different cluster.ownership",
   [Refusal.Database]: "store.url names another database",
-  [Refusal.Foreign]: "foreign node",
-  [Refusal.TooOld]: "the release is too old"
+  [Refusal.Foreign]: "foreign node"
 }
 
 export const reasonOf = (code: number): string => reasons[code] ?? `reason ${code}`

@@ -61,7 +61,7 @@ export function* presentToken(socket: Writer, key: string, request: string): Exc
   const { body, kind } = yield
   if (isTokenRefused({ body, kind })) return undefined
   if (kind !== FrameKind.Challenge) {
-    throw new RangeError("the node takes no tokens: it is starting, has no secret, or has a release before 0.3.0")
+    throw new RangeError("the node takes no tokens: it is starting, or has no secret")
   }
   const { open, proof, seal } = transcript(key, hello, Buffer.from(body.subarray(0, nonceBytes)))
   if (!isProof(body.subarray(nonceBytes), proof("acceptor"))) return undefined

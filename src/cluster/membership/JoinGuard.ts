@@ -1,10 +1,11 @@
-// Keeps nodes out of the cluster that are foreign (Provenance.ts), lack a restriction (Restrictions.ts) or have missed
-// dropped tombstones. It remembers the refusals for the operator. The handshake asks it. A standing can change after
-// that, so it is also the first frame on a link, and is sent again at each change.
+// Keeps nodes out of the cluster that are foreign (Provenance.ts) or have missed dropped tombstones. It remembers the
+// refusals for the operator, also those because of a version. The handshake asks it. A standing can change after that,
+// so it is also the first frame on a link, and is sent again at each change.
 // Invariant: a peer and the own store get a new provenance before the data that belongs to it. So neither a crash nor
 // a chain of empty nodes mixes two origins.
 import { isDeepStrictEqual } from "node:util"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
+import type { Journal } from "../../store/Journal.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { Refusal } from "../links/handshake.ts"
 import type { LinkGuard, Objection } from "../links/Link.ts"
@@ -22,7 +23,6 @@ import {
   wasMember,
   withMarks
 } from "./Provenance.ts"
-import { type Restriction, Restrictions, type RestrictionsOptions } from "./Restrictions.ts"
 
 export interface OwnData {
   readonly provenance: Provenance
@@ -32,7 +32,9 @@ export interface OwnData {
   readonly hasData: () => boolean
   /** True if the node has this change, or a later one of the same node. */
   readonly hasSeen: (change: Timestamp) => boolean
-  readonly restrictions: Omit<RestrictionsOptions, "members">
+  readonly journal: Pick<Journal, "putRecord">
+  /** Further fields of the standing, which only a lower version of the protocol reads. */
+  readonly moreStanding: object
 }
 
 export interface JoinRefusal {
@@ -46,35 +48,20 @@ export interface JoinRefusal {
 const maxRefusals = 32
 /** A refusal is shown for this time after its last repetition, in ms. */
 const shownMillis = 300_000
-/** A restriction can arrive from a peer, so linked nodes that lack one are checked at this interval, in ms. */
-const recheckMillis = 1_000
-
-/** The name of the capability to keep permanent tombstones, and to check the horizon of a peer. */
-export const horizonCapability = "tombstone horizon"
 
 export class JoinGuard implements BusPart, LinkGuard {
   readonly kinds = [FrameKind.Standing]
-  readonly restrictions: Restrictions
   private readonly links: Links
   private readonly now: () => number
   private readonly data: OwnData
   private provenance: Provenance
-  private recheckAt = 0
-  private readonly horizonRule: Restriction = {
-    name: horizonCapability,
-    title: "deletions whose tombstones have been dropped",
-    since: "0.4.0",
-    isOn: () => this.horizon !== undefined
-  }
   private readonly peers = new Map<string, Standing>()
   private readonly refusedNodes = new BoundedMap<string, JoinRefusal>(maxRefusals, {
     unshared: "the entries are nodes"
   })
 
-  constructor(links: Links, members: RestrictionsOptions["members"], now: () => number, data: OwnData) {
+  constructor(links: Links, now: () => number, data: OwnData) {
     this.links = links
-    const declared = [this.horizonRule, ...data.restrictions.declared]
-    this.restrictions = new Restrictions({ ...data.restrictions, declared, members })
     this.now = now
     this.data = data
     this.provenance = data.provenance
@@ -82,7 +69,7 @@ export class JoinGuard implements BusPart, LinkGuard {
   }
 
   get standing(): string {
-    return JSON.stringify(this.own)
+    return JSON.stringify({ ...this.own, ...this.data.moreStanding })
   }
 
   /** True if this node has data from elsewhere, and no member has accepted it yet. */
@@ -98,11 +85,9 @@ export class JoinGuard implements BusPart, LinkGuard {
     return this.provenance.horizon
   }
 
-  /** Call this before tombstones are dropped. Returns false while a member is not known to check the horizon. */
-  raiseHorizon({ node, time }: Timestamp): boolean {
-    if (this.restrictions.obstacleTo(this.horizonRule) !== undefined) return false
+  /** Call this before tombstones are dropped. */
+  raiseHorizon({ node, time }: Timestamp): void {
     if (time > (this.horizon?.time ?? 0)) this.keep({ ...this.provenance, horizon: { time, node } })
-    return true
   }
 
   /** Declares the data of this node to be that of its cluster. A refused node cannot get in by this. */
@@ -127,7 +112,7 @@ export class JoinGuard implements BusPart, LinkGuard {
     const sides = new Map([[this.links.self.name, own], ...isEmpty(own) ? this.peers : []])
     const conflict = [...sides].find(([other, ours]) => other !== name && areForeign(ours, theirs))
     if (conflict !== undefined) return this.advice([conflict, [name, theirs]])
-    if (!this.hasMissed(theirs.horizon)) return this.restrictions.whyTooOld(name, theirs.capabilities)
+    if (!this.hasMissed(theirs.horizon)) return undefined
     return `${this.links.self.name} was away for so long that it could bring back deleted credentials. Stop it, and run ` +
       "`emqttd store prepare-join` there. It then gets the records of the cluster"
   }
@@ -141,7 +126,6 @@ export class JoinGuard implements BusPart, LinkGuard {
     const standing = this.links.links.get(name)?.theirs?.standing ?? ""
     const theirs = standingOf(standing)
     this.peers.set(name, theirs)
-    this.restrictions.learn(name, theirs.capabilities)
     if (standing === "") this.accept(name, theirs)
     else this.tell(name)
   }
@@ -156,18 +140,9 @@ export class JoinGuard implements BusPart, LinkGuard {
     else this.links.links.get(name)?.refuse(objection.code, this.now(), objection.detail)
   }
 
-  tick(now: number): void {
-    if (now < this.recheckAt) return
-    this.recheckAt = now + recheckMillis
-    for (const [name, { capabilities }] of this.peers) {
-      const reason = this.restrictions.whyTooOld(name, capabilities)
-      if (reason !== undefined) this.links.links.get(name)?.refuse(Refusal.Foreign, now, reason)
-    }
-  }
-
   private get own(): Standing {
     const { family, hasData } = this.data
-    return { ...this.provenance, hasData: hasData(), family, capabilities: this.restrictions.names }
+    return { ...this.provenance, hasData: hasData(), family }
   }
 
   /** A merge brings old records on purpose. */
@@ -210,7 +185,7 @@ export class JoinGuard implements BusPart, LinkGuard {
   private keep(provenance: Provenance): void {
     this.provenance = provenance
     const { key, kind, value } = provenanceRecord(provenance)
-    this.data.restrictions.journal.putRecord(kind, key, value)
+    this.data.journal.putRecord(kind, key, value)
     for (const name of this.peers.keys()) this.tell(name)
   }
 

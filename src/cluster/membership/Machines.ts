@@ -1,5 +1,5 @@
 // Decides which members are one machine. The workers of a node share a disk and a parent, so they fail and return
-// together, and have one vote. Every release sends what this needs: the name and the address of a member.
+// together, and have one vote. The name and the address of a member show its machine.
 import { Signal } from "../../base/std/hooks.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"

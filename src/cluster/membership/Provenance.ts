@@ -27,9 +27,7 @@ export const Standing = Schema.Struct({
   /** True if the node has records, or tombstones of records, that a cluster takes only with consent. */
   hasData: Schema.Boolean,
   /** The workers of one node have one of these texts in common. */
-  family: Schema.Array(Schema.String),
-  /** The restrictions that the node enforces (Restrictions.ts). Releases before 0.4.0 send none. */
-  capabilities: Schema.optionalKey(Schema.Array(Schema.String))
+  family: Schema.Array(Schema.String)
 })
 /** The provenance as a running node shows it to others. */
 export type Standing = typeof Standing.Type

@@ -142,7 +142,7 @@ export class RecordReplica extends Replica<Uint8Array> {
     return this.timestamps.isPermanent(key) && time > this.horizon
   }
 
-  /** A kind that only a later release knows is no lag. Restrictions keep this node out if it needs that kind. */
+  /** A kind that this build does not know is no lag. */
   protected override refused(key: string, timestamp: Timestamp, cause: RefusalCause): void {
     const [kind] = splitKey(key)
     const records = this.own.kept.get(kind)
@@ -191,7 +191,7 @@ export class RecordReplica extends Replica<Uint8Array> {
       .sort(([, one], [, other]) => one.time - other.time)
       .filter(([, { time }], index) => index < excess || time <= horizon)
     const [, newest] = dropped.at(-1) ?? []
-    if (newest !== undefined && this.own.guard?.raiseHorizon(newest) === false) return
+    if (newest !== undefined) this.own.guard?.raiseHorizon(newest)
     for (const [key] of dropped) this.forget(key)
     this.trimmedUntil = this.horizon
   }

@@ -219,7 +219,7 @@ export class Replica<A> implements BusPart {
     }
   }
 
-  /** Makes a peer of any release send its timestamps of these buckets, by a digest that differs in them. */
+  /** Makes a peer send its timestamps of these buckets, by a digest that differs in them. */
   requestTimestamps(peer: string, buckets: ReadonlySet<number>): void {
     const digest = this.timestamps.digest.map((sum, at) => buckets.has(at >> 1) ? ~sum : sum)
     this.options.bus.send(peer, this.options.frames.digest, writeDigest(digest))

@@ -33,7 +33,7 @@ export class RouteBarrier {
     })
   }
 
-  /** It gives up on a node that is late. An older node refuses the question, but reads the routes before that. */
+  /** It gives up on a node that is late. */
   pass(): Promise<void> {
     return this.next ??= this.last = this.last.then(() => {
       this.next = undefined

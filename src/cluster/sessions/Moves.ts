@@ -22,8 +22,6 @@ export interface MoveNeeds extends ClusterContext {
   readonly gaps: SessionGaps
   readonly backlogs: Backlogs
   readonly reconciler: ClusterReconciler
-  /** False for a node of 0.4.0, which needs the whole queue of a session before it stores any of it. */
-  readonly takesPages: (peer: string) => boolean
 }
 
 export interface MovesOptions extends MoveNeeds, PostingContext {

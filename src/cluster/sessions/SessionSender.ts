@@ -3,9 +3,8 @@
 // the round of the late messages, and the other node asks for each of its pages. Owned by a move in Departures.ts.
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
 import { invariant } from "../../base/std/invariant.ts"
-import type { SessionHead } from "../../broker/session/move/RemoteSessions.ts"
 import type { SessionReadout } from "../../broker/session/move/SessionReadout.ts"
-import { hasDebts, type QueueRemainder } from "../../broker/session/move/TakenDeliveries.ts"
+import type { QueueRemainder } from "../../broker/session/move/TakenDeliveries.ts"
 import { kindOf } from "../../config/sessionIds.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { FrameKind } from "../Bus.ts"
@@ -30,13 +29,6 @@ export const roomMillis = 30_000
 export const asksForRoom = ({ deliveries, head, last, page, subscriptions }: SessionPart): boolean =>
   head === null && !last && page === undefined && subscriptions.length + deliveries.length === 0
 
-/** A node of 0.4.0 would skip the messages that the session is still owed, if its window knew them. */
-const forOlderNode = (head: SessionHead): SessionHead => ({
-  ...head,
-  taken: head.taken.map((range) => ({ ...range, remainder: undefined })),
-  ...hasDebts(head.taken) && { received: { before: [], blocks: [] } }
-})
-
 export class SessionSender {
   /** True when the last frame of the round has been sent. */
   isDone = false
@@ -44,8 +36,6 @@ export class SessionSender {
   private readonly move: Move
   private readonly readout: SessionReadout
   private readonly onProgress: () => void
-  /** True if the other node takes a long queue after its session. A bridge gets its queue before it connects. */
-  private readonly isPaged: boolean
   /** The part of the queue that is still to be sent in pages. */
   private remainder: QueueRemainder | undefined
   /** True from the first round of late messages on. */
@@ -65,12 +55,11 @@ export class SessionSender {
     this.move = move
     this.readout = readout
     this.onProgress = onProgress
-    this.isPaged = !this.isOfBridge && options.takesPages(move.peer)
     this.askedAt = options.now()
   }
 
   sendSession(): void {
-    const head = this.options.takesPages(this.move.peer) ? this.readout.head : forOlderNode(this.readout.head)
+    const { head } = this.readout
     this.begin({ head, subscriptions: head.subscriptions, last: false })
   }
 
@@ -104,7 +93,7 @@ export class SessionSender {
     // The other node has a budget for late pages. The first page of a session counts here until it is stored there.
     if (isLate) this.readout.passedOn()
     if (part.last) this.isDone = true
-    else if (this.isOfBridge ? this.frames >= framesAtOnce : this.isPaged && isLate) this.pause()
+    else if (this.isOfBridge ? this.frames >= framesAtOnce : isLate) this.pause()
     else this.read()
   }
 
@@ -122,13 +111,14 @@ export class SessionSender {
     this.read()
   }
 
+  /** A bridge gets its whole queue before it connects. Other sessions get a long queue after their CONNACK. */
   private get isOfBridge(): boolean {
     return kindOf(this.move.clientId) === "bridge"
   }
 
   /** A page can wait long for its turn among many. The other node ends the move if its store has no room. */
   private pause(): void {
-    this.pausedUntil = this.isPaged ? Infinity : this.options.now() + roomMillis
+    this.pausedUntil = this.isOfBridge ? this.options.now() + roomMillis : Infinity
     this.askForRoom()
   }
 
@@ -156,7 +146,7 @@ export class SessionSender {
       if (isLast) this.remainder = undefined
       return this.begin({ deliveries, last: !more, page: isLast ? "last" : "partial" })
     }
-    if (more && this.isPaged && !this.isLate) this.remainder = readout.remainder
+    if (more && !this.isOfBridge && !this.isLate) this.remainder = readout.remainder
     this.begin({ deliveries, last: !more || this.remainder !== undefined, remainder: this.remainder })
   }
 

@@ -69,14 +69,14 @@ export const writeSignal = ({ clientId, token }: MoveName, node = "", routes?: S
   return (routes === undefined ? body : body.uint64(routes.epoch).uint64(routes.version)).written()
 }
 
-/** SessionRoom. `through` is the sequence up to which the receiver needs no page, and 0.4.0 does not send it. */
+/** SessionRoom. `through` is the sequence up to which the receiver needs no page. */
 export const writeRoom = ({ clientId, token }: MoveName, through: number) =>
   body.reset().uint64(token).text(clientId).text("").uint64(through).written()
 
 export const readRoom = (bytes: Buffer) => {
   const reader = new BodyReader(bytes)
   const [token, clientId] = [reader.uint64(), reader.text(), reader.text()]
-  return { token, clientId, through: reader.left < 8 ? 0 : reader.uint64() }
+  return { token, clientId, through: reader.uint64() }
 }
 
 export const noRoutes: SetVersion = { epoch: 0, version: 0 }

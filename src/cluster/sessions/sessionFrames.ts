@@ -59,9 +59,7 @@ const last = 4
 const withHead = 8
 const withSubscriptions = 16
 const withDedup = 32
-/** Release 0.4.0 ignores this flag. */
 const missedClient = 1024
-// Release 0.4.0 does not know the following flags, and gets no frame with them.
 const withRemainders = 64
 const withRemainder = 128
 const page = 256

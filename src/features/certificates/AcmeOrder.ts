@@ -19,7 +19,6 @@ export type AcmeOrder = typeof AcmeOrder.Type
 export const acmeOrderKind = {
   name: "acme_order",
   title: "ACME orders",
-  since: "0.4.0",
   codec: jsonCodec(AcmeOrder),
   limit: () => 100,
   share: { by: "operator" },
@@ -27,6 +26,5 @@ export const acmeOrderKind = {
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "expires",
   damage: "report",
-  backup: { withoutSecrets: () => null },
-  export: "silent"
+  backup: { withoutSecrets: () => null }
 } satisfies RecordKind<AcmeOrder>

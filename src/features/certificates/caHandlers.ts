@@ -1,6 +1,5 @@
 // Lists, exports, rotates and distrusts the broker's own CAs. access/certificates/rotations.ts explains the stages.
 import { Clock, Effect } from "effect"
-import { rotatedCas } from "../../access/certificates/rotatedCas.ts"
 import {
   isSameCa,
   type OwnCa,
@@ -68,7 +67,7 @@ export const caHandlers = (node: Needs): CaHandlers => {
     )
   }
   const store = (added: ReadonlyArray<Upload>) => {
-    const error = node.clusteredNode?.guard?.restrictions.obstacleTo(rotatedCas) ?? storeUploads(node, added)
+    const error = storeUploads(node, added)
     return error === undefined ? Effect.void : Effect.fail(refuse(error))
   }
   const deleteKeys = (cas: ReadonlyArray<ListedCa>) => {

@@ -18,7 +18,6 @@ const labelLimits = { operator: 1_000_000, tenant: 10_000, tenants: 1_000_000 }
 export const deviceLabelKind: RecordKind<DeviceLabel> = {
   name: "device_label",
   title: "names of devices",
-  since: "0.4.0",
   codec: jsonCodec(DeviceLabel),
   limit: () => labelLimits.operator + labelLimits.tenants,
   share: {
@@ -31,6 +30,5 @@ export const deviceLabelKind: RecordKind<DeviceLabel> = {
   deletion: "expires",
   damage: "report",
   backup: "whole",
-  isExpendable: true,
-  export: "warn"
+  isExpendable: true
 }

@@ -1,7 +1,7 @@
 // The endpoints for devices: each client id that has logged in, whether it is connected or not.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { alone, gathered, holder, merged, mergedPagesWith, missing, sumByName } from "../../manage/combining.ts"
+import { alone, gathered, holder, merged, mergedPages, missing, sumByName } from "../../manage/combining.ts"
 import { changeOfOne, declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
 import { csvQuery, nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../../manage/pages.ts"
@@ -116,7 +116,7 @@ export const DevicesApi = group("devices", {
       description:
         `status, state and tag narrow the list. failures_first=true puts refused, offline, silent and flapping devices before the others. one_time hides or selects the offline client ids that came once, unless they have a label or a watch. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
       forTenants: "Only the tenant's devices.",
-      combining: mergedPagesWith({ failures_first: "true", one_time: "hide" })
+      combining: mergedPages
     })),
   HttpApiEndpoint.get("counts", "/status/counts", {
     query: {

@@ -11,7 +11,6 @@ export const receipts: Feature = {
   settings,
   management,
   alerts,
-  restrictions: [{ name: "verified senders", title: "verified senders", since: "0.5.0", isOn: verifiesSenders }],
   extensions: [
     {
       noun: "verified sender",

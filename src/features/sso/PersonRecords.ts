@@ -35,7 +35,6 @@ export type PersonLogin = typeof PersonLogin.Type
 export const personLoginKind = {
   name: "person_login",
   title: "logins by single sign-on",
-  since: "0.4.0",
   codec: jsonCodec(PersonLogin),
   limit: () => accountRoles.length * slotsPerRole + tenantSlotCount,
   share: { by: "broker", rule: "Tenants have a fixed number of slots, and the one with the most loses a login." },
@@ -43,8 +42,7 @@ export const personLoginKind = {
   deletion: "permanent",
   damage: "report",
   backup: "whole",
-  isExpendable: true,
-  export: "silent"
+  isExpendable: true
 } satisfies RecordKind<PersonLogin>
 
 export class PersonRecords extends ReplicatedRecords<PersonLogin> {

@@ -13,12 +13,6 @@ export const sso: Feature = {
   settings,
   management,
   records: [personLoginKind],
-  restrictions: [{
-    name: "no local logins",
-    title: "dashboards without local logins",
-    since: "0.4.0",
-    isOn: ({ sso }) => !sso.localLogins
-  }],
   login: {
     kind: personLoginKind,
     makeRecords: (journal, clock) => new PersonRecords(journal, clock),

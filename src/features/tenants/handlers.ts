@@ -1,9 +1,7 @@
 // Lists, adds, changes and suspends tenants.
 import { Effect } from "effect"
-import { byteRateQuotas, hasByteRate } from "../../access/tenants/byteRateQuotas.ts"
 import { missingGrantText } from "../../access/tenants/listSources.ts"
 import type { Tenant, TenantQuotas } from "../../access/tenants/Tenant.ts"
-import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { quotaNames } from "../../config/sections/quotas.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
 import { noTenant, refuse, Refused } from "../../manage/errors.ts"
@@ -67,16 +65,14 @@ const definedIn = (quotas: TenantQuotas | QuotaChanges): Record<string, number> 
     Object.entries(quotas).flatMap(([name, value]) => typeof value === "number" ? [[name, value]] : [])
   )
 
-const changedQuotas = Effect.fnUntraced(function* (node: Needs, before: TenantQuotas, changes: QuotaChanges) {
+const changedQuotas = Effect.fnUntraced(function* (before: TenantQuotas, changes: QuotaChanges) {
   for (const [name, value] of Object.entries(changes)) {
     if (!isTenantQuota(name)) return yield* refuse(unknownQuota(name))
     if (value !== null && !(Number.isSafeInteger(value) && value >= 0)) {
       return yield* refuse(`the quota ${name} is a whole number, 0 for no quota, or null for the default`)
     }
   }
-  const quotas = definedIn({ ...before, ...changes })
-  const obstacle = hasByteRate(quotas) ? node.clusteredNode?.guard?.restrictions.obstacleTo(byteRateQuotas) : undefined
-  return obstacle === undefined ? quotas : yield* refuse(obstacle)
+  return definedIn({ ...before, ...changes })
 })
 
 const quotasInLog = (changes: QuotaChanges): string | undefined =>
@@ -85,12 +81,11 @@ const quotasInLog = (changes: QuotaChanges): string | undefined =>
 const addTenant = Effect.fnUntraced(function* (node: Needs, name: string, changes: QuotaChanges) {
   yield* requireWritable(node)
   const { tenants } = node.builtIn
-  const quotas = yield* changedQuotas(node, {}, changes)
+  const quotas = yield* changedQuotas({}, changes)
   if (tenants.find(name) !== undefined) {
     return yield* new Refused({ message: `there is a tenant ${name} already`, code: "already_exists" })
   }
-  const error = tenantNameError(name) ?? sharingError(node, name) ??
-    node.clusteredNode?.guard?.restrictions.obstacleTo(usedTenants)
+  const error = tenantNameError(name) ?? sharingError(node, name)
   if (error !== undefined) return yield* refuse(error)
   if (!tenants.hasRoomFor(name)) return yield* refuse("there are tenants.max_tenants tenants already")
   const ungranted = tenants.wereUsed ? [] : listAccess(node).filter(({ missing_line }) => missing_line !== undefined)
@@ -105,7 +100,7 @@ const changeTenant = Effect.fnUntraced(
   function* (node: Needs, name: string, changes: QuotaChanges, suspended: boolean | undefined) {
     yield* requireWritable(node)
     const before = yield* findTenant(node, name)
-    const quotas = yield* changedQuotas(node, before.quotas, changes)
+    const quotas = yield* changedQuotas(before.quotas, changes)
     const tenant = { ...before, quotas, isSuspended: suspended ?? before.isSuspended, isAutomatic: undefined }
     const { batch } = node.builtIn.tenants.put(tenant)
     const message = suspended === undefined ? "tenant changed" : suspended ? "tenant suspended" : "tenant resumed"

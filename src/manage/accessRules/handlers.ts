@@ -3,11 +3,7 @@ import { Effect, Predicate } from "effect"
 import { isIP } from "node:net"
 import { isDeepStrictEqual } from "node:util"
 import { findCovered } from "../../access/rules/findCovered.ts"
-import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
-import { usesClaims } from "../../access/rules/Rule.ts"
-import { builtIn, type RuleTable } from "../../access/rules/RuleDatabase.ts"
-import { bindingRules, claimRules } from "../../access/rules/ruleRestrictions.ts"
-import { usedTenants } from "../../access/tenants/usedTenants.ts"
+import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { inTimeSlices } from "../../base/otp/inSlices.ts"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { InputError } from "../../base/std/InputError.ts"
@@ -52,7 +48,7 @@ export const handlers: Handlers<typeof RulesApi, Needs> = (node) => ({
   test: ({ query }) => testAccess(node, query),
   add: Effect.fnUntraced(function* ({ payload: { before, rule } }) {
     yield* requireWritable(node)
-    const added = obstacleToRule(node, rule) ?? node.builtIn.rules.add(rule, before)
+    const added = node.builtIn.rules.add(rule, before)
     if (added instanceof InputError) return yield* refuse(added.reason)
     const asked = asksBuiltInRules(node)
     yield* logRule(node, "added", added.number)
@@ -70,17 +66,6 @@ export const handlers: Handlers<typeof RulesApi, Needs> = (node) => ({
     yield* awaitDisk(node, batch)
   })
 })
-
-/** Says why the cluster cannot take this access rule yet. */
-export const obstacleToRule = ({ clusteredNode }: Parts<"clusteredNode">, table: RuleTable): InputError | undefined => {
-  const restrictions = clusteredNode?.guard?.restrictions
-  if (restrictions === undefined) return undefined
-  const { binding, claims, topics } = table
-  const obstacle = (binding === true ? restrictions.obstacleTo(bindingRules) : undefined) ??
-    ("tenant" in table ? restrictions.obstacleTo(usedTenants) : undefined) ??
-    (usesClaims(readRuleTable({ claims, topics }, 0).rule) ? restrictions.obstacleTo(claimRules) : undefined)
-  return obstacle === undefined ? undefined : new InputError(obstacle)
-}
 
 /** The audit log also gets the text, because it outlasts the rule. */
 export const logRule = (
@@ -121,8 +106,9 @@ const applyChange = (
   if (expected !== undefined && !isDeepStrictEqual(expected, table)) {
     return new Refused({ message: `rule ${number} is another rule now. List the rules again`, code: "outdated" })
   }
-  const done = rule === null ? { number, batch: rules.remove(number)?.batch } : obstacleToRule(node, rule ?? {}) ??
-    rules.change(number, isDeepStrictEqual(rule, table) ? undefined : rule, before)
+  const done = rule === null
+    ? { number, batch: rules.remove(number)?.batch }
+    : rules.change(number, isDeepStrictEqual(rule, table) ? undefined : rule, before)
   return done instanceof InputError ? refuse(done.reason) : { ...done, wasBefore: list[at + 1]?.number ?? null }
 }
 
@@ -154,7 +140,7 @@ export const changeRules = Effect.fnUntraced(
     const numbers: Array<number> = []
     let last = 0
     for (const { before, rule } of added) {
-      const one = obstacleToRule(node, rule) ?? rules.add(rule, before)
+      const one = rules.add(rule, before)
       if (one instanceof InputError) {
         for (const number of numbers) rules.remove(number)
         return yield* refuse(one.reason)

@@ -12,6 +12,7 @@ import type { HybridClock } from "../../cluster/HybridClock.ts"
 import type { Introductions, NodeDetails } from "../../cluster/Introductions.ts"
 import type { Target } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
+import type { ClusterVersion } from "../../cluster/membership/ClusterVersion.ts"
 import type { JoinGuard } from "../../cluster/membership/JoinGuard.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { PeerClocks } from "../../cluster/PeerClocks.ts"
@@ -31,6 +32,7 @@ import type { RecordKind } from "../../store/RecordKind.ts"
 import type { HandOver, StateKind, StoredState } from "../../store/StoredState.ts"
 import type { ApiHandler } from "../Principal.ts"
 import type { OtherNodes } from "../server/OtherNodes.ts"
+import type { FormerRelease } from "./FormerRelease.ts"
 
 /** Set for a recovery broker. It introduces itself with these details from its first link on. */
 export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/RecoveryDetails", {
@@ -94,6 +96,8 @@ export interface PreparedNode {
   readonly links: Links
   /** Undefined if the cluster consists of the workers of one node. */
   readonly guard: JoinGuard | undefined
+  readonly version: ClusterVersion
+  readonly former: FormerRelease
   /** The guard reads them, and `records` changes them. */
   readonly recordTimestamps: Timestamps
   readonly membership: Membership

@@ -27,7 +27,6 @@ export type Vacancy = typeof Vacancy.Type
 export const vacancyKind: RecordKind<Vacancy> = {
   name: "cluster_vacancy",
   title: "adopted members",
-  since: "0.5.0",
   codec: jsonCodec(Vacancy),
   limit: ({ cluster }) => cluster.maxMembers,
   share: { by: "operator" },
@@ -35,8 +34,7 @@ export const vacancyKind: RecordKind<Vacancy> = {
   deletion: "expires",
   damage: "report",
   backup: "whole",
-  isExpendable: true,
-  export: "silent"
+  isExpendable: true
 }
 
 /** The oldest comes first. */

@@ -4,7 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../base/std/collections.ts"
 import { type All, alone, everyone, merged, Missing, notWithWorkers } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
-import { NotFound, Refused } from "../errors.ts"
+import { Refused } from "../errors.ts"
 
 export const ClusterMember = Schema.Struct({
   name: Schema.String,
@@ -45,9 +45,14 @@ export const ClusterStatus = Schema.Struct({
   address: Schema.String,
   /** "left" means that an administrator made the node leave. It stays out of the cluster until it is told to join. */
   state: Schema.Literals(["member", "leaving", "left"]),
-  /** The version of the program, and the versions of the cluster protocol that it supports. */
+  /** The version of the program, and the versions of the cluster protocol that it accepts. */
   program: Schema.String,
   protocol: Schema.Struct({ lowest: Schema.Int, highest: Schema.Int }),
+  /**
+   * The version of the cluster. It rises to `protocol.highest` when no member holds it back. Such a member has last
+   * spoken a lower version, or its version is unknown.
+   */
+  version: Schema.optionalKey(Schema.Struct({ number: Schema.Int, held_back_by: Schema.Array(Schema.String) })),
   /** The number of valid secrets: 0 without a secret, 2 during a change of the secret. */
   secrets: Schema.Int,
   /** True if the node sees more than half of the nodes. The workers of a node count as one. */
@@ -129,8 +134,7 @@ const MembersRemoved = Schema.Struct({
   nodes: Schema.Array(Schema.Struct({ node: Schema.String, ...keptFields })),
   /** Living members that have not responded. Their messages are not counted. */
   missing: Schema.Array(Missing),
-  /** Earlier releases lack this. */
-  kinds: Schema.optionalKey(Schema.Array(KindOutcome))
+  kinds: Schema.Array(KindOutcome)
 })
 
 export type KeptMessages = typeof KeptMessages.Type
@@ -208,8 +212,7 @@ export const ClusterApi = group("cluster", {
   HttpApiEndpoint.post("planLeave", "/leave/plan", {
     payload: Schema.Struct(leaveFields),
     success: LeavePlan,
-    // A node of an earlier release responds with NotFound.
-    error: [Refused, NotFound]
+    error: Refused
   }).pipe(declared({
     summary: "List what a leave would move and lose",
     description: "Nothing changes. left_behind has the result of the last leave.",
@@ -227,8 +230,7 @@ export const ClusterApi = group("cluster", {
     params: { name: Schema.String },
     payload: Removal,
     success: MembersRemoved,
-    // A node of an earlier release responds with NotFound.
-    error: [Refused, NotFound]
+    error: Refused
   }).pipe(declared({
     summary: "Forget a dead member, and count or deliver its messages",
     description:

@@ -42,8 +42,7 @@ const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
     const { clusteredNode } = node
     if (clusteredNode === undefined) return
     const { guard, links, membership, reconciler: { awaited, policy } } = clusteredNode
-    const refusals = [...guard?.refusals ?? [], ...links.olderNodes.obstacles]
-    for (const { node: subject, reason, since } of refusals) {
+    for (const { node: subject, reason, since } of guard?.refusals ?? []) {
       yield { kind: linkRefused, subject, message: `The link is refused: ${reason}.`, since }
     }
     const workers = policy.awaitsAbsentWorkers ? awaited.absentWorkers : []

@@ -8,7 +8,6 @@ import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, readLifetime, switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import { inOrder, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
-import { membersCalled } from "../../config/workerSettings.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print, printsJson, type Target } from "../ctl/subcommand.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
@@ -27,9 +26,6 @@ const send = Effect.fnUntraced(function* (socket: string, request: InviteRequest
     headers: {},
     body
   })
-  if (response.status === 404) {
-    return { _tag: "Refused", message: "the release of this node has no invitations" } as const
-  }
   return yield* Schema.decodeEffect(InviteResponse)(yield* Effect.promise(() => response.text()))
 })
 
@@ -123,6 +119,13 @@ const secretText = ["none: only nodes of this user on this machine can join", "s
 const protocolText = ({ highest, lowest }: ClusterStatus["protocol"]): string =>
   lowest === highest ? String(highest) : `${lowest} to ${highest}`
 
+const versionText = ({ held_back_by, number }: NonNullable<ClusterStatus["version"]>, highest: number): string =>
+  number >= highest
+    ? String(number)
+    : held_back_by.length === 0
+    ? `${number}; no member holds version ${highest} back`
+    : `${number}; it rises to ${highest} when these members are upgraded or removed: ${plain(held_back_by.join(", "))}`
+
 /** `workers` are the responses of the node's workers, or only `status` if it has none. */
 const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus>): ReadonlyArray<string> => [
   ...aligned([
@@ -132,6 +135,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
       `${plain(node)} at ${plain(address)}, ${states[state]}`
     ]),
     ["program", `emqttd ${status.program}, protocol ${protocolText(status.protocol)}`],
+    ...status.version === undefined ? [] : [["version", versionText(status.version, status.protocol.highest)]],
     ["secret", secretText[status.secrets] ?? "two are valid: it is being changed"],
     [
       "majority",
@@ -246,16 +250,10 @@ const leave = Command.make(
       Effect.map(node.askEachWorker(call, { needsAll: true }), Array.map(({ response }) => response))
     const statuses = askAll((api) => api.cluster.status())
     const not_to = (yield* statuses).map(({ node }) => node)
-    const plans = askAll((api) =>
-      Effect.catchTag(api.cluster.planLeave({ payload: { not_to, force } }), "NotFound", () => Effect.undefined)
-    )
+    const plans = askAll((api) => api.cluster.planLeave({ payload: { not_to, force } }))
     const before = yield* plans
-    const kinds = byKind(before.flatMap((plan) => plan?.kinds ?? []))
-    const local = byKind(before.flatMap((plan) => plan?.local ?? []))
-    const isEarlierRelease = kinds.length === 0
-    if (dryRun && isEarlierRelease) {
-      return yield* exitWith(ExitCode.Refused, ["emqttd: the release of this node has no --dry-run"])
-    }
+    const kinds = byKind(before.flatMap((plan) => plan.kinds))
+    const local = byKind(before.flatMap((plan) => plan.local))
     if (dryRun) {
       return yield* print({ left: false, kinds, local }, () => kindLines([...kinds, ...local], "moves", "cannot move"))
     }
@@ -264,13 +262,13 @@ const leave = Command.make(
     if (obstacles.length > 0 && isMember && !force) return yield* staysMember(obstacles)
 
     // The status shows the outcome, also of a leave that takes longer than its request.
-    const payload = isEarlierRelease ? { not_to } : { not_to, force }
+    const payload = { not_to, force }
     const refusals = yield* askAll((api) => Effect.catchTag(api.cluster.leave({ payload }), "Refused", Effect.succeed))
     const workers = yield* Effect.repeat(statuses, {
       while: (all) =>
         all.some(({ state }) => state === "leaving") ? Effect.as(Effect.sleep(200), true) : Effect.succeed(false)
     })
-    const behind = byKind((yield* plans).flatMap((plan) => plan?.left_behind ?? []))
+    const behind = byKind((yield* plans).flatMap((plan) => plan.left_behind))
     const staying = workers.find(({ state }) => state === "member")
     if (staying === undefined) {
       const lines = ["left the cluster", ...kindLines([...behind, ...local], "", "left in its store")]
@@ -306,17 +304,9 @@ const removalLines = (response: MembersRemoved, deliver: boolean, dryRun: boolea
     ...aligned(nodes.flatMap((one) => one.messages === 0 ? [] : [[`  on ${plain(one.node)}`, String(one.messages)]])),
     ...missing.map(({ node, reason }) => `  not counted: ${plain(node)} (${plain(reason)})`),
     ...(messages === 0 ? [] : outcome),
-    ...kindLines(dryRun ? response.kinds ?? [] : [], "kept", "lost")
+    ...kindLines(dryRun ? response.kinds : [], "kept", "lost")
   ]
 }
-
-/** A node of an earlier release removes one member at a time, and does not count the messages. */
-const removeUncounted = Effect.fnUntraced(function* (name: string) {
-  const all = (yield* ask((api) => api.cluster.status())).members.map(({ name }) => name)
-  const members = membersCalled(all, name)
-  for (const one of members) yield* ask((api) => api.cluster.remove({ params: { name: one } }))
-  yield* print({ removed: name, members }, () => members.map((one) => `removed: ${plain(one)}`))
-})
 
 /** Removes one member, or all workers of a node. */
 const remove = Command.make("remove", {
@@ -326,15 +316,7 @@ const remove = Command.make("remove", {
 }, ({ deliver, dryRun, name }) =>
   Effect.gen(function* () {
     const payload = { deliver, dry_run: dryRun }
-    const response = yield* ask((api) =>
-      api.cluster.removeAndReport({ params: { name }, payload }).pipe(
-        Effect.catchTag("NotFound", () => Effect.undefined)
-      )
-    )
-    if (response === undefined) {
-      if (!deliver && !dryRun) return yield* removeUncounted(name)
-      return yield* exitWith(ExitCode.Refused, ["emqttd: the release of this node has neither --deliver nor --dry-run"])
-    }
+    const response = yield* ask((api) => api.cluster.removeAndReport({ params: { name }, payload }))
     yield* print({ removed: dryRun ? null : name, ...response }, () => removalLines(response, deliver, dryRun))
   })).pipe(
     Command.withDescription(

@@ -130,7 +130,7 @@ export const clusterStatus = (
   clusteredNode: ClusteredNode
 ): ClusterStatus => {
   const { scheduler: { clock: { toSystemTime } }, settings: { cluster: settings } } = services
-  const { introductions, links, membership, retained, routes, takeover } = clusteredNode
+  const { introductions, links, membership, retained, routes, takeover, version } = clusteredNode
   const { self, table } = membership
   const recoveryOf = (name: string) => {
     const host = leaseOf(engine)?.watch.row(name)?.host ?? ""
@@ -143,8 +143,8 @@ export const clusterStatus = (
     address: table.get(self)?.address ?? "",
     state: clusteredNode.state,
     program: links.identity.program,
-    // The lower version of the handshake only serves to refuse old nodes.
-    protocol: { lowest: links.self.version, highest: links.self.version },
+    protocol: { lowest: version.version, highest: links.self.version },
+    version: { number: version.version, held_back_by: version.heldBackBy },
     secrets: links.secrets.filter((secret) => secret !== "").length,
     majority: !isInMinority(clusteredNode),
     minority: settings.minority,
@@ -163,9 +163,7 @@ export const clusterStatus = (
     different_settings: differentSettings(
       new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
     ),
-    refused: [...clusteredNode.guard?.refusals ?? [], ...clusteredNode.links.olderNodes.obstacles].map((
-      { node, reason }
-    ) => ({ node, reason })),
+    refused: (clusteredNode.guard?.refusals ?? []).map(({ node, reason }) => ({ node, reason })),
     unreachable: [...links.dialer.targets].flatMap(({ address, isMember, lastReason }) =>
       lastReason === "" || isMember || linked.has(keyOf(address))
         ? []

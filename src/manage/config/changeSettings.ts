@@ -9,7 +9,7 @@ import { catalogOf } from "../../config/Catalog.ts"
 import { enabledHttpListeners, httpTable, usesHttps } from "../../config/httpListeners.ts"
 import { http } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
-import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
+import { type Revision, revisionAfter, type StoredValues } from "../../config/stored/Revision.ts"
 import { differenceOf } from "../../config/stored/shownValues.ts"
 import { undoneValues } from "../../config/stored/undoneValues.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
@@ -17,7 +17,6 @@ import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { awaitDisk, changedNothing, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
-import { unknownKeys } from "./checks.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { fileWarnings } from "./stored/fileErrors.ts"
 
@@ -107,15 +106,12 @@ const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, 
   yield* Effect.mapError(nodeSettings.check(values), invalid)
 
   const difference = differenceOf(catalogOf(node.currentSettings), parent.values, values)
-  const tooNew = unknownKeys(node, values).flatMap(({ keys, member }) =>
-    difference.filter(({ key }) => keys.includes(key))
-      .map(({ key }) => ({
-        key,
-        message: `the release of ${member} does not know this setting. Upgrade that node first`
-      }))
-  )
-  if (tooNew.length > 0) return yield* refused("cannot_apply", tooNew)
   const dry_run = change.dry_run === true
+  yield* requireVersion(
+    node,
+    new Map([...values].filter(([key]) => difference.some((one) => one.key === key))),
+    dry_run
+  )
   const response = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
   const settles = revisions.toSettle
   if (dry_run || (difference.length === 0 && (restored === undefined || settles.length === 0))) {
@@ -159,6 +155,15 @@ const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, 
   return { ...response, revision: revision.number, nodes: yield* settingsPeers.outcomes(revision) }
 })
 
+/** Refuses values that a member with a lower version cannot read. */
+const requireVersion = Effect.fnUntraced(function* (node: Needs, values: StoredValues, isDryRun: boolean) {
+  if (node.clusteredNode?.version.isCurrent !== false) return
+  const { former, version } = node.clusteredNode
+  const keys = yield* former.unknownSettings(catalogOf(node.currentSettings), values)
+  const message = keys.length === 0 ? undefined : yield* version.obstacleTo("this value", { isDryRun })
+  if (message !== undefined) return yield* refused("cannot_apply", keys.map((key) => ({ key, message })))
+})
+
 const outdated = (seen: number | string, { author, number }: Revision): Refused =>
   new Refused({
     message: `The change is for revision ${String(seen).slice(0, 40)}, but the latest one is ${number}` +
@@ -168,11 +173,10 @@ const outdated = (seen: number | string, { author, number }: Revision): Refused 
 
 /** Leaves out the warnings that the former settings had too. */
 const warningsOf = Effect.fnUntraced(
-  function* (node: Parts<"clusteredNode" | "engine">, { after, before, values }: Draft) {
+  function* (node: Parts<"engine">, { after, before }: Draft) {
     const former = new Set([...before.warnings, ...yield* fileWarnings(before.settings)])
     return [
       ...[...after.warnings, ...yield* fileWarnings(after.settings)].filter((line) => !former.has(line)),
-      ...unknownKeys(node, values).map(({ member, message }) => `${member}: ${message}`),
       ...(node.engine === undefined
         ? ["This node writes nothing to disk, so it forgets the settings when it stops."]
         : [])

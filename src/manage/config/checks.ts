@@ -1,7 +1,5 @@
 // Finds the settings that are not in force on this node, or differ between the members.
-import packageJson from "../../../package.json" with { type: "json" }
 import { someOf } from "../../base/std/text.ts"
-import type { StoredValues } from "../../config/stored/Revision.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
@@ -11,7 +9,7 @@ import { insteadOfLatest } from "./stored/usableSettings.ts"
 
 type Needs = Parts<"clusteredNode" | "currentSettings" | "extensions" | "nodeSettings" | "services">
 
-function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): Iterable<Finding> {
+function* ofStored(node: Parts<"nodeSettings" | "services">): Iterable<Finding> {
   const { errors, inForce, mode, revisions } = node.nodeSettings
   const { latest } = revisions
   if (errors.length > 0 || (mode === "on" && inForce.revision.id !== latest.id)) {
@@ -21,9 +19,6 @@ function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): 
     yield { kind: settingsNotApplied, subject: thisNode, message }
   }
   const kind = settingsDiffer
-  for (const { member, message } of unknownKeys(node, latest.values)) {
-    yield { kind, subject: `release of ${member}`, message }
-  }
   for (const [{ author, id, node: maker, time }, keys] of revisions.unsettled) {
     const message =
       `${author} made it on ${maker} while the cluster was split, and it conflicts with another revision. ` +
@@ -31,6 +26,19 @@ function* ofStored(node: Parts<"clusteredNode" | "nodeSettings" | "services">): 
       `Set these keys again, or accept the result with: emqttd ctl config restore ${latest.number}`
     yield { kind, subject: `revision ${id}`, message, since: node.services.scheduler.clock.fromSystemTime(time) }
   }
+}
+
+/** An upgrade may take this long after the start of a node, in ms. */
+const upgradeMillis = 86_400_000
+
+function* ofVersion(
+  { clusteredNode, services: { scheduler } }: Parts<"clusteredNode" | "services">
+): Iterable<Finding> {
+  if (clusteredNode?.state !== "member") return
+  const { version } = clusteredNode
+  if (scheduler.now - version.startedAt < upgradeMillis || version.heldBackBy.length === 0) return
+  const message = `An upgrade is unfinished, so the cluster refuses new settings and features. ${version.advice}.`
+  yield { kind: settingsDiffer, subject: "version of the cluster", message }
 }
 
 function* ofNotInForce(node: Parts<"currentSettings" | "nodeSettings" | "services">): Iterable<Finding> {
@@ -76,28 +84,8 @@ function* ofWarnings(node: Parts<"currentSettings" | "nodeSettings" | "services"
 }
 
 export const checks: ReadonlyArray<AlertCheck<Needs>> = [
-  { kinds: [settingsNotApplied, settingsDiffer], find: ofStored },
+  { kinds: [settingsNotApplied, settingsDiffer], find: (node) => [...ofStored(node), ...ofVersion(node)] },
   { kinds: [settingsNotInForce], find: (node) => [...ofNotInForce(node), ...ofExtensions(node)] },
   { kinds: [reloadFailed], find: ofReload },
   { kinds: [settingsWarning], find: ofWarnings }
 ]
-
-/** The settings that this release has added. Tests add their own. */
-export const newKeys: Array<RegExp> = [/^authentication\.recheck_interval$/]
-
-/**
- * Finds the stored keys that members of an earlier release do not know. Such a member applies no revision that has one.
- */
-export const unknownKeys = (
-  { clusteredNode }: Parts<"clusteredNode">,
-  values: StoredValues
-): ReadonlyArray<{ readonly member: string; readonly keys: ReadonlyArray<string>; readonly message: string }> =>
-  [...clusteredNode?.introductions.details ?? []].flatMap(([member, { settings }]) => {
-    const version = clusteredNode?.introductions.known.get(member)?.version ?? packageJson.version
-    if (version === packageJson.version || settings.get("admin.stored_settings") !== "on") return []
-    const keys = [...values.keys()].filter((key) => newKeys.some((pattern) => pattern.test(key)))
-    const message =
-      `Its release does not know ${keys.join(", ")}, so it applies no further stored settings and may let ` +
-      "other clients in. Upgrade it, or unset these keys."
-    return keys.length === 0 ? [] : [{ member, keys, message }]
-  })

@@ -1,7 +1,6 @@
 // The contract between the broker and a feature. Each folder of features/ exports one from its feature.ts, and
 // app/features.ts lists them. Every start and every command loads that file, so it has declarations and no code.
 import type { Effect } from "effect"
-import type { Restriction } from "../../cluster/membership/Restrictions.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
 import type { Alerting } from "../../metrics/AlertKind.ts"
@@ -23,8 +22,6 @@ export interface Feature {
   readonly records?: ReadonlyArray<RecordKind>
   /** The exports of its files alerts.ts. */
   readonly alerts?: Readonly<Record<string, Alerting>>
-  /** Its settings that an older node would ignore, and thereby give somebody a right. */
-  readonly restrictions?: ReadonlyArray<Restriction>
   /** Its changed defaults that can lock out the clients of an existing installation. */
   readonly upgradeSteps?: () => Promise<ReadonlyArray<UpgradeStep>>
   readonly login?: LoginMethod

@@ -4,7 +4,7 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject, X509Cert
 import { rotationsIn } from "../../access/certificates/rotations.ts"
 import { supersededBy } from "../../access/uploads/supersededLists.ts"
 import { blocksOf, type Upload, uploadOfPem } from "../../access/uploads/Upload.ts"
-import { isLarge, largeUploads } from "../../access/uploads/Uploads.ts"
+import { isLarge } from "../../access/uploads/Uploads.ts"
 import { decodeKey } from "../../base/platform/decodePem.ts"
 import { describeCertificate } from "../../base/platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../base/platform/pem.ts"
@@ -48,8 +48,6 @@ export const handlers: Handlers<typeof FilesApi, NodeParts> = (node) => {
         (message) => new Invalid({ message: `content: ${message}` })
       )
       yield* Effect.yieldNow
-      const obstacle = isLarge(upload) ? node.clusteredNode?.guard?.restrictions.obstacleTo(largeUploads) : undefined
-      if (obstacle !== undefined) return yield* refuse(obstacle)
       const usersOf = usersIn(node)
       for (const old of supersededBy(upload, uploads.all().filter(({ name }) => usersOf(name).length === 0))) {
         uploads.remove(old.name)

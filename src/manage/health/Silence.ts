@@ -21,7 +21,6 @@ export type Silence = typeof Silence.Type
 export const silenceKind: RecordKind<Silence> = {
   name: "silence",
   title: "silences of alerts",
-  since: "0.4.0",
   codec: jsonCodec(Silence),
   limit: () => 1_000,
   share: { by: "operator" },
@@ -30,8 +29,7 @@ export const silenceKind: RecordKind<Silence> = {
   deletion: "permanent",
   damage: "report",
   backup: "whole",
-  isExpendable: true,
-  export: "warn"
+  isExpendable: true
 }
 
 export const silenceName = (kind: string | null | undefined, subject: string | null | undefined): string =>

@@ -1,6 +1,6 @@
 // Declares a user, an API key, an account or an issuer of tokens leaked.
 import { Effect } from "effect"
-import { declaredLeaks, markerName } from "../../access/leaks/Leaks.ts"
+import { markerName } from "../../access/leaks/Leaks.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { refuse } from "../errors.ts"
 import { ownScope } from "../Scope.ts"
@@ -37,10 +37,6 @@ export const handlers: Handlers<typeof LeaksApi, Needs> = (node) => ({
     const { leaks, scheduler: { clock } } = node.services
     const scope = yield* ownScope
     if (scope.isConfined && kind === "issuer") return yield* refuse("only the operator can declare an issuer leaked")
-    const obstacle = node.clusteredNode?.guard?.restrictions.obstacleTo(declaredLeaks)
-    if (obstacle !== undefined) {
-      return yield* refuse(scope.isConfined ? "the operator has to finish an upgrade of the broker first" : obstacle)
-    }
     const refusalOf = yield* shareCheck(node)
     const name = scope.qualified(given)
     const marker = leaks.nextMarker(markerName(`${kind} ${name}`, scope.tenant), clock.toSystemTime(clock.now()))

@@ -1,7 +1,6 @@
 // Previews and begins the removal of a tenant or a user.
 // Invariant: the marker and the changes of named.ts are in one batch. The rest follows from the marker, on every node.
 import { Effect } from "effect"
-import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
 import { nameError, newNameError } from "../../access/users/nameError.ts"
 import { until } from "../../base/otp/until.ts"
 import { increment } from "../../base/std/collections.ts"
@@ -76,8 +75,6 @@ export const handlers: Handlers<typeof RemovalApi, Needs> = (node) => ({
     yield* requireWritable(node)
     const { changes, name, tenant } = yield* findUser(node, query.name)
     if (query.confirm !== query.name) return yield* unconfirmed
-    const obstacle = node.clusteredNode?.guard?.restrictions.obstacleTo(removalOfUsers)
-    if (obstacle !== undefined) return yield* refuse(obstacle)
     const { tenant: own } = yield* CurrentPrincipal
     if (own !== undefined && !takeRemoval(node, own)) {
       return yield* refuse(

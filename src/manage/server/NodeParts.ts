@@ -162,7 +162,7 @@ export interface ClusterParts extends CoreParts {
   /** The name of this broker or cluster at its remote brokers. */
   readonly identity: () => string
   readonly sys: Pick<Sys, "bridgeChanged">
-  /** `closedBecause` is set while the node waits for the records of its peers, or their release is too old. */
+  /** `closedBecause` is set while the node waits for the records of its peers. */
   readonly catchUp: { readonly closedBecause: string | undefined }
 }
 

@@ -68,16 +68,10 @@ async (request, principal) => {
       signal: request.signal,
       ...(body.length === 0 ? {} : { body })
     })
-  const askOther = async (one: string) => {
-    const response = await passOn(one)
-    if ("reason" in response || response.status !== 400 || !("preferences" in combining)) return response
-    const query = [...url.searchParams].filter(([key, value]) => combining.preferences?.[key] !== value)
-    return nodes.ask(one, { ...passed, path: `${url.pathname}?${new URLSearchParams(query)}` })
-  }
   const question: Omit<JointRequest, "nodes"> = {
     query: url.searchParams,
     body: () => jsonOfBody(body),
-    ask: async (one) => one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : askOther(one),
+    ask: async (one) => one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : passOn(one),
     isDead: nodes.isDead,
     inSlices: (work) => Effect.runPromise(runInSlices(node, work))
   }

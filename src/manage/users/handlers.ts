@@ -3,18 +3,14 @@ import { Effect } from "effect"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import { makeUser, type NewPassword, userError } from "../../access/users/makeUser.ts"
 import { newNameError } from "../../access/users/nameError.ts"
-import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
-import { isRestricted, isStoredLogin, type User } from "../../access/users/User.ts"
-import { sessionHolders } from "../../access/users/UserDeletions.ts"
+import { isStoredLogin, type User } from "../../access/users/User.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
-import { setupProblem } from "../../metrics/generalAlerts.ts"
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, noTenant, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
-import { Author } from "../Principal.ts"
 import { ownScope, type Scope, scopeOf, tenantField, wholeBroker } from "../Scope.ts"
 import {
   auditInBulk,
@@ -26,7 +22,6 @@ import {
   requireWritable
 } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
-import { requestOf, whyRefused } from "../server/OtherNodes.ts"
 import { shareCheck } from "../server/shareCheck.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
@@ -230,10 +225,6 @@ export const bindingError = ({ builtIn }: Parts<"builtIn">, name: string, client
     : undefined
 }
 
-/** Says why no user can be disabled or bound now. */
-export const obstacleToRestriction = ({ clusteredNode }: Parts<"clusteredNode">): string | undefined =>
-  clusteredNode?.guard?.restrictions.obstacleTo(restrictedUsers)
-
 /** `kick` also disconnects the clients of this user. Returns false if the user does not exist. */
 export const changeUser = Effect.fnUntraced(
   function* (node: Needs, name: string, change: UserChange, kick = false, scope = wholeBroker) {
@@ -255,8 +246,6 @@ export const changeUser = Effect.fnUntraced(
       isDisabled: isDisabled ?? before.isDisabled,
       clientId: clientId === null ? undefined : clientId ?? before.clientId
     }
-    const obstacle = isRestricted(user) ? obstacleToRestriction(node) : undefined
-    if (obstacle !== undefined) return yield* refuse(obstacle)
     // A tenant above its share can still disable a user and change a password.
     const refusal = typeof clientId === "string" ? refusalOf(user.tenant, [users, [user]]) : undefined
     if (refusal !== undefined) return yield* refusal
@@ -280,9 +269,12 @@ export const removeUser = Effect.fnUntraced(
   function* (node: Needs, name: string, kick?: boolean, scope = wholeBroker) {
     yield* requireWritable(node)
     const { deletions, settings, users } = node.builtIn
+    const { clusteredNode } = node
+    // A member with a lower version records no epoch, so the sessions of a later user would count as this one's.
+    const hasMarkers = clusteredNode === undefined || users.find(name) === undefined ||
+      (yield* clusteredNode.version.obstacleTo("the marker of a deleted user")) === undefined
     const user = users.find(name)
-    const olderMembers = node.clusteredNode?.guard?.restrictions.membersWithout(sessionHolders) ?? []
-    if (user !== undefined && olderMembers.length === 0) {
+    if (user !== undefined && hasMarkers) {
       const { clock } = node.scheduler
       deletions.add({
         name,
@@ -298,30 +290,9 @@ export const removeUser = Effect.fnUntraced(
     const sentAway = disconnects ? disconnectUser(node, scope, name) : undefined
     if (removed === undefined) return false
     // With `kick`, all members get the request anyway.
-    if (disconnects && kick === undefined) yield* kickOn(node, olderMembers, name, scope)
+    if (disconnects && kick === undefined && !hasMarkers) yield* clusteredNode.former.disconnectUser(name, scope)
     yield* commitChange(node, "user removed", { user_name: name, sent_away: sentAway }, removed.batch)
     return true
-  }
-)
-
-/** A node before 0.6.0 disconnects the clients of a deleted user only on request. */
-const kickOn = Effect.fnUntraced(
-  function* (node: Needs, members: ReadonlyArray<string>, name: string, { tenant }: Scope) {
-    const nodes = node.clusteredNode?.otherNodes
-    if (nodes === undefined || members.length === 0) return
-    const asker = { name: yield* Author, role: "administrator", tenant }
-    const request = requestOf(asker, "POST", `/api/v1/users/${encodeURIComponent(name)}/kick`)
-    const responses = yield* Effect.promise(() => Promise.all(members.map((member) => nodes.ask(member, request))))
-    for (const [at, response] of responses.entries()) {
-      const reason = "reason" in response ? response.reason : response.status < 300 ? undefined : whyRefused(response)
-      if (reason === undefined) continue
-      const fields = { user_name: name, node: members[at], reason }
-      node.log.warning(
-        "clients of a deleted user may still be connected to an older node",
-        fields,
-        setupProblem
-      )
-    }
   }
 )
 

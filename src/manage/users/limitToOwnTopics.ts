@@ -4,7 +4,6 @@ import type { KeptRule, RuleTable } from "../../access/rules/RuleDatabase.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { shortUserName, type TenantKey, tenantsRoot } from "../../config/tenantNames.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
-import { obstacleToRule } from "../accessRules/handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 
 export interface Grant {
@@ -71,7 +70,7 @@ export const limitToTopics = (
   if (denial instanceof InputError) return denial
   const added: Array<number> = []
   for (const allow of allows) {
-    const grant = obstacleToRule(node, allow) ?? rules.add(allow, denial.number)
+    const grant = rules.add(allow, denial.number)
     if (grant instanceof InputError) {
       for (const number of [...added, denial.number]) rules.remove(number)
       return grant

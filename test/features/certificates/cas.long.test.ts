@@ -193,16 +193,6 @@ it("a leaked CA is refused by a listener of the settings file, even if that cann
   assert.isFalse(await isAccepted(a, made.authority, second))
 })
 
-it("no CA is rotated while a member would ignore that", async () => {
-  const nodes = newCluster()
-  const [a, old] = [await nodes.startOne("a@t"), await nodes.startOne("b@t", [])]
-  await adminCall(old, "POST", "/api/v1/cluster/join", { address: a.broker.currentSettings.cluster.listen })
-  await until("a member", () => a.broker.clusteredNode?.membership.status("b@t") === "alive")
-  await post(a, "/clients", { name: "meter" })
-  assert.include((await post(a, "/cas/rotate", { purpose: "client", leaked: true })).message, "Upgrade and start b@t")
-  assert.lengthOf(await casOf(a, "active"), 2)
-})
-
 it("OpenSSL accepts the exported CRLs, and finds the revoked certificates in them", async () => {
   const [a] = await newCluster().start("a@t") as [ClusteredBroker]
   const folder = newFolder()

@@ -95,18 +95,6 @@ it("a device that is known by its login moves with a new id, and leaves no row o
   await until("only a has it", () => lists() === "th-1|")
 })
 
-it("the list keeps the rows of an older node that refuses a new order, but not if it refuses a filter", async () => {
-  const { nodes: [a, b] } = await start("a", "b")
-  await b.connect(5, { clientId: "meter" })
-  const { otherNodes } = a.broker.clusteredNode
-  const { ask } = otherNodes
-  otherNodes.ask = (name, request) =>
-    ask(name, { ...request, path: request.path.replace(/failures_first|status/, "unknown") })
-  const get = async (query) => (await new ApiClient(a.broker).call("GET", `/api/v1/devices?${query}`)).body
-  expect(await get("failures_first=true")).toMatchObject({ devices: [{ node: "b" }], missing: [] })
-  expect(await get("status=offline")).toMatchObject({ devices: [], missing: [{ node: "b" }] })
-})
-
 it("twins on two nodes flap, and their timeline moves with them", async () => {
   const { isOnlyOn, nodes: [a, b] } = await start("a", "b")
   const api = new ApiClient(a.broker)

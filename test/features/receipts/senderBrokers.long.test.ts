@@ -2,7 +2,6 @@
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
-import { DeclaredRestrictions } from "../../../src/app/cluster/declaredRestrictions.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { storedSubject, subjectText } from "../../../src/broker/publish/storedSubject.ts"
 import { sessionIdOf } from "../../../src/config/sessionIds.ts"
@@ -10,12 +9,10 @@ import type { Settings } from "../../../src/config/Settings.ts"
 import { verifiedUserName } from "../../../src/metrics/ledger/Owner.ts"
 import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { BrokerCluster, withoutWait } from "../../cluster/BrokerCluster.ts"
-import { patch } from "../../manage/config/calls.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
-import { fromToml } from "../../support/fromToml.ts"
 import { passTime } from "../../broker/publish/rewriteBroker.ts"
 import { stopClock } from "../../support/stopClock.ts"
 import { as, forged, nextSender, nextSenders, will } from "./senderSupport.ts"
@@ -91,23 +88,6 @@ it("another node has the sender, also after a hand-over and of a crashed node's 
     await Effect.runPromise(c.broker.clusteredNode?.leave([]) ?? Effect.die("no cluster"))
     for (const name of ["a", "b"]) passTime(cluster.nodes.get(name).broker, 600)
     assert.deepStrictEqual(await nextSender(reader, "v/later"), ["ann", "c"])
-  } finally {
-    await cluster.stop()
-  }
-})
-
-it("cannot be switched on while a member would let forged names pass", async () => {
-  const cluster = new BrokerCluster((settings) =>
-    fromToml("", { "node.name": settings.node.name, "cluster.listen": settings.cluster.listen })(settings)
-  )
-  try {
-    const a = await cluster.startOne("a@t")
-    const known = DeclaredRestrictions.defaultValue().filter(({ name }) => name !== "verified senders")
-    const old = await cluster.startOne("b@t", known)
-    await adminCall(old, "POST", "/api/v1/cluster/join", { address: a.broker.currentSettings.cluster.listen })
-    await eventually("b is a member", () => a.broker.clusteredNode?.membership.status("b@t") === "alive")
-    const { body } = await patch(a, { set: { "receipts.verified_topics": ["v/#"] } })
-    assert.include(body.message, "verified senders need release 0.5.0")
   } finally {
     await cluster.stop()
   }

@@ -4,7 +4,6 @@ import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { parseTomlRules, readRuleTable } from "../../../src/access/rules/parseTomlRules.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
-import { DeclaredRestrictions } from "../../../src/app/cluster/declaredRestrictions.ts"
 import { atOnce } from "../../../src/base/otp/inSlices.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { placeOverHttp, startWith } from "./loginSupport.ts"
@@ -190,18 +189,5 @@ describe("a binding access rule", () => {
       await asTenant(node, "POST /subscriptions", { client_id: "r", topic_filter: topic })
     }
     await reader.expectNothing()
-  })
-
-  it("and an older node exclude each other", async () => {
-    const cluster = startCluster()
-    const older = DeclaredRestrictions.defaultValue().filter(({ name }) => name !== "binding rules")
-    await cluster.startOne("b", older)
-    const a = await cluster.startOne("a")
-    await cluster.sees("a", "b", true)
-    expect((await call(a, "POST /rules", { rule: binding })).body.message).toContain("need release 0.5.0")
-    a.broker.builtIn.rules.add(binding, undefined)
-    const restrictions = a.broker.clusteredNode?.guard?.restrictions
-    const known = restrictions?.names.filter((name) => name !== "binding rules")
-    expect(restrictions?.whyTooOld("c", known)).toContain("would ignore binding access rules")
   })
 })

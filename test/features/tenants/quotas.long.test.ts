@@ -1,7 +1,6 @@
 // The quotas of tenants, and the exemptions for the operator's services.
 import { randomUUID } from "node:crypto"
 import { describe, expect, it, onTestFinished } from "vitest"
-import { usedTenants } from "../../../src/access/tenants/usedTenants.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { Ledger } from "../../../src/metrics/ledger/Ledger.ts"
 import { planEviction } from "../../../src/broker/session/outgoing/planEviction.ts"
@@ -153,17 +152,6 @@ describe("the quotas of a tenant", () => {
     await cluster.kill("a")
     const again = await (await cluster.start("a"))[0].connect(5, as("acme", "a"))
     expect([await ackOf(again, "$delayed/99/t"), await ackOf(again, "2", true)]).toEqual([0x97, 0x97])
-  })
-
-  it("have no byte rate while a member would ignore it", async () => {
-    const cluster = new BrokerCluster((settings) => ({ ...settings, admin: defaultSettings.admin }))
-    onTestFinished(() => cluster.stop())
-    const [a, b] = [await cluster.startOne("a@t"), await cluster.startOne("b@t", [usedTenants])]
-    await adminCall(b, "POST", "/api/v1/cluster/join", { address: a.broker.currentSettings.cluster.listen })
-    await until("a member", () => a.broker.clusteredNode?.membership.status(b.name) === "alive")
-    await addTenant(a, "acme")
-    expect((await setQuotas(a, { byte_rate: 1 })).body.message).toContain("need release 0.5.0")
-    expect((await setQuotas(a, { byte_rate: 0, message_rate: 1 })).status).toBe(200)
   })
 
   it("are not needed to make the largest tenant pay for a full disk", () => {

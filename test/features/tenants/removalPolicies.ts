@@ -77,7 +77,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "cluster_self",
     "cluster_provenance",
     "cluster_peer_store",
-    "cluster_capabilities",
+    "cluster_version",
     "cluster_awaited",
     "cluster_vacancy",
     "cluster_peer",

@@ -240,7 +240,7 @@ describe("roles", () => {
     const response = await fetch(`${node.url}/between-nodes/settings`, {
       method: "POST",
       headers: node.as.administrator,
-      body: `{"asks": "latest"}`
+      body: `{"asks": "state"}`
     })
     await response.arrayBuffer()
     assert.strictEqual(response.status, 404)

@@ -7,7 +7,6 @@ import { BrokerCluster, type ClusteredBroker, until } from "../../cluster/Broker
 import { adminCall } from "../../support/adminCall.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { anonymousGets, concerns, get, patch } from "./calls.ts"
-import { seeAsPreviousRelease } from "./previousRelease.ts"
 
 let minority: "refuse" | "serve"
 let cluster: BrokerCluster
@@ -142,24 +141,6 @@ describe("stored settings in a cluster", () => {
     await cluster.startOne("a@t")
     await until("a majority", () => c.broker.clusteredNode?.membership.present.includes("a@t") === true)
     assert.strictEqual((await setRate(c, 2)).status, 200)
-  })
-
-  it("refuse a key that the release of a member does not know, and report one that is stored", async () => {
-    await patch(a, { set: { "devices.max_devices": 5_000 } })
-    await seeAsPreviousRelease(a.broker, "c@t", /^(?:devices|channels|watches)\.|\.(?:per_tenant|brokers|require_acl)$/)
-    assert.match((await concerns(a)).join(), /^release of c@t: .* devices.max_devices/)
-    for (
-      const set of [
-        { "channels.bus.type": "mqtt", "channels.bus.topic": "alerts" },
-        { "watches.all.devices": ["*"], "watches.all.offline_for": "5m" },
-        { "streams.all.filters": ["a/#"], "streams.all.per_tenant": true },
-        { "sinks.k.type": "kafka", "sinks.k.brokers": ["127.0.0.1:9"], "sinks.k.topic": "t" },
-        { "auth_jwt.require_acl": true }
-      ]
-    ) assert.match((await patch(a, { set })).body.message ?? "", /release of c@t does not know/, JSON.stringify(set))
-    const known = await patch(a, { set: { "quotas.sessions": 5 } })
-    assert.strictEqual(known.status, 200)
-    assert.match(known.body.warnings.join(), /^c@t: .* no further stored settings/)
   })
 
   it("stay as they were on a node that cannot apply a revision, until the cause is gone", async () => {

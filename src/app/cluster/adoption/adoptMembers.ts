@@ -30,9 +30,7 @@ export const adoptMembers = Effect.fnUntraced(function* (
 ) {
   const { log, settings } = host.services
   const stores = yield* watch(host, node)
-  const isMember = () =>
-    node.state === "member" && node.links.olderNodes.closedBecause === undefined &&
-    !(node.guard?.isOutsider === true && node.guard.refusals.length > 0)
+  const isMember = () => node.state === "member" && !(node.guard?.isOutsider === true && node.guard.refusals.length > 0)
   const attempts = new Set<string>()
   const lastError = new Map<string, string>()
   const failed = (name: string, reason: string) => {

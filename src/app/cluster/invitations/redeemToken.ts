@@ -12,7 +12,7 @@ import { errorMessage } from "../../../base/std/errors.ts"
 import { ClusterFailed } from "../../../cluster/ClusterFailed.ts"
 import {
   beginMembership,
-  JoinRequest,
+  type JoinRequest,
   JoinResponse,
   newInvitationHint,
   newMembership,
@@ -23,7 +23,6 @@ import {
 import { FrameCutter, FrameTooLong } from "../../../cluster/links/FrameCutter.ts"
 import { idOfKey, keyOfToken, presentToken } from "../../../cluster/links/invitation.ts"
 import { longestRecord, type Writer } from "../../../cluster/links/Seal.ts"
-import { horizonCapability } from "../../../cluster/membership/JoinGuard.ts"
 import { noProvenance, type Standing } from "../../../cluster/membership/Provenance.ts"
 import { readTls, readToken } from "../../../cluster/readClusterFiles.ts"
 import {
@@ -38,7 +37,7 @@ import { coreDefaults, type Settings } from "../../../config/Settings.ts"
 import { settingsOfWorker } from "../../../config/workerSettings.ts"
 import { memberStore } from "../../../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../../../store/workers/workerStores.ts"
-import { DeclaredRestrictions } from "../declaredRestrictions.ts"
+import { formerStanding } from "../../upgrade/formerHandshake.ts"
 import { provenanceAtStart } from "../readOwnData.ts"
 
 const refused = (message: string) => new ClusterFailed({ message, exitCode: 78 })
@@ -103,14 +102,16 @@ const askInviter = Effect.fnUntraced(function* (address: NodeAddress, settings: 
   const socket = yield* open({ ...address, timeoutMillis, tls: cluster.tls ? yield* readTls(cluster) : undefined })
   // The local address of this connection is on the network of the inviter.
   const own = newMembership(settings, socket.localAddress ?? "")
-  const request = Schema.encodeSync(JoinRequest)({
-    node: own.node,
-    claim,
-    cluster: cluster.name === coreDefaults.cluster.name ? "" : cluster.name,
-    ownership: cluster.ownership,
-    standing,
-    reached: socket.remoteAddress ?? ""
-  })
+  const request = JSON.stringify(
+    {
+      node: own.node,
+      claim,
+      cluster: cluster.name === coreDefaults.cluster.name ? "" : cluster.name,
+      ownership: cluster.ownership,
+      standing: { ...standing, ...formerStanding },
+      reached: socket.remoteAddress ?? ""
+    } satisfies JoinRequest
+  )
   const response = yield* Effect.timeoutOrElse(exchange(socket, key, request), {
     duration: timeoutMillis,
     orElse: () => unavailable("no response within cluster.connect_timeout")
@@ -173,6 +174,5 @@ const standingOnDisk = Effect.fnUntraced(function* (settings: Settings): Effect.
     Effect.scoped,
     Effect.catchTag("StoreFailure", () => Effect.undefined)
   )
-  const capabilities = [horizonCapability, ...(yield* DeclaredRestrictions).map(({ name }) => name)]
-  return { ...provenance ?? noProvenance, hasData: provenance !== undefined, family: [], capabilities }
+  return { ...provenance ?? noProvenance, hasData: provenance !== undefined, family: [] }
 })

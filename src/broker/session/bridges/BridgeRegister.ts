@@ -34,7 +34,6 @@ const decoder = new TextDecoder()
 export const bridgeKind = {
   name: "bridge",
   title: "bridges",
-  since: "0.2.0",
   codec: { decode: (_key, value) => decoder.decode(value), encode: (text) => encoder.encode(text) },
   // This keeps another node from filling the memory of this one.
   limit: () => 100_000,
@@ -44,7 +43,6 @@ export const bridgeKind = {
   deletion: "permanent",
   damage: "report",
   backup: "whole",
-  export: "silent",
   state: "bridge_queues"
 } satisfies RecordKind<string>
 

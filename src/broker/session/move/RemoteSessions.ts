@@ -59,7 +59,7 @@ export interface ClaimRequest {
   readonly isAbandoned: () => boolean
 }
 
-/** Why a node keeps a session from a client. Nodes before 0.6.0 and the fence of tenants name no holder. */
+/** Why a node keeps a session from a client. The fence of tenants names no holder. */
 export interface Objection {
   /** As in "the user ann". */
   readonly holder?: string | undefined

@@ -41,8 +41,8 @@ export interface ConnectingRegistry {
   inTurn(run: () => void): boolean
 }
 
-/** `askedAt` is the token from the arrival of the CONNECT. With `hasNoUser`, it claims as a client without a user. */
-type WaitingConnect = OpenRequest & { readonly askedAt: number; readonly hasNoUser?: true }
+/** `askedAt` is the token from the arrival of the CONNECT. A second claim has `secondMark`. */
+type WaitingConnect = OpenRequest & { readonly askedAt: number; readonly secondMark?: string }
 
 interface Claim {
   /** The CONNECT that has caused the claim, and the one that waits for it now. */
@@ -183,7 +183,7 @@ export class WaitingConnects {
   }
 
   private conclude({ first, last, reserved }: Claim, claimed: Claimed): void {
-    const { admission, services: { counters }, transfers } = this.registry
+    const { admission, services: { cluster, counters }, transfers } = this.registry
     if (claimed._tag === "Granted" && claimed.state !== null) {
       transfers.install(claimed.state, last.connection.services.zone, claimed.installed ?? (() => {}))
     }
@@ -193,10 +193,13 @@ export class WaitingConnects {
         return admission.refusesSession(last) ? undefined : this.open(last, reserved.owner, claimed.token)
       case "Superseded":
         return last.connection.post(superseded)
-      case "Refused":
-        return this.mayHaveNoUser(first, claimed)
-          ? this.enter({ ...last, isAdmitted: true, hasNoUser: true })
-          : refuseOtherUser(last.connection, claimed.holder)
+      case "Refused": {
+        const mark = first.secondMark === undefined ? markOf(first.connection) : null
+        const secondMark = mark === null ? undefined : cluster.secondMark?.(first.connection, mark, claimed)
+        return secondMark === undefined
+          ? refuseOtherUser(last.connection, claimed.holder)
+          : this.enter({ ...last, isAdmitted: true, secondMark })
+      }
       case "Unavailable":
         counters.sessions_unavailable_total++
         return last.connection.post({
@@ -210,25 +213,17 @@ export class WaitingConnects {
     }
   }
 
-  /** A node before 0.6.0 names no holder, and gives a session without a user only to a client without one. */
-  private mayHaveNoUser({ connection, hasNoUser }: WaitingConnect, { holder }: Objection): boolean {
-    return holder === undefined && hasNoUser !== true && isByUser(connection) && userOf(connection) !== null &&
-      this.registry.services.cluster.hasMemberWithoutHolders?.() === true
-  }
-
   private claim(waiting: WaitingConnect, reserved: SessionUsage): void {
     const { registry } = this
     const { askedAt, clientId, connect: { cleanStart }, connection, expiryMillis } = waiting
     this.claims.set(clientId, { first: waiting, last: waiting, reserved, others: null })
     registry.services.counters.sessions_claimed_total++
-    // A node of 0.4.0 would refuse each fenced login. So the session moves here, and the admission checks it.
-    const mark = registry.services.cluster.hasOlderMember?.() === true ? userMarkOf(connection) : markOf(connection)
     registry.remote?.claim({
       clientId,
       cleanStart,
       // Even for a clean start, the session has to move here if this node must check its user.
       resume: !cleanStart || isRestricted(connection),
-      mark: waiting.hasNoUser === true ? mark?.replace(/^\S+/, userDigest(null)) ?? null : mark,
+      mark: waiting.secondMark ?? markOf(connection),
       askedAt,
       isDurable: expiryMillis > 0,
       isAbandoned: () => this.connectionOf(clientId)?.hasClosed === true

@@ -20,7 +20,7 @@ import { type Scope, scopeOf, tenantField } from "../../../manage/Scope.ts"
 import { changedNothing, commitChange, type Handlers, requireWritable } from "../../../manage/server/Handlers.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { shareCheck, shareError } from "../../../manage/server/shareCheck.ts"
-import { bindingError, hashed, obstacleToRestriction } from "../../../manage/users/handlers.ts"
+import { bindingError, hashed } from "../../../manage/users/handlers.ts"
 import {
   asksStoreFirst,
   fitsPlaceholder,
@@ -174,7 +174,6 @@ const obstaclesTo = (
     newRules > 0 && rules.size + newRules > rules.limit &&
     `The topics need ${newRules} access rules, and there would be more than authorization.max_built_in_rules.`,
     newUsers > 0 && !users.hasRoomForMore(newUsers) && "There would be more users than auth_users.max_users.",
-    devices.some(({ client_id }) => client_id !== undefined) && obstacleToRestriction(node),
     labels.size + devices.length > labels.limit && `There would be more than ${labels.limit} devices with a label.`
   ].filter((one) => typeof one === "string")
 }

@@ -18,7 +18,6 @@ export type Checkpoint = typeof Checkpoint.Type
 export const checkpointKind: RecordKind<Checkpoint> = {
   name: "kafka_checkpoint",
   title: "offsets of Kafka sources",
-  since: "0.4.0",
   codec: jsonCodec(Checkpoint),
   limit: () => 10_000,
   share: { by: "operator" },
@@ -26,6 +25,5 @@ export const checkpointKind: RecordKind<Checkpoint> = {
   join: { needsConsent: () => false, kept: (rows) => rows },
   deletion: "expires",
   damage: "report",
-  backup: "whole",
-  export: "silent"
+  backup: "whole"
 }

@@ -13,7 +13,6 @@ const UsageGap = Schema.Struct({
 export const usageGapKind: RecordKind<typeof UsageGap.Type> = {
   name: "usage_gap",
   title: "gaps in the usage",
-  since: "0.5.0",
   codec: jsonCodec(UsageGap),
   limit: () => 1_000,
   share: { by: "operator" },
@@ -21,6 +20,5 @@ export const usageGapKind: RecordKind<typeof UsageGap.Type> = {
   deletion: "expires",
   damage: "report",
   backup: "whole",
-  isExpendable: true,
-  export: "warn"
+  isExpendable: true
 }

@@ -266,12 +266,9 @@ export class NodeSettings {
     }
   })
 
-  /** Only changes on this node are held back. A restriction that a peer has switched on applies in any case. */
+  /** Only changes on this node are held back. The change of a peer applies in any case. */
   private obstaclesIn(next: LoadedSettings["settings"]): Effect.Effect<ReadonlyArray<KeyError>> {
-    return Effect.map(addedTlsErrors(this.inForce.loaded.settings, next), (ofTls) => [
-      ...this.host.clusteredNode?.guard?.restrictions.obstaclesIn(next).map((message) => ({ key: "", message })) ?? [],
-      ...ofTls
-    ])
+    return addedTlsErrors(this.inForce.loaded.settings, next)
   }
 
   private rebased(base: LoadedSettings): Effect.Effect<SettingsInForce, SettingsInvalid> {

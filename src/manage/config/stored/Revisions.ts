@@ -43,7 +43,6 @@ export const revisionKindName = "settings_revision"
 export const revisionKindOf = (catalog: Catalog) => ({
   name: revisionKindName,
   title: "revisions of stored settings",
-  since: "0.3.0",
   codec: { decode: revisionOf, encode: recordOf },
   limit: () => maxRevisions + 1,
   share: { by: "operator" },
@@ -58,7 +57,6 @@ export const revisionKindOf = (catalog: Catalog) => ({
   damage: "lock",
   // A secret becomes ********, which no node applies. So a restored node names the missing secrets.
   backup: { withoutSecrets: (revision) => ({ ...revision, values: withoutSecrets(catalog, revision.values) }) },
-  export: "warn",
   state: "settings"
 } satisfies RecordKind<Revision>)
 

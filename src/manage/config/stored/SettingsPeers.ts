@@ -13,10 +13,9 @@ import { readJsonBody } from "../../server/readJsonBody.ts"
 import type { Config, NodeOutcome, NodeRevision } from "../api.ts"
 import { type NodeSettings, nothingForeseen } from "./NodeSettings.ts"
 
-const path = "/between-nodes/settings"
+export const questionsPath = "/between-nodes/settings"
 
 const SettingsRequest = Schema.Union([
-  Schema.Struct({ asks: Schema.Literal("latest") }),
   Schema.Struct({ asks: Schema.Literal("state") }),
   Schema.Struct({ asks: Schema.Literal("preview"), values: ValuePairs }),
   Schema.Struct({ asks: Schema.Literal("outcome"), id: Schema.String }),
@@ -26,8 +25,6 @@ const SettingsRequest = Schema.Union([
 type SettingsRequest = typeof SettingsRequest.Type
 
 interface Responses {
-  /** The id of the latest revision. A node of 0.5.0 asks for it at its start. */
-  readonly latest: string
   readonly state: NodeRevision
   readonly preview: NodeOutcome
   /** Null if the node has not tried the revision yet. */
@@ -66,7 +63,7 @@ export class SettingsPeers {
   /** Responds to the questions of other nodes, and leaves their other requests to `api`. */
   serve(api: ApiHandler): ApiHandler {
     return async (request, principal) => {
-      if (new URL(request.url).pathname !== path) return api(request, principal)
+      if (new URL(request.url).pathname !== questionsPath) return api(request, principal)
       const question = await readJsonBody(request)
       return Schema.is(SettingsRequest)(question)
         ? Response.json(await Effect.runPromise(this.respond(question)))
@@ -136,7 +133,7 @@ export class SettingsPeers {
     const nodes = this.cluster?.otherNodes
     if (nodes === undefined || node === this.self) return Effect.map(this.respond(question), typed)
     const by = { name: this.self, role: "administrator" }
-    const request = { ...requestOf(by, "POST", path, question), contentType: "" }
+    const request = { ...requestOf(by, "POST", questionsPath, question), contentType: "" }
     return Effect.map(Effect.promise(() => nodes.ask(node, request)), (reply) => {
       if ("reason" in reply) return { reason: reply.reason }
       return reply.status === 200 ? typed(jsonOf(reply)) : { reason: whyRefused(reply) }
@@ -146,8 +143,6 @@ export class SettingsPeers {
   private respond(question: SettingsRequest): Effect.Effect<Responses[keyof Responses]> {
     const { own } = this
     switch (question.asks) {
-      case "latest":
-        return Effect.sync(() => own.revisions.latest.id)
       case "state":
         return Effect.sync(() => own.state)
       case "preview":

@@ -16,7 +16,6 @@ import { watchIncomplete } from "../../../../src/features/devices/watches/alerts
 import { awaitBatch } from "../../../../src/store/whenCommitted.ts"
 import { storedMemberRecord } from "../../../../src/store/workers/storedMember.ts"
 import { patch } from "../../../manage/config/calls.ts"
-import { seeAsPreviousRelease } from "../../../manage/config/previousRelease.ts"
 import { adminCall } from "../../../support/adminCall.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { fromToml } from "../../../support/fromToml.ts"
@@ -145,10 +144,11 @@ export const causes: ReadonlyArray<Cause> = [{
 }, {
   kind: settingsDiffer,
   cause: async (scene) => {
-    const { a } = await startPair(scene)
-    await patch(a, { set: { "devices.max_devices": 5_000 } })
-    await seeAsPreviousRelease(a.broker, "b@t", /^devices\./)
-    const end = () => adminCall(a, "PATCH", "/api/v1/config", { unset: ["devices.max_devices"] })
-    return { subject: "release of b@t", message: /^Its release does not know devices\.max_devices/, end }
+    const { clusteredNode: { membership, routes, version } } = (await scene.start(newCluster()("a"))).broker
+    // The store names a member that has not linked since the upgrade, and the node has run for a day.
+    routes.members.expectMember("b@t")
+    version.startedAt -= 86_400_000
+    const end = () => membership.remove("b@t")
+    return { subject: "version of the cluster", message: /^An upgrade is unfinished.* Upgrade and start b@t/, end }
   }
 }]

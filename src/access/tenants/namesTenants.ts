@@ -1,8 +1,5 @@
-// Declares tenants as a feature that older nodes would ignore (cluster/membership/Restrictions.ts).
+// Says whether logins can name a tenant. Pure.
 import type { Settings } from "../../config/Settings.ts"
-import type { NodeRecords } from "../../store/ReplicatedRecords.ts"
-import { RuleDatabase } from "../rules/RuleDatabase.ts"
-import { Tenants } from "./Tenants.ts"
 
 /** True if the settings have a source of tenants, or let logins create them. */
 export const namesTenants = (settings: Settings): boolean => {
@@ -17,17 +14,4 @@ export const namesTenants = (settings: Settings): boolean => {
       auth_postgres.tenantColumn,
       auth_redis.tenantCmd
     ].some((source) => source !== "")
-}
-
-export const usedTenants = {
-  name: "tenants",
-  title: "tenants",
-  since: "0.4.0",
-  isOn: (settings: Settings, { all }: NodeRecords): boolean =>
-    namesTenants(settings) ||
-    all.some((records) =>
-      records instanceof Tenants
-        ? records.size > 0
-        : records instanceof RuleDatabase && records.list.some(({ table }) => "tenant" in table)
-    )
 }
