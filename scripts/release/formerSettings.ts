@@ -1,17 +1,27 @@
-// Writes the keys of the last release's settings, from its reference. Run it after a release.
+// Writes the keys that the last release can store, from the catalog in its source. Run it after a release.
 import { execFileSync } from "node:child_process"
-import { writeFileSync } from "node:fs"
+import * as fs from "node:fs"
 import { join } from "node:path"
 import { projectRoot } from "../bench/brokers.ts"
 import { lastReleaseCommit } from "../bench/lastRelease.ts"
 
-const reference = execFileSync("git", ["show", `${lastReleaseCommit}:docs/reference/settings.md`], {
-  cwd: projectRoot,
-  encoding: "utf8"
-})
-const byTable = Map.groupBy(reference.matchAll(/^### (\w+)\.(\S+)$/gm), ([, table]) => table)
-const keys = Array.from(byTable, ([table, found]) => [table, found.map(([, , key]) => key).join(" ")])
-writeFileSync(
-  join(projectRoot, "src/app/upgrade/formerSettings.json"),
-  `${JSON.stringify(Object.fromEntries(keys), null, 2)}\n`
-)
+// Below dist/, the source finds this checkout's libraries.
+fs.mkdirSync(join(projectRoot, "dist"), { recursive: true })
+const folder = fs.mkdtempSync(join(projectRoot, "dist", "former-"))
+try {
+  const archive = join(folder, "source.tar")
+  execFileSync("git", ["archive", "-o", archive, lastReleaseCommit, "src", "package.json"], { cwd: projectRoot })
+  execFileSync("tar", ["-xf", archive], { cwd: folder })
+  const { catalog }: typeof import("../../src/app/settings/catalog.ts") = await import(
+    join(folder, "src/app/settings/catalog.ts")
+  )
+  const { settingsOf }: typeof import("../../src/config/stored/keys.ts") = await import(
+    join(folder, "src/config/stored/keys.ts")
+  )
+  const keys = Object.entries(catalog.sections).filter(([, { isFileOnly }]) => isFileOnly !== true)
+    .map(([table, section]) => [table, settingsOf(section).map(({ key }) => key).join(" ")])
+  const file = join(projectRoot, "src/app/upgrade/formerSettings.json")
+  fs.writeFileSync(file, `${JSON.stringify(Object.fromEntries(keys), null, 2)}\n`)
+} finally {
+  fs.rmSync(folder, { recursive: true, force: true })
+}

@@ -67,8 +67,7 @@ export class ClusterNode {
       ...named,
       "--host",
       this.socket === undefined ? "127.0.0.1" : `unix:${this.socket}`,
-      "--port",
-      "0"
+      ...args.includes("--port") ? [] : ["--port", "0"]
     ]
     const listen = args.includes("--cluster-listen") ? [] : ["--cluster-listen", host?.listen ?? "127.0.0.1:0"]
     // Time-outs have their defaults, except those that a test has to wait for.

@@ -12,6 +12,7 @@ import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { type Revision, revisionAfter, type StoredValues } from "../../config/stored/Revision.ts"
 import { differenceOf } from "../../config/stored/shownValues.ts"
 import { undoneValues } from "../../config/stored/undoneValues.ts"
+import { requireVersion } from "../cluster/requireVersion.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { awaitDisk, changedNothing, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
@@ -107,7 +108,7 @@ const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, 
 
   const difference = differenceOf(catalogOf(node.currentSettings), parent.values, values)
   const dry_run = change.dry_run === true
-  yield* requireVersion(
+  yield* requireReadable(
     node,
     new Map([...values].filter(([key]) => difference.some((one) => one.key === key))),
     dry_run
@@ -156,12 +157,14 @@ const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, 
 })
 
 /** Refuses values that a member with a lower version cannot read. */
-const requireVersion = Effect.fnUntraced(function* (node: Needs, values: StoredValues, isDryRun: boolean) {
+const requireReadable = Effect.fnUntraced(function* (node: Needs, values: StoredValues, isDryRun: boolean) {
   if (node.clusteredNode?.version.isCurrent !== false) return
-  const { former, version } = node.clusteredNode
-  const keys = yield* former.unknownSettings(catalogOf(node.currentSettings), values)
-  const message = keys.length === 0 ? undefined : yield* version.obstacleTo("this value", { isDryRun })
-  if (message !== undefined) return yield* refused("cannot_apply", keys.map((key) => ({ key, message })))
+  const keys = yield* node.clusteredNode.former.unknownSettings(catalogOf(node.currentSettings), values)
+  if (keys.length === 0) return
+  yield* Effect.mapError(
+    requireVersion(node, "this value", { isDryRun }),
+    ({ message }) => refused("cannot_apply", keys.map((key) => ({ key, message })))
+  )
 })
 
 const outdated = (seen: number | string, { author, number }: Revision): Refused =>

@@ -9,6 +9,7 @@ import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantN
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
+import { requireVersion } from "../cluster/requireVersion.ts"
 import { asRefused, noTenant, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { ownScope, type Scope, scopeOf, tenantField, wholeBroker } from "../Scope.ts"
@@ -269,10 +270,9 @@ export const removeUser = Effect.fnUntraced(
   function* (node: Needs, name: string, kick?: boolean, scope = wholeBroker) {
     yield* requireWritable(node)
     const { deletions, settings, users } = node.builtIn
-    const { clusteredNode } = node
     // A member with a lower version records no epoch, so the sessions of a later user would count as this one's.
-    const hasMarkers = clusteredNode === undefined || users.find(name) === undefined ||
-      (yield* clusteredNode.version.obstacleTo("the marker of a deleted user")) === undefined
+    const hasMarkers = users.find(name) === undefined ||
+      (yield* Effect.isSuccess(requireVersion(node, "the marker of a deleted user")))
     const user = users.find(name)
     if (user !== undefined && hasMarkers) {
       const { clock } = node.scheduler
@@ -290,7 +290,9 @@ export const removeUser = Effect.fnUntraced(
     const sentAway = disconnects ? disconnectUser(node, scope, name) : undefined
     if (removed === undefined) return false
     // With `kick`, all members get the request anyway.
-    if (disconnects && kick === undefined && !hasMarkers) yield* clusteredNode.former.disconnectUser(name, scope)
+    if (disconnects && kick === undefined && !hasMarkers) {
+      yield* node.clusteredNode?.former.disconnectUser(name, scope) ?? Effect.void
+    }
     yield* commitChange(node, "user removed", { user_name: name, sent_away: sentAway }, removed.batch)
     return true
   }

@@ -95,6 +95,22 @@ export class Site {
     }
   }
 
+  /** Kills the node, and starts it with this setup when `meanwhile` is done. */
+  async crash(node: Service, setup: Setup, meanwhile = async () => {}): Promise<void> {
+    this.fleet.sleep()
+    await this.fleet.served()
+    this.tell(`STEP ${node.name} gets SIGKILL`)
+    this.failures.push(performance.now())
+    await node.stop("SIGKILL")
+    // With SQLite, the sleepers of this node wait for its return.
+    const woken = this.fleet.wake()
+    await meanwhile()
+    this.start(node, setup)
+    await woken
+    await this.healthy()
+    await this.fleet.served()
+  }
+
   /** Waits until all nodes that should run have links to each other, and get clients from the proxy. */
   async healthy(): Promise<void> {
     const running = this.nodes.filter(({ isWanted }) => isWanted)

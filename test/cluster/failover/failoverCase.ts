@@ -19,6 +19,8 @@ export const caseNames = [
   "patroni",
   "sqlite-restart",
   "sqlite-upgrade",
+  "killed-sqlite-upgrade",
+  "killed-database-upgrade",
   "state-sqlite",
   "state-gossip",
   "state-database"
