@@ -59,7 +59,8 @@ class Stage {
       maxMembers: 10,
       members: () => state.members,
       present: () => state.running,
-      mayDecide: () => state.hasMajority,
+      isActive: () => true,
+      hasMajority: () => state.hasMajority,
       expectsOthers: () => state.expectsOthers,
       isRecovery
     })
@@ -257,6 +258,14 @@ describe("new nodes that expect others", () => {
     const { b, stage } = waiting()
     b.expectsOthers = false
     assert.strictEqual(stage.after(), "a3 b3")
+  })
+
+  it("rise for new behaviour also while one of them is out of reach", async () => {
+    const { a, stage } = waiting()
+    stage.network.disconnect("a", "b")
+    a.running.add("b")
+    a.hasMajority = false
+    assert.isUndefined(await Effect.runPromise(a.version.obstacleTo("a note")))
   })
 
   it("rise for new behaviour instead of refusing it, but not for a dry run", async () => {

@@ -86,8 +86,8 @@ export const makeClusterVersion = (
     maxMembers: settings.cluster.maxMembers,
     members,
     present: () => membership.present,
-    mayDecide: () =>
-      lifecycle.state === "member" && !lifecycle.isStopping && !isInMinority({ membership, routes: routes() }),
+    isActive: () => lifecycle.state === "member" && !lifecycle.isStopping,
+    hasMajority: () => !isInMinority({ membership, routes: routes() }),
     expectsOthers,
     isRecovery
   })

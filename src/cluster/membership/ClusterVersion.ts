@@ -2,8 +2,8 @@
 // itself when all members speak the highest one, and never falls. Until then, `obstacleTo` refuses new behaviour.
 // A node raises it after a round of questions, as in a two-phase commit. Each peer reports the members that it knows,
 // and promises to link to no node with a lower version for a while. The others learn the result on their next link.
-// Invariants: a version is in the store before it takes effect. It rises only on the side of a majority, and only if
-// each running member has made its promise.
+// Invariants: a version is in the store before it takes effect. Once a node may have met a lower version, it decides
+// only on the side of a majority, and only if each running member has made its promise.
 import { Deferred, Effect, Schema } from "effect"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { Signal } from "../../base/std/hooks.ts"
@@ -70,8 +70,9 @@ export interface ClusterVersionOptions {
   readonly members: () => Iterable<string>
   /** The members that are alive or suspect. */
   readonly present: () => Iterable<string>
-  /** False without a majority, and for a node that leaves or stops. */
-  readonly mayDecide: () => boolean
+  /** False for a node that leaves or stops. */
+  readonly isActive: () => boolean
+  readonly hasMajority: () => boolean
   /** True while a node of a cluster with a lower version may still be found. It matters only among new nodes. */
   readonly expectsOthers: () => boolean
   /** A recovery broker has the name of a dead member, which may return with the version that it spoke last. */
@@ -102,7 +103,7 @@ export class ClusterVersion implements BusPart {
   private rounds = 0
   private askAt = 0
   private promisedUntil = 0
-  /** The number of callers that wait to use new behaviour. For them, new nodes stop expecting others. */
+  /** The number of callers that wait to use new behaviour. */
   private waiting = 0
 
   /** Completes when `isCurrent` is true. */
@@ -228,10 +229,16 @@ export class ClusterVersion implements BusPart {
     return this.isNew && this.waiting === 0
   }
 
+  /** Nodes that have never met a lower version must not refuse new behaviour because one of them is out of reach. */
+  private get needsQuorum(): boolean {
+    return !this.isNew || this.waiting === 0
+  }
+
   private get seesNoObstacle(): boolean {
-    const { bus, expectsOthers, isRecovery, mayDecide, members, present } = this.options
-    if (isRecovery || !mayDecide() || (this.waitsForOthers && expectsOthers())) return false
-    return this.lagging(members()).length === 0 && this.areLinked(present()) &&
+    const { bus, expectsOthers, hasMajority, isActive, isRecovery, members, present } = this.options
+    if (isRecovery || !isActive() || (this.waitsForOthers && expectsOthers())) return false
+    if (this.needsQuorum && !(hasMajority() && this.areLinked(present()))) return false
+    return this.lagging(members()).length === 0 &&
       [...bus.peers.values()].every(({ version }) => version >= this.options.versions.highest)
   }
 
@@ -239,7 +246,7 @@ export class ClusterVersion implements BusPart {
     return [...this.options.bus.peers.keys()].every((name) => {
       const report = this.reports.get(name)
       return report !== undefined && !(this.waitsForOthers && report.expectsOthers) &&
-        this.lagging(report.members).length === 0 && this.areLinked(report.running)
+        this.lagging(report.members).length === 0 && (!this.needsQuorum || this.areLinked(report.running))
     })
   }
 

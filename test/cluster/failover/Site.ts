@@ -41,6 +41,8 @@ export class Site {
   private readonly random: (below: number) => number
   /** The times at which a node was killed or frozen. */
   private readonly failures: Array<number> = []
+  /** True if the queue of the bridge has waited in the store of a dead node, while newer messages passed it. */
+  private wasBridgeCut = false
   private readonly events: Array<string> = []
 
   private constructor(seed: number, parts: SiteParts) {
@@ -101,6 +103,7 @@ export class Site {
     await this.fleet.served()
     this.tell(`STEP ${node.name} gets SIGKILL`)
     this.failures.push(performance.now())
+    this.wasBridgeCut ||= node === this.bridgeNode
     await node.stop("SIGKILL")
     // With SQLite, the sleepers of this node wait for its return.
     const woken = this.fleet.wake()
@@ -204,7 +207,8 @@ export class Site {
     const sink = { wants: () => true, qos: 1 } as const
     const files = this.outside.written(this.nodes.map(({ data }) => data))
     return verify(this.fleet.sent, this.fleet.early, [
-      ...this.fleet.receivers(this.failures),
+      ...this.fleet.receivers(this.failures)
+        .map((one) => this.wasBridgeCut && one.name === "at-peer" ? { ...one, keepsOrder: false } : one),
       { ...sink, name: "web service", payloads: this.outside.posted, keepsOrder: true },
       { ...sink, name: "files", payloads: files, keepsOrder: false }
     ])
