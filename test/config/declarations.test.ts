@@ -107,7 +107,7 @@ describe("the settings that nodes compare", () => {
       "connection.retain_available": "true",
       "connection.shared_available": "true",
       "connection.wildcard_available": "true",
-      "queue.capacity": "auto",
+      "queue.capacity": "0",
       "queue.max_bytes": "1GiB",
       "queue.store_qos0": "true",
       "queue.when_full": "drop_oldest_qos0_first",

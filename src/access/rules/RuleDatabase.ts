@@ -12,7 +12,7 @@ import type { RecordRow } from "../../store/Engine.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
-import { type Rule, type RuleFile, usesClaims } from "./Rule.ts"
+import type { Rule, RuleFile } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
 import { RuleTexts } from "./RuleTexts.ts"
 

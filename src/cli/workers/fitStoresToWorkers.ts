@@ -89,7 +89,7 @@ const readOwner = Effect.fnUntraced(function* (store: WorkerStore, assumed: Stor
   return [{ ...assumed, name: (yield* readStoredMember(reader))?.name ?? assumed.name }]
 }, Effect.scoped)
 
-/** Earlier releases did not record the name. It follows from the settings, unless these have changed too. */
+/** A store that was in no cluster has no stored name. It follows from the settings, unless these have changed too. */
 const assumedOwner = (settings: Settings, worker: number, hadWorkers: boolean): StoreOwner => ({
   worker,
   name: hadWorkers ? nameAsWorker(settings, worker) : nodeNameOf(settings),

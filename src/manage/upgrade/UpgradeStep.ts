@@ -1,4 +1,4 @@
-// A changed default that can lock out the clients of an installation which an earlier release has set up. Until the
+// A changed default that can lock out the clients of an installation which was set up before that change. Until the
 // operator has decided, `emqttd check` fails, and a running broker follows the new default and raises an alert.
 // app/upgrade/ finds the open steps. New installations have none.
 import type { Effect } from "effect"
