@@ -16,6 +16,8 @@ const byKind = new Map<string, RecordMigration>([
   ["api_key", currentRole],
   ["ban", currentBan],
   ["clock", currentClock],
+  // The version of the cluster has replaced these.
+  ["cluster_capabilities", () => null],
   ["cluster_client", currentConnection],
   ["cluster_outbox", (row) => currentOutboxJob(currentOutbox(row))],
   ["cluster_record", currentTimestamp],
