@@ -125,10 +125,6 @@ const makeParts = Effect.fnUntraced(function* (
   membership.listen(clocks)
   cluster.add(clocks)
   const { merge, routes } = makeClusterRoutes(needs, { cluster, links, membership, requests, tokens })
-  let shared: Settings | undefined
-  const share = () =>
-    shared && introductions.change({ settings: uniformSettings(version.isCurrent ? shared : formerUniform(shared)) })
-  version.onRisen.listen(share)
   const others = otherNodes({ apiRequests, lifecycle, membership }, settings)
   return {
     lifecycle,
@@ -151,13 +147,24 @@ const makeParts = Effect.fnUntraced(function* (
     merge,
     otherNodes: others,
     goAway: inClusterTurn(cluster, () => membership.goAway()),
-    shareSettings: (current) => {
-      shared = current
-      cluster.post(share)
-    },
+    shareSettings: settingsSharer({ cluster, introductions, version }),
     reload: (next) => reloadClusterFiles(needs, { cluster, links, transport }, next)
   }
 })
+
+/** The form of the values depends on the cluster's version, so they are sent again when it rises. */
+const settingsSharer = (
+  { cluster, introductions, version }: Pick<PreparedNode, "cluster" | "introductions" | "version">
+) => {
+  let shared: Settings | undefined
+  const share = () =>
+    shared && introductions.change({ settings: uniformSettings(version.isCurrent ? shared : formerUniform(shared)) })
+  version.onRisen.listen(share)
+  return (current: Settings): void => {
+    shared = current
+    cluster.post(share)
+  }
+}
 
 /** The routes need these parts, so they are made later. */
 const makeLinksAndMembership = Effect.fnUntraced(

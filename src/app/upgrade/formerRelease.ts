@@ -1,7 +1,7 @@
 // What a node does differently while its cluster has members of 0.5.0. formerHandshake.ts and formerLink.ts have the
 // parts for the links.
 import { Effect, Predicate } from "effect"
-import { isByUser, userDigest, userOf } from "../../broker/session/access/sessionHolder.ts"
+import { userDigest } from "../../broker/session/access/sessionHolder.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"
 import { leastCapacity } from "../../config/sections/queue.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -50,10 +50,8 @@ export const formerRelease = (
  */
 export const secondMark =
   ({ version }: Pick<PreparedNode, "version">): NonNullable<SessionServices["cluster"]["secondMark"]> =>
-  (connection, mark, { holder }) =>
-    holder === undefined && isByUser(connection) && userOf(connection) !== null && version.heldBackBy.length > 0
-      ? mark.replace(/^\S+/, userDigest(null))
-      : undefined
+  (mark, { holder }) =>
+    holder === undefined && version.heldBackBy.length > 0 ? mark.replace(/^\S+/, userDigest(null)) : undefined
 
 /** 0.5.0 shows other nodes these values in the place of "auto". The same settings must not look different. */
 export const formerUniform = (settings: Settings): Settings => ({

@@ -23,7 +23,6 @@ import type { Publish } from "../publish/publish.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
 import type { Streams } from "../stream/Streams.ts"
-import type { ClientConnection } from "./ClientConnection.ts"
 import type { DigestBudget } from "./DigestBudget.ts"
 import type { Groups } from "./groups/Groups.ts"
 import type { Jobs } from "./groups/Jobs.ts"
@@ -74,8 +73,8 @@ export interface SessionServices {
   /** The cluster puts its part here before the broker listens. */
   readonly cluster: {
     reconciler: Reconciler | null
-    /** Returns the mark with which a refused claim is repeated once, or undefined if the refusal holds. */
-    secondMark?: (connection: ClientConnection, mark: string, objection: Objection) => string | undefined
+    /** Returns the mark with which the refused claim of a user is repeated once, or undefined if the refusal holds. */
+    secondMark?: (mark: string, objection: Objection) => string | undefined
   }
   readonly pendingEnds: PendingEnds
   readonly digestBudget: DigestBudget

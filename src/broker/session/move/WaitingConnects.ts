@@ -194,8 +194,10 @@ export class WaitingConnects {
       case "Superseded":
         return last.connection.post(superseded)
       case "Refused": {
-        const mark = first.secondMark === undefined ? markOf(first.connection) : null
-        const secondMark = mark === null ? undefined : cluster.secondMark?.(first.connection, mark, claimed)
+        const { connection } = first
+        const mayRepeat = first.secondMark === undefined && isByUser(connection) && userOf(connection) !== null
+        const mark = mayRepeat ? markOf(connection) : null
+        const secondMark = mark === null ? undefined : cluster.secondMark?.(mark, claimed)
         return secondMark === undefined
           ? refuseOtherUser(last.connection, claimed.holder)
           : this.enter({ ...last, isAdmitted: true, secondMark })
