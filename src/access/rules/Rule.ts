@@ -65,11 +65,6 @@ export interface Rule {
 
 export const anyQoS = 7
 
-const namesClaim = (who: Who): boolean => who._tag === "Claim" || (who._tag === "And" && who.all.some(namesClaim))
-
-export const usesClaims = ({ topics, who }: Rule): boolean =>
-  namesClaim(who) || topics?.some(({ levels }) => levels !== undefined) === true
-
 /** The rules of one file, in the order in which they are evaluated. */
 export interface RuleFile {
   readonly file: string

@@ -2,7 +2,6 @@
 import { assert, describe, expect, it } from "@effect/vitest"
 import { accountKind } from "../../../src/access/accounts/Account.ts"
 import { keyKind } from "../../../src/access/keys/ApiKeys.ts"
-import { usesClaims } from "../../../src/access/rules/Rule.ts"
 import { ruleKind } from "../../../src/access/rules/RuleDatabase.ts"
 import { userKind } from "../../../src/access/users/User.ts"
 import { formerRecord } from "../../../src/app/upgrade/formerRecord.ts"
@@ -58,7 +57,7 @@ describe.each(["0.4.0", "0.5.0"])("the access control of %s", (release) => {
     const { key, value } = current(released(release, "rule"))
     const { rule, table } = ruleKind.codec.decode(key, value)!
     assert.deepStrictEqual(table, { effect: "deny", action: "publish", topics: ["a/${claim:site}/#"] })
-    assert.isTrue(usesClaims(rule))
+    assert.isDefined(rule.topics?.[0]?.levels)
   })
 
   it("loses the ban that stood for tenants, and no other", () => {
