@@ -18,10 +18,15 @@ try {
   const { settingsOf }: typeof import("../../src/config/stored/keys.ts") = await import(
     join(folder, "src/config/stored/keys.ts")
   )
-  const keys = Object.entries(catalog.sections).filter(([, { isFileOnly }]) => isFileOnly !== true)
-    .map(([table, section]) => [table, settingsOf(section).map(({ key }) => key).join(" ")])
-  const file = join(projectRoot, "src/app/upgrade/formerSettings.json")
-  fs.writeFileSync(file, `${JSON.stringify(Object.fromEntries(keys), null, 2)}\n`)
+  const lines = Object.entries(catalog.sections).filter(([, { isFileOnly }]) => isFileOnly !== true)
+    .map(([table, section]) => [table, ...settingsOf(section).map(({ key }) => key)].join(" "))
+  const file = join(projectRoot, "src/app/upgrade/formerSettings.ts")
+  fs.writeFileSync(
+    file,
+    "// The keys that the last release can store. Each line begins with their table.\n" +
+      "// scripts/release/formerSettings.ts writes this file.\n" +
+      `export const formerSettings = \`${lines.join("\n")}\`\n`
+  )
 } finally {
   fs.rmSync(folder, { recursive: true, force: true })
 }

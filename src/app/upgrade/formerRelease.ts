@@ -30,7 +30,7 @@ export const formerRelease = (
     return asksLatest ? Response.json(revisions.latest.id) : api(request, principal)
   },
   // 0.5.0 disconnects the clients of a deleted user only on request.
-  disconnectUser: Effect.fnUntraced(function* (name, { tenant }) {
+  disconnectUser: Effect.fnUntraced(function* (name, tenant) {
     const members = version.heldBackBy
     const asker = { name: yield* Author, role: "administrator", tenant }
     const request = requestOf(asker, "POST", `/api/v1/users/${encodeURIComponent(name)}/kick`)

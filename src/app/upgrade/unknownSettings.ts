@@ -1,9 +1,9 @@
 // Finds the stored settings that 0.5.0 cannot read. Such a node applies no revision that has one. A new key needs no
-// entry here, because formerSettings.json lists the old ones (scripts/release/formerSettings.ts). Pure.
+// entry here, because formerSettings.ts lists the old ones. Pure.
 import type { Catalog } from "../../config/Catalog.ts"
 import { settingAt } from "../../config/stored/keys.ts"
 import type { StoredValues } from "../../config/stored/Revision.ts"
-import keysByTable from "./formerSettings.json" with { type: "json" }
+import { formerSettings } from "./formerSettings.ts"
 
 /** The values that old settings have gained. */
 const newValues: Readonly<Record<string, ReadonlyArray<unknown>>> = {
@@ -11,7 +11,10 @@ const newValues: Readonly<Record<string, ReadonlyArray<unknown>>> = {
 }
 
 const known = new Set(
-  Object.entries(keysByTable).flatMap(([table, keys]) => keys.split(" ").map((key) => `${table}.${key}`))
+  formerSettings.split("\n").flatMap((line) => {
+    const [table, ...keys] = line.split(" ")
+    return keys.map((key) => `${table}.${key}`)
+  })
 )
 
 export const unknownSettings = (catalog: Catalog, values: StoredValues): ReadonlyArray<string> =>

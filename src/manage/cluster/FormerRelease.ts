@@ -2,8 +2,8 @@
 import type { Effect } from "effect"
 import type { Catalog } from "../../config/Catalog.ts"
 import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { ApiHandler } from "../Principal.ts"
-import type { Scope } from "../Scope.ts"
 
 export interface FormerRelease {
   /** Returns the keys of the values that a member with a lower version cannot read. */
@@ -11,5 +11,5 @@ export interface FormerRelease {
   /** Responds to the requests that only such a member sends, and leaves all others to `api`. */
   serve(api: ApiHandler, revisions: { readonly latest: Revision }): ApiHandler
   /** Disconnects the clients of a deleted user on the members that do not do this by themselves. */
-  disconnectUser(name: string, scope: Scope): Effect.Effect<void>
+  disconnectUser(name: string, tenant: TenantKey | undefined): Effect.Effect<void>
 }

@@ -291,7 +291,7 @@ export const removeUser = Effect.fnUntraced(
     if (removed === undefined) return false
     // With `kick`, all members get the request anyway.
     if (disconnects && kick === undefined && !hasMarkers) {
-      yield* node.clusteredNode?.former.disconnectUser(name, scope) ?? Effect.void
+      yield* node.clusteredNode?.former.disconnectUser(name, scope.tenant) ?? Effect.void
     }
     yield* commitChange(node, "user removed", { user_name: name, sent_away: sentAway }, removed.batch)
     return true
