@@ -37,8 +37,8 @@ type CheckedBroker = Pick<
 const atATime = 256
 const userDeleted = "its user was deleted"
 /**
- * A deletion has no marker while a member runs a release before 0.6.0. If a leak is declared next, the declaration has
- * to arrive first, or the disconnect would publish the wills of the thief.
+ * A deletion has no marker until the version of the cluster has risen. If a leak is declared next, the declaration
+ * has to arrive first, or the disconnect would publish the wills of the thief.
  */
 const unmarkedMillis = 1_000
 
