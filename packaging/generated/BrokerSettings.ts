@@ -1609,8 +1609,6 @@ export interface BrokerSettings {
     readonly token?: string | undefined
     /** A file with the token, instead of token. Later starts do not need the file. */
     readonly token_file?: string | undefined
-    /** Has no effect, so remove it. */
-    readonly allow_protocol_1?: boolean | undefined
     /** TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one checks it with ca. SIGHUP reads the files again, for new links. */
     readonly tls?: boolean | undefined
     /** A PEM file with this node's certificate and its chain. */

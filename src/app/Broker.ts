@@ -65,11 +65,12 @@ export const Broker = {
       yield* extensions.enter("joined", joined.node)
 
       const broker = yield* makeRunningNode(joined)
+      if (!made.isRecovery) yield* finishMigration(broker)
       yield* openListeners(joined, broker)
       yield* extensions.enter("listening", broker)
 
       followUpgrade(broker, upgradeSteps)
-      if (!made.isRecovery) yield* Effect.andThen(startMonitor(broker), finishMigration(broker))
+      if (!made.isRecovery) yield* startMonitor(broker)
       yield* extensions.enter("ready", broker)
 
       yield* openManagement(joined, broker)

@@ -56,6 +56,40 @@ describe("a cluster of the last release", { ...onlyIf(former !== undefined), tim
     assert.strictEqual(late.count("cluster: link up", ""), 0)
   })
 
+  it("lets a node go back until the version rises, and migrates the stores then", async () => {
+    const durable = async ({ port }: ClusterNode) =>
+      (await TestClient.open(port, 5))
+        .connect({ clientId: "meter", clean: false, properties: { sessionExpiryInterval: 1_000 } })
+    const a = await start("a", former)
+    const restart = async (node: ClusterNode, executable: string | undefined) => {
+      await stop(node)
+      const next = await start("b", executable, "--cluster", a.address)
+      await Promise.all([next.linkedTo("a@t"), a.linkedTo("b@t")])
+      return next
+    }
+    const sleepOn = async (node: ClusterNode, payload: string) => {
+      const client = await durable(node)
+      await client.subscribe("t", 2)
+      await client.disconnect()
+      await a.knowsRoutesOf(node)
+      await (await (await TestClient.open(a.port, 5)).connect()).publish("t", payload, { qos: 2 })
+    }
+    let b = await restart(await start("b", former, "--cluster", a.address), current)
+    await sleepOn(b, "stored by the new release")
+    b = await restart(b, former)
+    const back = await durable(b)
+    await back.acknowledge(await back.receive("publish", { payload: Buffer.from("stored by the new release") }))
+    await back.disconnect()
+    await sleepOn(b, "stored by the last release")
+    b = await restart(b, current)
+    assert.strictEqual(b.count("store: migrated", ""), 0)
+
+    await stop(a)
+    const upgraded = await start("a", current, "--cluster", b.address)
+    for (const node of [upgraded, b]) await node.logged("store: migrated", "to_version=4")
+    await (await durable(upgraded)).receive("publish", { payload: Buffer.from("stored by the last release") })
+  })
+
   it("gives a user the session without a user, and disconnects it when a new node deletes it", async () => {
     const settings = [
       "authentication.links=users,anonymous",

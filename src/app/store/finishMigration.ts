@@ -38,7 +38,7 @@ export const finishMigration = Effect.fnUntraced(function* (node: Parts<"cluster
     ),
     Effect.retry(Schedule.spaced(retryMillis))
   )
-  yield* Effect.forkScoped(Effect.andThen(Effect.void, /*VERSION*/ attempts))
+  yield* Effect.forkScoped(Effect.andThen(clusteredNode?.version.whenCurrent ?? Effect.void, attempts))
 })
 
 /** Of the members that wait, the one with the first name begins. The turns are no lock, so silence counts as "idle". */

@@ -110,14 +110,14 @@ export class Admission {
     if (session === undefined) return false
     const holder = isByUser(connection) ? holderAgainst(session, claimantOf(connection)) : undefined
     const login = fencedLoginOf(connection)
-    // An earlier version has stored sessions without their user.
+    // The row of a session need not name its user.
     const isSameUser = session.userName === undefined || session.userName === (connection.subject.userName ?? null)
     if (holder === undefined && (login === undefined || !keepsOut(session, login, isSameUser))) return false
     refuseOtherUser(connection, holder)
     return true
   }
 
-  /** A session of an earlier release has no owner, and counts as that of its next client. */
+  /** A session without an owner counts as that of its next client. */
   ownPartOf(clientId: string, owner: Owner): OwnPart {
     if (this.registry.claiming.chargedOwner(clientId) === owner) return { connections: true, sessions: true }
     const session = this.registry.transfers.current(clientId)

@@ -55,7 +55,7 @@ const termsOf = (session: Session, now: number): Terms => {
   const { connected, expiresAt, expiryMillis, expirySetting, leftAt, services } = session
   const { maxExpiryMillis, persistentExpiryMillis: setting } = services.settings.session
   if (typeof expirySetting !== "number") {
-    // Version 0.3 did not store the protocol of a session. Only its interval hints at it, unless that is "never".
+    // The row does not say who has chosen the expiry. Only its interval hints at it, unless that is "never".
     const isOfSetting = expiryMillis < Infinity &&
       (expiryMillis === setting || expiryMillis === coreDefaults.session.persistentExpiryMillis)
     return { expiresAt, expiryMillis, expirySetting: isOfSetting ? setting : null }

@@ -13,7 +13,7 @@ export type FencedLogin = typeof fencedLogins[number]
 type Login = Pick<ClientConnection, "services" | "subject">
 type Reach = Pick<SessionRow, "reachesTenants">
 
-/** A field would make each session larger. Sessions of tenants, of 0.4.0 or from before the fence have no entry. */
+/** A field would make each session larger. Sessions of tenants and those from before the fence have no entry. */
 const reaches = new WeakMap<SessionView, boolean>()
 
 export const fencedLoginOf = ({ services: { rules: { fence } }, subject }: Login): FencedLogin | undefined => {

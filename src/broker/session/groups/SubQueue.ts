@@ -1,7 +1,7 @@
 // One part of the queue of a shared group. It is the sending half of a session without a client, so it has the limits
 // of a session, and leaves a long backlog on disk. Plain state of one GroupQueue.
 // In the store a sub-queue is a session without subscriptions. Its id is that of a message rule, so that no client can
-// open it, and an earlier release keeps its messages.
+// open it.
 // Invariant: a sub-queue has a row in the store from its first stored message to its end.
 import { baseCapacity } from "../../../config/sections/queue.ts"
 import { ruleZone } from "../../../config/sessionIds.ts"

@@ -10,7 +10,7 @@ export interface Subject {
   readonly skew?: number
 }
 
-/** Times are in ms since 1970. Earlier releases neither send nor read the optional fields. */
+/** Times are in ms since 1970. */
 export interface LogRequests {
   /** Lists the logs. Those that are not `known` get the offset of their first message from `since` on. */
   readonly seek: Subject & {
