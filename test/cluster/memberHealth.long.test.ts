@@ -33,14 +33,15 @@ describe("settings that should be the same on all nodes", () => {
     const b = await farm.start("b@test", "--cluster", a.address, "--config", file)
     const different = async () =>
       JSON.parse((await a.ctlInProcess("cluster", "status", "--json")).stdout).different_settings
-    await eventually("the difference is known", async () => (await different()).length > 0)
+    // Until the version of the cluster has risen, a node shows 1000 for the automatic capacity.
+    await eventually("the difference is known", async () => (await different())[0]?.values[0].value === "0")
     assert.deepStrictEqual(await different(), [{
       key: "queue.capacity",
-      values: [{ value: "1000", nodes: ["a@test"] }, { value: "50", nodes: ["b@test"] }]
+      values: [{ value: "0", nodes: ["a@test"] }, { value: "50", nodes: ["b@test"] }]
     }])
     assert.match((await a.ctlInProcess("cluster", "status")).stdout, /queue\.capacity +50 +b@test/)
 
-    writeFileSync(file, "[queue]\ncapacity = 1000\n")
+    writeFileSync(file, "")
     await b.ctlInProcess("reload")
     await eventually("the difference is gone", async () => (await different()).length === 0)
   })

@@ -49,11 +49,8 @@ it.each(Object.entries(catalog.sections))("reading %s gives only what its schema
   }
 })
 
-it("a wrong URL of a sink is an error, but only a warning if the name has a dot", () => {
+it("a wrong URL of a sink is an error, also if the name has a dot", () => {
   const sink = { type: "postgres", url: "foo://localhost" }
   assert.deepStrictEqual(errorsOf(catalog, { sinks: { a: sink } }), ["sinks.a.url"])
-  assert.include(
-    settingsWarnings(Result.getOrThrow(decode(catalog, { sinks: { "a.b": sink } }))).join(),
-    "sinks.a.b.url"
-  )
+  assert.deepStrictEqual(errorsOf(catalog, { sinks: { "a.b": sink } }), ["sinks.a.b.url"])
 })

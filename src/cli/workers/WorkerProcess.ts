@@ -158,6 +158,8 @@ export const hearOfFailures = (): () => boolean => {
   return () => isFailing
 }
 
+/** A frozen parent must not keep the workers from starting. In ms. */
+const responseMillis = 3_000
 const reminderMillis = 10_000
 
 /** Runs in the worker when it has read its store. Waits for the others, up to `cluster.restart_timeout`. */
@@ -169,8 +171,9 @@ export const awaitOtherWorkers = Effect.fnUntraced(function* ({ cluster }: Setti
   })
   // Without a callback, a closed channel would crash the worker.
   process.send(loadedMessage, () => {})
+  yield* Effect.timeoutOption(until(() => loading !== undefined), responseMillis)
   const remind = Effect.suspend(() => Effect.logWarning("waiting for other workers to start", { workers: loading }))
-  const waiting = Effect.raceFirst(until(() => loading === ""), Effect.forever(Effect.delay(remind, reminderMillis)))
+  const waiting = Effect.raceFirst(until(() => !loading), Effect.forever(Effect.delay(remind, reminderMillis)))
   yield* Effect.timeoutOption(waiting, cluster.restartTimeoutMillis)
   if (!loading) return
   yield* Effect.logError("other workers have not started in time, and their clients are refused", {

@@ -358,7 +358,7 @@ it("does not know what a removed node had, or was to get", async () => {
   expect([await rowsNow(a, held), await rowsNow(a, kept)]).toEqual([["gate unknown node_absent"], [
     "b unknown node_absent"
   ]])
-  expect((await adminCall(a, "POST", "/api/v1/cluster/members/b/remove", { force: true })).status).toBe(200)
+  expect((await adminCall(a, "POST", "/api/v1/cluster/members/b/remove", {})).status).toBe(200)
   await eventually("the receipts end", async () => {
     jumpClock(a.broker, 5_000)
     return (await read(a, held)).body.is_final && (await read(a, kept)).body.is_final

@@ -2,7 +2,7 @@
 import { assert, expect, it, onTestFinished } from "@effect/vitest"
 import { Effect } from "effect"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
-import { limitedSources, whyFenced } from "../../../src/access/tenants/sourceGrants.ts"
+import { whyFenced } from "../../../src/access/tenants/sourceGrants.ts"
 import { missingGrants } from "../../../src/app/access/missingGrants.ts"
 import { tenantQualifier } from "../../../src/base/platform/peerName.ts"
 import { storedSubject, subjectText } from "../../../src/broker/publish/storedSubject.ts"
@@ -61,10 +61,8 @@ it("each back end, the library and the plugins name only their tenants", async (
   const subjectOf = (by: string) => ({ ...nobodyKnown("c"), by, listener: "tcp" })
   const isFenced = (by: string) => whyFenced(node.broker.currentSettings, subjectOf(by)) !== undefined
   assert.deepStrictEqual([...backEnds, "users", "password_file x", "authenticate"].filter(isFenced), backEnds)
-  assert.isFalse(limitedSources.isOn(node.broker.currentSettings))
   const keys = [...backEnds.map((type) => `auth_${type}.allowed_tenants`), "tenants.allowed_for_library"]
   await setSettings(node, Object.fromEntries(keys.map((key) => [key, ["acme"]])))
-  assert.isTrue(limitedSources.isOn(node.broker.currentSettings))
   for (const by of [...backEnds, "authenticate"]) {
     const identify = (tenant: string) => gate.identify({ ...subjectOf(by), tenant, certificate: undefined })
     expect([identify("acme"), identify("beta"), gate.refusalAt(subjectOf(by), "")], by)

@@ -184,7 +184,7 @@ describe("the broker behind the dashboard", () => {
     for (
       const expected of [
         /queue sleeper 600 messages wait/,
-        /dropped too_large .* 600 messages/,
+        /dropped tiny .*600 messages/,
         /refused 127.0.0.1 .*ban/
       ]
     ) {
