@@ -80,6 +80,12 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     needs: "executable",
     command: ["scripts/bench/startup.ts"]
   },
+  migration: {
+    does: "measure the migration of a large store of the last release, into docs/reference/benchmarks.md",
+    variables: "MB=5000",
+    needs: "executable",
+    command: ["scripts/bench/migration.ts"]
+  },
   costs: {
     does: "measure what access rules and rates cost on the packet path, into docs/reference/benchmarks.md",
     variables: "RUNS=9 SECS=1",

@@ -150,7 +150,9 @@ describe("the store of a member", () => {
     const written = bodies()
     assert.isEmpty(written.filter((body) => !released.includes(body)))
     // The ban only made 0.3.0 refuse a store with tenants, and 0.5.0 learns the capabilities again from each link.
-    assert.isEmpty(released.filter((body) => !written.includes(body) && !/ban.{1,4}tenants|cluster_capabilities/s.test(body)))
+    assert.isEmpty(
+      released.filter((body) => !written.includes(body) && !/ban.{1,4}tenants|cluster_capabilities/s.test(body))
+    )
 
     const publishers = exportOf(member, "sqlite").flatMap((line) => JSON.parse(line).delivery?.message.publisher ?? [])
     const deliveries = sessions.flatMap((one) => one.deliveries)
