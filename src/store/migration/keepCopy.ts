@@ -66,7 +66,9 @@ export const keepCopy = ({ copyMillis, file, name, storesOnDisk = 1 }: OpenOptio
     if (before < version) fs.renameSync(copy, `${copy}-${before}`)
     fs.renameSync(unfinished, copy)
     syncFolder(path.dirname(copy))
-    const advice = "to go back, restore it with the release that you had; delete it once you stay with this one"
+    const restore = `emqttd store restore ${copy} --data ${path.dirname(file)}`
+    const advice =
+      `to go back, run "${restore}" with the release that you had; delete the copy once you stay with this one`
     notice("info", "store: a copy is kept from before the migration", { copy, bytes: size, advice })
   } catch (error) {
     warn(errorMessage(error))
