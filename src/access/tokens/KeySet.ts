@@ -15,7 +15,7 @@ export interface SigningKey {
   readonly algorithms: ReadonlyArray<string>
   /** A likely cause of wrong signatures. */
   readonly hint?: string
-  /** What jose verifies with. It imports a JWK once for each algorithm. */
+  /** jose verifies with this, and imports a JWK once for each algorithm. */
   readonly material: Uint8Array | JWK
 }
 

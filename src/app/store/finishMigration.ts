@@ -41,7 +41,7 @@ export const finishMigration = Effect.fnUntraced(function* (node: Parts<"cluster
   yield* Effect.forkScoped(Effect.andThen(clusteredNode?.version.whenCurrent ?? Effect.void, attempts))
 })
 
-/** Of the members that wait, the one with the first name begins. The turns are no lock, so silence counts as "idle". */
+/** The waiting member with the first name begins. The turns are no lock, so silence counts as "idle". */
 const isAnotherFirst = ({ links: { peers, self }, requests }: ClusteredNode): Effect.Effect<boolean> =>
   Effect.promise(async () => {
     const areFirst = [...peers.keys()].map(async (peer) => {

@@ -1,4 +1,4 @@
-// What a node does differently while its cluster has members of 0.5.0. formerHandshake.ts and formerLink.ts have the
+// The special behaviour of a node while its cluster has members of 0.5.0. formerHandshake.ts and formerLink.ts have the
 // parts for the links.
 import { Effect, Predicate } from "effect"
 import { userDigest } from "../../broker/session/access/sessionHolder.ts"

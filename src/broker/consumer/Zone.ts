@@ -15,7 +15,7 @@ export class Zone {
     this.services = services
   }
 
-  /** Those of the node, with the limits of the zone. */
+  /** The settings of the node, with the limits of the zone. */
   get settings(): Settings {
     return this.services.settings
   }

@@ -1,4 +1,4 @@
-// What the acknowledgement of a message waits for: the commit of its batch, and the other nodes. This file alone decides
+// The acknowledgement of a message waits for the commit of its batch, and for the other nodes. This file alone decides
 // when a message is safe. It serves the PUBACK and PUBREC of a client, the response of the HTTP API, and the
 // acknowledgement to a peer. A further condition needs a field here, and a term in `isOver`, `watch` and `afterOtherNodes`.
 // Invariant: the wait is over only if the batch is committed or all subscribers have acknowledged the message, and each

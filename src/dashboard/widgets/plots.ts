@@ -1,4 +1,4 @@
-// What all charts share: uPlot, the life of a plot in its element, and axes in the page's colours.
+// The parts that all charts share: uPlot, the life of a plot in its element, and axes in the page's colours.
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks"
 import type uPlot from "uplot"
 import { messageOf } from "../state/api.ts"

@@ -1,4 +1,4 @@
-// What the management API needs until the cluster's version has risen. app/upgrade/ implements it.
+// The management API needs these calls until the cluster's version has risen. app/upgrade/ implements them.
 import type { Effect } from "effect"
 import type { Catalog } from "../../config/Catalog.ts"
 import type { Revision, StoredValues } from "../../config/stored/Revision.ts"

@@ -1,4 +1,4 @@
-// What each event in the life of a session does to its will. LastWill.ts has the will itself.
+// Applies each event in the life of a session to its will. LastWill.ts has the will itself.
 // In a cluster, another node keeps a copy of the will, and `willChanges` keeps that copy current.
 import type { Will } from "../../../mqtt/Packet.ts"
 import type { SessionRow } from "../../../store/Engine.ts"

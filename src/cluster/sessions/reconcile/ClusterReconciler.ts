@@ -36,7 +36,7 @@ export interface ClusterReconcilerOptions
     Pick<AwaitedMembersOptions, "failingStores"> {
   readonly services: SessionServices
   readonly retained: RetainedReplica
-  /** Of the ownership that is in force. */
+  /** The policy of the ownership that is in force. */
   readonly policy: () => OwnershipPolicy
   readonly idOf: (message: Message) => MessageId | undefined
 }
