@@ -69,10 +69,10 @@ const lastPage = 512
 export interface FrameOutput {
   readonly to: RecordWriter
   readonly rows: RowWriters
-  readonly maxBytes: number
+  readonly maxBytes?: number
 }
 
-const usualOutput: FrameOutput = { to: new RecordWriter(partBytes), rows: rowWriters, maxBytes: partBytes }
+const usualOutput: FrameOutput = { to: new RecordWriter(partBytes), rows: rowWriters }
 
 /**
  * Writes one frame. Subscriptions and deliveries are counted together, and the frame begins with number `from`. The
@@ -86,7 +86,7 @@ export const sessionFrame = (
   output = usualOutput
 ): { readonly body: Uint8Array; readonly next: number } => {
   const { deliveries, subscriptions } = part
-  const { maxBytes, rows, to } = output
+  const { maxBytes = partBytes, rows, to } = output
   const head = from === 0 ? part.head : null
   to.length = 0
   to.float64(part.token)
