@@ -41,8 +41,8 @@ describe("settings that should be the same on all nodes", () => {
     }])
     assert.match((await a.ctlInProcess("cluster", "status")).stdout, /queue\.capacity +50 +b@test/)
 
-    writeFileSync(file, "")
-    await b.ctlInProcess("reload")
+    writeFileSync(file, "[queue]\ncapacity = 0\n")
+    assert.strictEqual((await b.ctlInProcess("reload")).code, 0)
     await eventually("the difference is gone", async () => (await different()).length === 0)
   })
 })

@@ -86,8 +86,10 @@ it("a step that has ended does not return", async () => {
   await runEarlierRelease()
   write("mount_response_topic = false")
   expect(await command("check")).toMatchObject({ code: 0 })
-  await (await start())()
+  const stop = await start()
   write()
+  await eventually("the end of the step is stored", async () => (await command("check")).code === 0)
+  await stop()
   expect(await command("check")).toMatchObject({ code: 0 })
 })
 
