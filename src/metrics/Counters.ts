@@ -179,6 +179,8 @@ export class Counters {
   /** Stored messages at whose control character a strict subscriber would disconnect. */
   deliveries_dropped_control_total = 0
   deliveries_dropped_expired_total = 0
+  /** The subscriber has responded with an error code in PUBACK or PUBREC. */
+  deliveries_dropped_rejected_total = 0
   /** Dropped because the client may no longer read the topic. */
   deliveries_dropped_denied_total = 0
   /** Not delivered because the subscription matches more topics than Mosquitto's acl_file allows the client to read. */

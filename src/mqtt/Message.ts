@@ -87,6 +87,7 @@ class Extras {
   mark: Mark | undefined = undefined
   parsed: unknown = undefined
   receiptId: string | undefined = undefined
+  eventId: string | undefined = undefined
   // These are made from the bytes on first use.
   properties: PublishProperties | null | undefined = undefined
   frame3: Frame | undefined = undefined
@@ -252,6 +253,15 @@ export class Message implements Frame, PublishBytes {
     this.ownExtras.receiptId = id
   }
 
+  /** Names the message in the events of its deliveries. It is set only while somebody records these events. */
+  get eventId(): string | undefined {
+    return this.extras === undefined ? undefined : this.extras.eventId
+  }
+
+  set eventId(id: string | undefined) {
+    if (id !== undefined) this.ownExtras.eventId = id
+  }
+
   get topic(): string {
     return this.topicName.text
   }
@@ -319,6 +329,7 @@ export class Message implements Frame, PublishBytes {
     const changed = Message.make({ topic, payload, qos, retain, publisher, properties, now })
     if (expiresAt !== 0) changed.ownExtras.expiresAt = expiresAt
     if (mark !== undefined) changed.mark = mark
+    changed.eventId = this.eventId
     return changed
   }
 

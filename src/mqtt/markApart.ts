@@ -35,6 +35,7 @@ export const markApart = (message: Message): Message => {
     )
     apart.mark = mark
     apart.receiptId = message.receiptId
+    apart.eventId = message.eventId
     return apart
   }
   return message

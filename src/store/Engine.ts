@@ -81,6 +81,7 @@ export interface MessageFields {
   /** Only for a retained or delayed message (ledger/Owner.ts). */
   readonly owner?: string | undefined
   readonly attempts?: Attempts | undefined
+  readonly eventId?: string | undefined
 }
 
 /** The bytes of a PUBLISH as in `Message`. All sessions that must get the message share one row. */

@@ -239,7 +239,7 @@ const storableContent = (
 
 const messageRowOf = (
   recorded: Recorded,
-  { attempts, expiresAt, packet, publisher, receivedAt, shape }: StoredContent
+  { attempts, eventId, expiresAt, packet, publisher, receivedAt, shape }: StoredContent
 ): MessageRow => ({
   message: recorded.number,
   packet,
@@ -248,7 +248,8 @@ const messageRowOf = (
   receivedAt,
   expiresAt,
   id: recordedId(recorded),
-  attempts
+  attempts,
+  eventId
 })
 
 const rowOf = (delivery: DurableDelivery): DeliveryRow => ({

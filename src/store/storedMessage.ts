@@ -38,18 +38,18 @@ export const storedSize = (message: Message): number =>
 
 /** Returns the message's own bytes if nothing has to be replaced. */
 export const contentOf = (message: Message, owner?: string): StoredContent => {
-  const { attempts, buffer, end, expiresAt, publisher, receivedAt, shape, start } = message
+  const { attempts, buffer, end, eventId, expiresAt, publisher, receivedAt, shape, start } = message
   if (isStoredAsReceived(message)) {
     // The first view of a small buffer is expensive, because the runtime has to make an ArrayBuffer for it.
     const packet = end - start === buffer.length ? buffer : buffer.subarray(start, end)
-    return { packet, shape, publisher, receivedAt, expiresAt, owner, attempts }
+    return { packet, shape, publisher, receivedAt, expiresAt, owner, attempts, eventId }
   }
   const source = withMark(message)
   const hop = hopToStore(message)
   const packet = Buffer.allocUnsafeSlow(outgoingSize(source, hop))
   writeOutgoing(source, hop, packet, 0)
   const written = (source.shape | Shape.Version5) & ~Shape.TopicAlias
-  return { packet, shape: written, publisher, receivedAt, expiresAt, owner, attempts }
+  return { packet, shape: written, publisher, receivedAt, expiresAt, owner, attempts, eventId }
 }
 
 /** For a retained or delayed message, which counts against the quota of its owner after a restart too. */
@@ -110,6 +110,7 @@ export const messageOf = (content: StoredContent, topics: TopicTable): Message =
     content.expiresAt
   )
   readReceiptId(message)
+  message.eventId = content.eventId
   return (shape & Shape.Marked) === 0 ? message : markApart(message)
 }
 

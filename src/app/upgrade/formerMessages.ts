@@ -20,7 +20,7 @@ export const formerMessage = <Row extends StoredContent>(row: Row): Row => {
   const { attempts, id, owner } = row
   const rest = id !== undefined ? `\0${id.node}\0${id.epoch}\0${id.sequence}` : owner === undefined ? "" : `\0${owner}`
   const publisher = joinAttempts(row.publisher, attempts) + rest
-  return { ...row, publisher, attempts: undefined, id: undefined, owner: undefined }
+  return { ...row, publisher, attempts: undefined, eventId: undefined, id: undefined, owner: undefined }
 }
 
 export const formerDelayed = (row: RecordRow): RecordRow => {

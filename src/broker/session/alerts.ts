@@ -42,6 +42,19 @@ export const messageTooLarge: AlertKind = {
   describe: describeDrops
 }
 
+export const messageRejected: AlertKind = {
+  name: "message_rejected",
+  severity: "warning",
+  title: "A subscriber has rejected messages",
+  advice: "MQTT does not allow the broker to send them again. Find their topics in the log, correct the subscriber " +
+    "or the publisher, and publish them again. Then acknowledge this alert.",
+  manual: "docs/concepts/durability.md#when-a-message-is-lost",
+  ends: "acknowledgement",
+  concern: "dropped",
+  counters: ["deliveries_dropped_rejected_total"],
+  describe: describeDrops
+}
+
 export const messageWithControl: AlertKind = {
   name: "message_with_control_character",
   severity: "error",

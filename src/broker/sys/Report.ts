@@ -86,7 +86,7 @@ const bothDirections: ReadonlyArray<
 export const droppedOf = (counters: Counters): number =>
   counters.deliveries_dropped_queue_full_total + counters.deliveries_dropped_congested_total +
   counters.deliveries_dropped_offline_qos0_total + counters.deliveries_dropped_mailbox_full_total +
-  counters.deliveries_dropped_control_total +
+  counters.deliveries_dropped_control_total + counters.deliveries_dropped_rejected_total +
   counters.deliveries_dropped_too_large_total + counters.deliveries_dropped_expired_total +
   counters.deliveries_dropped_denied_total + counters.deliveries_dropped_session_ended_total +
   counters.deliveries_dropped_store_full_total + counters.deliveries_dropped_move_incomplete_total

@@ -85,6 +85,7 @@ export class Run {
   readonly shape: number
   readonly publisher: string
   readonly attempts: Attempts | undefined
+  readonly eventId: string | undefined
   /** Set only if the run has a birth of Sparkplug B, for which the peer charges this owner. */
   birthOwner: Owner
   readonly receivedAt: number
@@ -95,6 +96,7 @@ export class Run {
     const { expiresAt, mark, publisher, receivedAt, shape } = message
     this.publisher = publisher
     this.attempts = message.attempts
+    this.eventId = message.eventId
     this.birthOwner = message.topicName.isBirth ? messageOwner(message) : noOwner
     this.receivedAt = receivedAt
     this.expiresAt = expiresAt
@@ -127,7 +129,7 @@ export class Run {
       message.start !== this.end || message.buffer !== this.buffer || target !== this.target ||
       (message.shape & (alone | Shape.Version5)) !== this.shape || message.receivedAt !== this.receivedAt ||
       message.publisher !== this.publisher || message.end - this.start > maxRunBytes || message.mark !== undefined ||
-      message.attempts !== this.attempts
+      message.attempts !== this.attempts || message.eventId !== this.eventId
     ) return false
     if (message.topicName.isBirth) this.birthOwner = messageOwner(message)
     this.end = message.end

@@ -24,6 +24,7 @@ const version5 = 16
 const hopsShift = 5
 /** Only in a run without packets. */
 const isDelay = version5
+const isEventId = forRoutes
 
 /** The size of a frame with several messages. A longer message has a frame of its own. */
 export const frameBytes = 64 * 1024
@@ -37,7 +38,7 @@ export const beginMessages = (writer: BodyWriter, base: Position): void => {
 
 /** `offset` counts from the sequence of the base. It is -1 for a run without a position, which may get lost. */
 export const writeRun = (writer: BodyWriter, run: Run, offset: number, now: number): void => {
-  // A run without packets names the owner of the next one, in place of a publisher.
+  // A run without packets names the owner or the event id of the next one, in place of a publisher.
   if (run.birthOwner !== noOwner) writer.uint8(0).text(run.birthOwner).uint32(0).uint32(0)
   writeRunWithoutOwner(writer, run, offset, now)
 }
@@ -55,6 +56,7 @@ export const writeSlack = (writer: BodyWriter, { delayMillis, slackMillis }: Sla
 export const writeRunWithoutOwner = (writer: BodyWriter, run: Run, offset: number, now: number): void => {
   const { buffer, end, expiresAt, shape, start } = run
   const { groups, hops, routes } = run.target
+  if (run.eventId !== undefined) writer.uint8(isEventId).text(run.eventId).uint32(0).uint32(0)
   writer.uint8(
     (offset < 0 ? 0 : sequenced) | (routes ? forRoutes : 0) | (groups.length > 0 ? forGroups : 0) |
       (expiresAt === 0 ? 0 : expires) | ((shape & Shape.Version5) === 0 ? 0 : version5) | (hops << hopsShift)
@@ -85,6 +87,7 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
   const base = reader.uint64()
   let shared: Buffer | undefined
   let owner: string | undefined
+  let nextEventId: string | undefined
   const slack = { slackMillis: 0, delayMillis: 0 }
   while (!reader.atEnd) {
     const flags = reader.uint8()
@@ -98,6 +101,12 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
     if (size > reader.left) throw new FrameMalformed("a run of messages")
     const start = reader.offset
     reader.offset += size
+    if (size === 0 && flags === isEventId) {
+      nextEventId = publisher
+      continue
+    }
+    const eventId = nextEventId
+    nextEventId = undefined
     const job = splitAttempts(publisher)
     const origin = originWithAttempts(originWithOwner(job?.publisher ?? publisher, owner), job?.attempts)
     owner = size === 0 ? publisher : undefined
@@ -110,6 +119,7 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
     for (let at = first; at < end;) {
       const message = packetAt(run, at, end, shape, origin, receivedAt, expiresAt, topics)
       at = message.end
+      message.eventId = eventId
       take.message(markApart(message), target)
     }
   }
@@ -122,6 +132,7 @@ export function* messagesOf(run: Run, topics: TopicTable): IterableIterator<Mess
   for (let at = run.start; at < end;) {
     const message = packetAt(buffer, at, end, shape, origin, receivedAt, expiresAt, topics)
     at = message.end
+    message.eventId = run.eventId
     yield message
   }
 }

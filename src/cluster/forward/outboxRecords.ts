@@ -9,7 +9,7 @@ import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { MessageFields } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import { messageFields } from "../../store/records/rows.ts"
+import { hasFields, messageFields } from "../../store/records/rows.ts"
 import { Entry, noGroupKeys, type Position } from "./Entry.ts"
 import { packetAt } from "./forwardFrames.ts"
 
@@ -56,7 +56,8 @@ export const outboxValue = (entry: Entry, names: NodeNames): Uint8Array => {
   for (const number of recipients ?? []) writer.text(names.nameOf(number))
   writer.data(buffer.subarray(start, end))
   writer.float64(entry.stamp)
-  if (entry.attempts !== undefined) messageFields.append(writer, { attempts: entry.attempts })
+  const fields = { attempts: entry.attempts, eventId: entry.eventId }
+  if (hasFields(fields)) messageFields.append(writer, fields)
   return writer.finish()
 }
 
@@ -95,6 +96,7 @@ const readEntry = (
   const fields = reader.atEnd ? undefined : messageFields.readInto<MessageFields>(reader, {})
   const origin = originWithAttempts(publisher, fields?.attempts)
   const message = packetAt(buffer, 0, buffer.length, shape, origin, receivedAt, expiresAt, topics)
+  message.eventId = fields?.eventId
   const entry = new Entry(position, message, { routes, groups, hops }, level, now, null, recipients)
   entry.end = buffer.length
   entry.count = messages

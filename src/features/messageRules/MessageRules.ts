@@ -36,6 +36,7 @@ import { bytesInJson, RuleNotices } from "./RuleNotices.ts"
 import { RuleReaders } from "./RuleReaders.ts"
 import { RuleRunner } from "./RuleRunner.ts"
 import { type RuleHealth, type RuleStatus, RuleStatuses } from "./RuleStatus.ts"
+import { VersionService } from "./VersionService.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { type SinkSettings, tableOfSink } from "./settings/sinks.ts"
@@ -49,6 +50,7 @@ interface MessageRulesParts extends Parts<"sessions"> {
   readonly core: Parts<
     | "counters"
     | "currentSettings"
+    | "extensions"
     | "journal"
     | "log"
     | "observers"
@@ -233,6 +235,7 @@ export class MessageRules {
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,
       runner: this.runner,
+      mayName: () => this.parts.core.extensions.get(VersionService)?.isCurrent !== false,
       infoOf: (clientId) => {
         const { client = null, userName = null } = sessions.get(clientId) ?? {}
         return {

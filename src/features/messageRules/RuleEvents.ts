@@ -16,16 +16,22 @@ export interface RuleEventsParts {
   readonly wanted: ReadonlySet<EventName>
   readonly node: string
   readonly runner: RuleRunner
+  /** False while a member of the cluster cannot read the event id of a message. */
+  readonly mayName: () => boolean
   /** `username`, `peerhost` and `connected_at`, as far as the session of this client knows them. */
   readonly infoOf: (sessionId: string) => ValueMap
   readonly tell: (event: EventName, columns: Columns, json: JsonMemo) => void
 }
 
+const messageEvents = ["message_delivered", "message_acked", "message_dropped", "delivery_dropped"] as const
+
 export class RuleEvents implements Observer {
   private readonly parts: RuleEventsParts
+  private readonly isAboutMessages: boolean
 
   constructor(parts: RuleEventsParts) {
     this.parts = parts
+    this.isAboutMessages = messageEvents.some((event) => parts.wanted.has(event))
   }
 
   private tell(event: EventName, sessionId: string, fields: () => ValueMap): void {
@@ -56,6 +62,8 @@ export class RuleEvents implements Observer {
       event: event.replace("_", "."),
       clientid: shownId(sessionId),
       ...(hasReceiver ? this.parts.infoOf(sessionId) : {}),
+      // Sinks drop a result whose `id` they know. So each event has its own, and names its message here.
+      message_id: message.eventId ?? null,
       from_clientid: shownId(message.publisher),
       ...from_tenant && { from_tenant },
       ...tenant && { tenant },
@@ -106,6 +114,11 @@ export class RuleEvents implements Observer {
 
   unsubscribed(sessionId: string, topic: string): void {
     this.tell("session_unsubscribed", sessionId, () => ({ topic }))
+  }
+
+  /** Called before any session or other node has the message. */
+  messageAccepted(message: Message): void {
+    if (this.isAboutMessages && this.parts.mayName()) message.eventId ??= this.parts.runner.readingOf(message).id
   }
 
   delivered(sessionId: string, message: Message): void {

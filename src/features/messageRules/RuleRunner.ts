@@ -14,6 +14,7 @@ import { type Columns, JsonMemo } from "./sql/Scope.ts"
 
 /** All rules share the fields of a message, and its parsed payload. */
 interface Reading {
+  readonly id: string
   readonly message: Message
   readonly columns: Columns
   readonly json: JsonMemo
@@ -64,13 +65,14 @@ export class RuleRunner implements MessagePreparer {
   readingOf(message: Message): Reading {
     if (this.last?.message === message) return this.last
     const { currentSettings: settings, publish, scheduler } = this.core
+    const id = message.eventId ?? newMessageId()
     const columns = new MessageColumns(message, {
-      id: newMessageId(),
+      id,
       node: settings.node.name,
       births: publish.hooks.births,
       timestamp: Math.round(scheduler.clock.toSystemTime(message.receivedAt))
     })
-    return this.last = { message, columns, json: new JsonMemo(), outcomes: undefined }
+    return this.last = { id, message, columns, json: new JsonMemo(), outcomes: undefined }
   }
 
   resume(arrived: Message, source: object): Message | undefined {

@@ -8,6 +8,7 @@ import { parts } from "../../manage/feature/parts.ts"
 import { deadLetterKind, type HandOver } from "../../store/StoredState.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { MessageRulesService } from "./MessageRulesService.ts"
+import { VersionService } from "./VersionService.ts"
 
 /** The response is true when the record is committed, and false if the member does not take it. */
 const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Array }, boolean>("dead letter", {
@@ -20,7 +21,7 @@ const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Arra
   }
 })
 
-export const layer = Layer.effectDiscard(Effect.gen(function* () {
+export const layer = Layer.effect(VersionService)(Effect.gen(function* () {
   const node = yield* ownCluster
   const { extensions, journal } = yield* parts("extensions", "journal")
   const letters = () => extensions.get(MessageRulesService)?.deadLetters
@@ -52,4 +53,5 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
     handOvers: { rule_queues: handOver },
     leftBehind: () => letters() === undefined ? unread : undefined
   })
+  return node.version
 }))

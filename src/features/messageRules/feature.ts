@@ -4,6 +4,7 @@ import type { Feature } from "../../manage/feature/Feature.ts"
 import * as alerts from "./alerts.ts"
 import { management } from "./management.ts"
 import { MessageRulesService } from "./MessageRulesService.ts"
+import { VersionService } from "./VersionService.ts"
 import { settings } from "./settings/index.ts"
 
 export const messageRules: Feature = {
@@ -26,6 +27,7 @@ export const messageRules: Feature = {
     phase: "cluster",
     inRecovery: true,
     isNeeded: isInCluster,
+    provides: VersionService,
     load: () => import("./clusterLayer.ts")
   }]
 }

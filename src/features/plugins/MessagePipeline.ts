@@ -22,6 +22,7 @@ export interface MessagePipelineParts {
   /** The plugin has failed, its policy does not let the message pass, and the publisher is not told. */
   readonly lost: (plugin: string, message: Message) => void
   readonly refused: (plugin: string, message: Message, reason: string) => void
+  readonly dropped: (plugin: string, message: Message) => void
 }
 
 /** The plugins for a topic, cached in its TopicName. */
@@ -178,6 +179,7 @@ export class MessagePipeline implements MessageHooks {
       case "Tenant":
         return message
       case "Drop":
+        this.parts.dropped(plugin.parts.name, message)
         if (verdict.isFailure === true) this.parts.lost(plugin.parts.name, message)
         return ReasonCode.Success
       case "Refuse":

@@ -115,7 +115,8 @@ export class Plugins {
         if (qos > 0) log.alerts.report(pluginDropped, plugin, "")
         else log.alerts.report(qos0Dropped, `plugin:${plugin}`, "the plugin had no result")
       },
-      refused: (plugin, { publisher, topic }, reason) =>
+      refused: (plugin, { publisher, topic }, reason) => {
+        log.history.droppedFrom(publisher, topic, `the plugin ${plugin} refused it: ${reason}`)
         log.about(
           publisher,
           "warning",
@@ -123,6 +124,9 @@ export class Plugins {
           { client_id: publisher, topic, plugin, reason },
           operatorForbids
         )
+      },
+      dropped: (plugin, { publisher, topic }) =>
+        log.history.droppedFrom(publisher, topic, `the plugin ${plugin} discarded it`)
     })
   }
 

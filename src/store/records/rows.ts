@@ -107,14 +107,15 @@ export const messageFields = new Fields<MessageFields>({
       reason: [2, { write: text.write, read: (from, size) => attemptReason(text.read(from, size)) }],
       mountLength: [3, number]
     })
-  ]
+  ],
+  eventId: [4, text]
 })
 
 /** Most messages have no fields. So this bit beside `shape` says whether some follow the publisher. */
 export const withFields = 1 << 12
 
-export const hasFields = ({ attempts, id, owner }: MessageFields): boolean =>
-  id !== undefined || owner !== undefined || attempts !== undefined
+export const hasFields = ({ attempts, eventId, id, owner }: MessageFields): boolean =>
+  id !== undefined || owner !== undefined || attempts !== undefined || eventId !== undefined
 
 export const writeMessage = (to: RecordWriter, row: StoredContent): void => {
   to.float64(row.receivedAt)

@@ -32,7 +32,8 @@ const message = {
   expires_at: Number0,
   id: Schema.optionalKey(Schema.Struct({ node: Schema.String, epoch: Number0, sequence: Number0 })),
   owner: Schema.optionalKey(Schema.String),
-  attempts: Schema.optionalKey(Schema.Struct({ count: Number0, reason: Schema.String, mount_length: Number0 }))
+  attempts: Schema.optionalKey(Schema.Struct({ count: Number0, reason: Schema.String, mount_length: Number0 })),
+  event_id: Schema.optionalKey(Schema.String)
 }
 
 const Line = Schema.Union([
@@ -221,6 +222,7 @@ const messageFields = ({ attempts, id, owner, ...row }: StoredContent): Schema.S
   expires_at: row.expiresAt,
   ...id && { id },
   ...owner !== undefined && { owner },
+  ...row.eventId !== undefined && { event_id: row.eventId },
   ...attempts && { attempts: { count: attempts.count, reason: attempts.reason, mount_length: attempts.mountLength } }
 })
 
@@ -232,6 +234,7 @@ const messageOf = ({ attempts, id, owner, ...row }: ReturnType<typeof messageFie
   expiresAt: row.expires_at,
   id,
   owner,
+  eventId: row.event_id,
   attempts: attempts &&
     { count: attempts.count, reason: attemptReason(attempts.reason), mountLength: attempts.mount_length }
 })

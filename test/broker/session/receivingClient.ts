@@ -73,6 +73,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
     }
     outlet = new Outlet({ write, bufferedBytes: 0 }, scheduler, arena, counters, options.writeHighWatermark ?? 0)
     const connection = {
+      sessionId: subscriber.clientId,
       version,
       outlet,
       receiveMaximum,

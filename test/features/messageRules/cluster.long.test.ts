@@ -65,3 +65,39 @@ it("each message passes rules and plugins once, and stored results outlast a nod
     }
   })
 })
+
+it("an acknowledgement at another node names its message", () => {
+  const rows: Array<Record<string, string>> = []
+  return withService(({ body }, response) => {
+    rows.push(JSON.parse(body))
+    response.writeHead(200).end()
+  }, async (url) => {
+    const farm = new NodeFarm()
+    const [publisher, subscriber] = [new Publisher("b", 1), new Subscriber("s")] as const
+    try {
+      const settings = join(farm.directory, "rules.toml")
+      const sql = `SELECT id, message_id, event, node FROM "load/#", "$events/message_acked"`
+      writeFileSync(
+        settings,
+        `[message_rules.r]\nsql = '${sql}'\nsink = "web"\n[sinks.web]\ntype = "http"\nurl = "${url}"\n`
+      )
+      const a = await farm.start("a@test", "--config", settings)
+      const b = await farm.start("b@test", "--config", settings, "--cluster", a.address)
+      await eventually(
+        "the version of the cluster has risen",
+        async () => JSON.parse((await b.ctlInProcess("cluster", "status", "--json")).stdout).version.number === 3
+      )
+      await Promise.all([subscriber.connect(a.door), publisher.connect(b.door)])
+      await subscriber.subscribe("load/#", 1)
+      await b.knowsRoutesOf(a)
+      for (const _ of [1, 2, 3]) publisher.one()
+      await eventually("three messages and their acknowledgements", () => rows.length === 6)
+      const at = (node: string) => rows.filter((row) => row.node === node)
+      assert.sameMembers(at("a@test").map((row) => row.message_id), at("b@test").map(({ id }) => id))
+      assert.lengthOf(at("b@test"), 3)
+    } finally {
+      for (const { client } of [publisher, subscriber]) client?.drop()
+      farm.close()
+    }
+  })
+})

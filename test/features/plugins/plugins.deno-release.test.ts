@@ -36,7 +36,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("gate
         assert.deepInclude(at.status("gate"), { state: "running", version: "1.2", inProcess: own.length > 0 })
         const subscriber = await at.connect(5)
         await subscriber.subscribe("#")
-        const client = await at.connect(5)
+        const client = await at.connect(5, { clientId: "sensor" })
         const publish = async (topic: string, payload: string): Promise<number> => {
           const messageId = client.nextPacketIdentifier()
           client.send({ cmd: "publish", topic, payload, qos: 1, messageId, dup: false, retain: false })
@@ -46,6 +46,10 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("gate
         await subscriber.receive("publish", { topic: "t/same", payload: "x" })
         assert.strictEqual(await publish("t/drop", "x"), 0)
         assert.strictEqual(await publish("t/refuse", "x"), 0x99)
+        assert.deepEqual(
+          at.broker.services.log.history.ofClient("sensor").slice(1).map(({ info }) => info.reason),
+          ["the plugin gate discarded it", "the plugin gate refused it: no"]
+        )
         await publish("t/rename", "x")
         await subscriber.receive("publish", { topic: "u/renamed", payload: "x" })
         await publish("t/change", `{"humidity":7}`)

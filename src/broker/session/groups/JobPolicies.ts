@@ -277,13 +277,15 @@ export class JobPolicies implements Jobs {
   }
 
   /** [MQTT5-4.8.2-6] No other member gets the job. Its dead letter is a new message. */
-  rejected(entry: InflightEntry, { mountpoint, sessionId }: MemberConnection): void {
+  rejected(entry: InflightEntry, { mountpoint, sessionId }: MemberConnection): boolean {
     const job = this.jobOf(entry)
-    if (job === undefined || job.policy.deadLetterTopic === "" || !isOfClient(sessionId)) return
+    if (job === undefined || job.policy.deadLetterTopic === "" || !isOfClient(sessionId)) return false
     const message = failedOnce(job.message, "rejected", mountpoint)
     const queue = this.openQueue(job.key)
-    if (this.giveUp({ ...job, message }, sessionId, queue !== undefined) || queue === undefined) return
-    this.requeue([{ queue, message, record: entry.record }])
+    if (!this.giveUp({ ...job, message }, sessionId, queue !== undefined) && queue !== undefined) {
+      this.requeue([{ queue, message, record: entry.record }])
+    }
+    return true
   }
 
   /** Returns false if the group has to keep the job. */

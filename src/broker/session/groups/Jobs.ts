@@ -19,8 +19,8 @@ export interface Jobs {
   admits(member: Route, message: Message): boolean
   /** Takes the member's jobs. The result requeues them: call it after `takeBack`, so that they come first. */
   connectionLost(member: Subscriber, connection: MemberConnection): (() => void) | undefined
-  /** The member has responded with an error. The caller ends the exchange. */
-  rejected(entry: InflightEntry, connection: MemberConnection): void
+  /** The member has responded with an error. The caller ends the exchange. False: the group has no dead letters. */
+  rejected(entry: InflightEntry, connection: MemberConnection): boolean
   /** The jobs with QoS 2 that their members do not complete. */
   stuckJobs(): Iterable<Finding>
   /** True if the group has given the job up. */

@@ -13,5 +13,6 @@ export const failedOnce = (job: Message, reason: Attempts["reason"], mountpoint:
   const failed = new Message(topicName, origin, buffer, start, end, payloadLength, shape, receivedAt, expiresAt)
   if (job.mark !== undefined) failed.mark = job.mark
   if (job.receiptId !== undefined) failed.receiptId = job.receiptId
+  failed.eventId = job.eventId
   return failed
 }

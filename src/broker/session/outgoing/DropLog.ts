@@ -3,15 +3,22 @@
 // full, the log gets one line. Each `qos` is the one at which the message was owed.
 import { notificationPublisher } from "../../../config/sessionIds.ts"
 import type { RecordedEvent } from "../../../metrics/ClientEvents.ts"
-import type { DeliveryEvent, LossReason, Via } from "../../../metrics/DeliveryTracker.ts"
+import type { DeliveryEvent, Via } from "../../../metrics/DeliveryTracker.ts"
 import { dropReasons } from "../../../metrics/dropReasons.ts"
 import { nothingIsLost, raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { reportTenantQuota } from "../../../metrics/ledger/limitAlertOf.ts"
 import { noOwner, type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
 import type { Message } from "../../../mqtt/Message.ts"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import { maxCopies } from "../../router/Route.ts"
-import { messageTooLarge, messageWithControl, queueEvicted, queueFull, sessionLost } from "../alerts.ts"
+import {
+  messageRejected,
+  messageTooLarge,
+  messageWithControl,
+  queueEvicted,
+  queueFull,
+  sessionLost
+} from "../alerts.ts"
 import {
   type Drops,
   type DropServices,
@@ -33,6 +40,8 @@ export const countSent = (outlet: Outlet, { topicName }: Message, qos: number): 
   else counters.messages_sent_qos2_total++
 }
 
+const shortOfSpace = "the store is short of space"
+
 type Services = DropServices & Pick<SessionServices, "counters" | "drops" | "observers" | "router">
 
 export class DropLog {
@@ -40,8 +49,8 @@ export class DropLog {
   private readonly receiver: Receiver
   private congestionLogged = false
   private hasNamedCopies = false
-  /** Why the oldest messages on disk are dropped when they are read. */
-  private excessReason: LossReason = "queue_full"
+  /** How many excess messages on disk are due to a full queue. The others are due to a short disk. */
+  private overflowed = 0
   /** The event that sums up the last dropped messages. */
   private lastDropped: RecordedEvent | undefined = undefined
 
@@ -60,9 +69,18 @@ export class DropLog {
     this.services.observers.note?.(this.receiver, message, via, event, reasonCode)
   }
 
-  /** Such a message was counted when it became excess. */
-  trackExcess(message: Message, via: Via): void {
-    this.track(message, via, this.excessReason)
+  /** True if anybody is told which excess message is dropped. An eviction need not decode millions for nothing. */
+  get namesExcess(): boolean {
+    const { observers } = this.services
+    return this.overflowed > 0 || observers.deliveryDropped !== null || observers.follows?.(this.receiver) === true
+  }
+
+  /** The message has been read from disk to be dropped. It was counted when it became excess. */
+  excess(message: Message, via: Via, owner: Owner): void {
+    if (this.overflowed === 0) return this.nameEvicted(message, via)
+    this.overflowed--
+    this.nameOverflow(message, "queue.capacity", owner)
+    this.track(message, via, "queue_full")
   }
 
   private raise({ publisher, topicName }: Message, drops: Drops): void {
@@ -79,24 +97,42 @@ export class DropLog {
 
   /** `limit` is the setting whose limit was reached. */
   queueFull(message: Message, qos: number, limit: string, owner: Owner = noOwner): void {
+    this.countOverflow(message, qos, limit, owner)
+    this.nameOverflow(message, limit, owner)
+  }
+
+  /** The arriving message pushes out the oldest one, which is on disk. `excess` names that one when it is read. */
+  queueFullOnDisk(arriving: Message, owner: Owner): void {
+    this.overflowed++
+    this.countOverflow(arriving, arriving.qos, "queue.capacity", owner)
+  }
+
+  private countOverflow(message: Message, qos: number, limit: string, owner: Owner): void {
     this.raise(message, { kind: queueFull, qos, reason: `${dropReasons.queue_full} (${limit})` })
-    this.record(message, "the queue is full", limit)
-    this.excessReason = "queue_full"
     if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_queue_full_total++
     countDrop(this.services.drops, "queue_full")
-    const fields = { client_id: this.clientId, topic: message.topic, limit, owner: shownOwner(owner) || undefined }
     reportTenantQuota(this.services.log.alerts, owner, limit, "message dropped")
+  }
+
+  private nameOverflow(message: Message, limit: string, owner: Owner): void {
+    this.record(message, "the queue is full", limit)
+    const fields = { client_id: this.clientId, topic: message.topic, limit, owner: shownOwner(owner) || undefined }
     this.services.log.about(this.clientId, "warning", "queue full: message dropped", fields, raisedBeside)
+  }
+
+  /** One of the messages that `evicted` counts. */
+  nameEvicted(message: Message, via: Via): void {
+    this.track(message, via, "store_full")
+    if (!message.topicName.isSystem) this.services.observers.deliveryDropped?.(this.clientId, message, shortOfSpace)
   }
 
   /** QueueEviction.ts writes one line of the log for all queues. */
   evicted(messages: number): void {
     const { counters, log } = this.services
     counters.deliveries_dropped_store_full_total += messages
-    this.excessReason = "store_full"
     const reason = "the store was short of space"
     reportDrops(this.services, this.receiver, { kind: queueEvicted, count: messages, reason })
-    log.history.record(this.clientId, { event: "messages_dropped", reason: "the store is short of space" }, messages)
+    log.history.record(this.clientId, { event: "messages_dropped", reason: shortOfSpace }, messages)
   }
 
   /** The session gives its memory back. No message is dropped. */
@@ -140,8 +176,19 @@ export class DropLog {
   /** [MQTT5-3.3.2-5] */
   expired(message: Message, via: Via): void {
     this.track(message, via, "expired")
+    this.record(message, "the message has expired")
     this.services.counters.deliveries_dropped_expired_total++
     countDrop(this.services.drops, "expired")
+  }
+
+  /** [MQTT5-4.4.0-2] The client has responded with an error code, so the message is not sent again. */
+  rejected(message: Message, reasonCode: number): void {
+    const code = reasonName(reasonCode)
+    this.raise(message, { kind: messageRejected, reason: `a subscriber responded with an error (${code})` })
+    this.record(message, `the client rejected it (${code})`)
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_rejected_total++
+    const fields = { client_id: this.clientId, topic: message.topic, reason: code }
+    this.services.log.about(this.clientId, "warning", "message dropped: the client rejected it", fields, raisedBeside)
   }
 
   /**

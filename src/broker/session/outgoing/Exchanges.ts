@@ -3,6 +3,7 @@
 // Outgoing and called in the session's turn. Invariants: the client never has more unacknowledged messages than its
 // Receive Maximum [MQTT5-3.3.4-9]. Repeated packets go before new messages and in their original order [MQTT-4.6.0-5]
 // [MQTT-4.6.0-6] [MQTT5-4.6.0-5] [MQTT5-4.6.0-6].
+import { isOfClient } from "../../../config/sessionIds.ts"
 import type { DeliveryEvent } from "../../../metrics/DeliveryTracker.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { PacketType, type QoS } from "../../../mqtt/Packet.ts"
@@ -246,9 +247,12 @@ export class Exchanges {
 
   private tellRejected(entry: InflightEntry, reasonCode: number): void {
     const { connection } = this
+    const { message, route } = entry
     this.track(entry, "refused", reasonCode)
-    if (connection === null || entry.route === null || !isShared(entry.route.topicFilter)) return
-    this.services.groups.jobs?.rejected(entry, connection)
+    if (connection === null || message === null || route === null) return
+    if (isShared(route.topicFilter) && this.services.groups.jobs?.rejected(entry, connection) === true) return
+    // A bridge reports the refusals of its remote broker itself.
+    if (isOfClient(connection.sessionId)) this.writer.drops.rejected(message, reasonCode)
   }
 
   /** Gives up a message. With QoS 2 the client may hold the identifier, so it gets PUBREL. */

@@ -195,7 +195,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (isNew && record !== null && this.isDropping && this.services.budget.isOverdrawn) {
       // Messages come faster than the eviction drops them.
       this.drops.evicted(1)
-      this.drops.track(message, route, "store_full")
+      this.drops.nameEvicted(message, route)
       return this.backlog?.refuse(record)
     }
     const delivery = { message, route, record }
@@ -295,7 +295,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     const oldest = record === null ? this.queue.takeOldestQos0() : this.queue.takeOldestAboveQos0()
     if (oldest !== undefined) this.drop(oldest, "queue.capacity")
     else if (this.backlog !== null) {
-      this.drops.queueFull(message, message.qos, "queue.capacity", this.owner)
+      this.drops.queueFullOnDisk(message, this.owner)
       this.backlog.excess++
     }
   }
@@ -311,7 +311,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   private addToBacklog(backlog: Backlog, delivery: RecordedDelivery, verdict: Verdict): void {
     if (verdict === "refuse") return this.refuse(delivery, "queue.capacity")
     const { queue } = this
-    const { message, route } = delivery
+    const { message } = delivery
     const qos0 = verdict === "dropOldestQos0" ? queue.takeOldestQos0() : undefined
     if (qos0 !== undefined) this.drop(qos0, "queue.capacity")
     const byBytes = admitBytes(queue, backlog, sizeOf(message))
@@ -321,7 +321,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       if (oldest !== undefined) this.drop(oldest, "queue.capacity")
       else {
         backlog.excess++
-        this.drops.queueFull(message, Math.min(message.qos, route.qos), "queue.capacity", this.owner)
+        this.drops.queueFullOnDisk(message, this.owner)
       }
     }
     backlog.add(delivery)
@@ -521,7 +521,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       if (backlog.excess > 0 && isQueued) {
         backlog.excess--
         this.services.journal.done(record)
-        this.trackExcess(row)
+        this.nameExcess(row)
         continue
       }
       if (isQueued) backlog.exchangesUnread = false
@@ -537,18 +537,17 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     for (const delivery of rest) {
       if (backlog.excess-- > 0) {
         this.forget(delivery.record)
-        this.drops.trackExcess(delivery.message, delivery.route)
+        this.drops.excess(delivery.message, delivery.route, this.owner)
       } else this.requeue(delivery)
     }
     if (backlog.isTooLarge) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
     backlog.release()
   }
 
-  private trackExcess(row: StoredDelivery): void {
+  private nameExcess(row: StoredDelivery): void {
     const { drops, services, session } = this
-    const isFollowed = services.observers.follows?.(session) === true
-    const message = isFollowed ? storedMessage(row, session.clientId, services) : undefined
-    if (message !== undefined) drops.trackExcess(message, row)
+    const message = drops.namesExcess ? storedMessage(row, session.clientId, services) : undefined
+    if (message !== undefined) drops.excess(message, row, this.owner)
   }
 
   /** Messages with QoS 0 do not count, because a flood of them would keep the backlog on disk for ever. */

@@ -49,7 +49,7 @@ export const evictStored = (holder: Holder, count: number): void => {
     const oldest = queue.takeOldestAboveQos0()
     if (oldest === undefined) break
     holder.forget(oldest.record)
-    drops.track(oldest.message, oldest.route, "store_full")
+    drops.nameEvicted(oldest.message, oldest.route)
   }
   if (backlog !== null) backlog.excess += evicted - inMemory
   drops.evicted(evicted)

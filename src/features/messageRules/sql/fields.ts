@@ -23,7 +23,7 @@ const message = joined(
 const ofBridge = joined(message, of({ boolean: "retain dup", number: "message_received_at" }))
 const client = joined(common, of({ number: "connected_at" }))
 const connection = joined(client, of({ text: "peername sockname proto_name", number: "proto_ver" }))
-const delivery = joined(message, client, of({ text: "from_clientid from_tenant from_username" }))
+const delivery = joined(message, client, of({ text: "message_id from_clientid from_tenant from_username" }))
 const reason = of({ text: "reason" })
 const alarm = of({
   text: "id event node name message kind subject severity",
@@ -46,7 +46,7 @@ const ofEvents: { readonly [Event in EventName]: Fields } = {
   session_unsubscribed: joined(client, of({ text: "topic" })),
   message_delivered: delivery,
   message_acked: delivery,
-  message_dropped: joined(message, reason, of({ text: "from_clientid from_tenant from_username" })),
+  message_dropped: joined(message, reason, of({ text: "message_id from_clientid from_tenant from_username" })),
   delivery_dropped: joined(delivery, reason),
   alarm_activated: alarm,
   alarm_deactivated: joined(alarm, of({ number: "deactivated_at" }))

@@ -17,6 +17,7 @@ import { delayedLockedOut, keepingLimit, notRetained, refusedUntold } from "../.
 import { brokerSource } from "../../../../src/broker/publish/Source.ts"
 import {
   abandonedSessions,
+  messageRejected,
   messageTooLarge,
   messageWithControl,
   queueEvicted,
@@ -155,6 +156,17 @@ export const causes: ReadonlyArray<Cause> = [
       await (await resume(node, 5, { properties: { maximumPacketSize: 100 } })).subscribe("t", 1)
       await publish(node, 2, 200)
       return { subject: "reader", count: 2 }
+    }
+  },
+  {
+    kind: messageRejected,
+    cause: async ({ start }) => {
+      const node = await start()
+      const reader = await resume(node, 5)
+      await reader.subscribe("t", 1)
+      await publish(node, 1)
+      reader.send({ cmd: "puback", messageId: (await reader.receive("publish")).messageId, reasonCode: 0x83 })
+      return { subject: "reader", count: 1 }
     }
   },
   {
