@@ -342,6 +342,8 @@ it("has a reason for each counter of dropped deliveries", () => {
     const [, kind, reason] = /^(deliveries|forward)_dropped_(\w+)_total$/.exec(name) ?? []
     // Nodes of 0.5.0 know no reason for a control character.
     if (reason === "control") return "filtered"
+    // A receipt has an outcome of its own for this, with the receiver's reason code.
+    if (reason === "rejected") return []
     return kind === undefined ? [] : kind === "forward" ? `forward_${reason}` : reason
   })
   expect(reasons.filter((reason) => !lossReasons.includes(reason)).toSorted()).toEqual(uncertain.toSorted())
