@@ -3,6 +3,7 @@
 //
 //   bridge   "bridge:cloud"
 //   rule     "rule:history:NODE". Its messages have the publisher "rule:history"
+//            After the name, both may have a generation such as ":~1a2b3c4d" (broker/session/KeptQueues.ts)
 //   client   its client id. If that begins with "bridge:" or "rule:", U+001F stands in place of this colon.
 //            With a tenant: "tenant" U+001F KEY U+001F CLIENT-ID
 //
@@ -121,12 +122,19 @@ export const bridgeZone = (bridge: string): string => `bridge:${bridge}`
 
 export const isBridgeZone = (zone: string): boolean => kindOf(zone) === "bridge"
 
+/** The beginning of the ids of a generation of sessions. The first generation is "". */
+export const withGeneration = (zone: string, generation: string): string =>
+  generation === "" ? zone : `${zone}:~${generation}`
+
+/** Takes the id of a session of a bridge or a message rule. */
+export const generationOf = (sessionId: string): string => /^\w+:[^:]+:~([\da-f]{8})(?::|$)/.exec(sessionId)?.[1] ?? ""
+
 /** Limit of the setting `connections`. */
 export const maxBridgeConnections = 64
 
 /** The client id of a session of this bridge. Each of its connections has one. The first connection has the number 0. */
-export const bridgeClientId = (bridge: string, connection: number): string =>
-  connection === 0 ? `bridge:${bridge}` : `bridge:${bridge}:${connection + 1}`
+export const bridgeClientId = (bridge: string, connection: number, generation: string): string =>
+  withGeneration(bridgeZone(bridge), generation) + (connection === 0 ? "" : `:${connection + 1}`)
 
 /** The client id at the remote broker if the settings have none. `identity` is the name of the broker or cluster. */
 export const remoteClientId = (identity: string, bridge: string): string => `emqttd-${identity}-${bridge}`
@@ -143,8 +151,8 @@ export const ruleZone = (rule: string): string => `rule:${rule}`
 export const isRuleZone = (zone: string): boolean => kindOf(zone) === "rule"
 
 /** The client id contains `node`, because each node has its own session. */
-export const ruleClientId = (rule: string, isKept: boolean, node: string): string =>
-  `rule:${rule}:${isKept ? "" : "unkept:"}${node}`
+export const ruleClientId = (rule: string, isKept: boolean, node: string, generation: string): string =>
+  `${withGeneration(ruleZone(rule), generation)}:${isKept ? "" : "unkept:"}${node}`
 
 /**
  * The publisher of the channel "mqtt". It has the form of a rule, so no client can have it. Its messages raise no alert

@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { until } from "../../base/otp/until.ts"
 import type { Sessions } from "../../broker/session/Sessions.ts"
-import { bridgeClientId, maxBridgeConnections } from "../../config/sessionIds.ts"
+import { maxBridgeConnections } from "../../config/sessionIds.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Placement } from "../../manage/cluster/Placement.ts"
 
@@ -33,14 +33,14 @@ export const placementInCluster = ({ bridges, cluster, membership }: BridgingNod
  */
 export const handOverBridges = (
   { bridges, cluster }: BridgingNode,
-  sessions: Pick<Sessions, "departingCount" | "get">,
+  sessions: Pick<Sessions, "bridges" | "departingCount" | "get">,
   maxMillis: number
 ): Effect.Effect<void> => {
   let taken: ReadonlyArray<string> | undefined
   cluster.post(() => (taken = bridges.withdraw()))
   const isGone = (bridge: string) => {
     for (let index = 0; index < maxBridgeConnections; index++) {
-      if (sessions.get(bridgeClientId(bridge, index)) !== undefined) return false
+      if (sessions.get(sessions.bridges.sessionIdOf(bridge, index)) !== undefined) return false
     }
     return true
   }

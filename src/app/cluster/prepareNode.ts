@@ -25,7 +25,6 @@ import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import { type ClusterSettings, nodeAddressOf } from "../../config/sections/cluster.ts"
-import { bridgeClientId } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
@@ -112,7 +111,7 @@ const makeParts = Effect.fnUntraced(function* (
     bus: links,
     members: membership,
     clock: tokens,
-    heldSince: (bridge) => core().sessions.get(bridgeClientId(bridge, 0))?.move.token ?? 0,
+    heldSince: (bridge) => core().sessions.get(core().sessions.bridges.sessionIdOf(bridge, 0))?.move.token ?? 0,
     isLinking: () => links.handshakes > 0,
     now: () => scheduler.now,
     expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""

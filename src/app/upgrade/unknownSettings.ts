@@ -7,7 +7,8 @@ import { formerSettings } from "./formerSettings.ts"
 
 /** The values that old settings have gained. */
 const newValues: Readonly<Record<string, ReadonlyArray<unknown>>> = {
-  "auth_http.response_format": ["status", "go_auth"]
+  "auth_http.response_format": ["status", "go_auth"],
+  "sinks.max_files": [0]
 }
 
 const known = new Set(

@@ -34,9 +34,6 @@ export interface ConsumerParts {
   readonly expiryMillis?: number
 }
 
-/** A retired session takes no new messages. It keeps those that it has for a week, in case its consumer comes back. */
-export const retired = { userName: "", subscriptions: [], expiryMillis: 7 * 24 * 3_600_000 } as const
-
 /** A topic filter that the access rules or a limit refuse. */
 export interface RefusedFilter {
   readonly topicFilter: string

@@ -22,6 +22,7 @@ import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import { BridgeSession } from "./bridges/BridgeSession.ts"
 import { changeOwner, charge } from "./charges.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
+import { KeptQueues } from "./KeptQueues.ts"
 import { type Attach, sameClientId } from "./life/attachment.ts"
 import { endInStore } from "./life/end.ts"
 import { restoreSession } from "./life/restore.ts"
@@ -56,6 +57,7 @@ const reportForeignEnd = (session: Session, connection: ClientConnection): void 
 export class Sessions extends MailboxActor<SessionsMessage>
   implements AdmittingRegistry, ConnectingRegistry, SessionRegistry, TransferringRegistry {
   readonly bridges: BridgeRegister
+  readonly kept: KeptQueues
   readonly services: SessionServices
   private readonly supervisor: Supervisor
   private serial = 0
@@ -85,6 +87,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     this.supervisor = supervisor
     this.admission = new Admission(this, overload)
     this.bridges = new BridgeRegister(services.journal)
+    this.kept = new KeptQueues(this.bridges, () => this.ofBridgesAndRules())
     this.bridges.follow(() => this.changeSettings(services.settings))
   }
 

@@ -158,6 +158,18 @@ export const abandonedQueue: AlertKind = {
   concern: "queue"
 }
 
+export const keptQueue: AlertKind = {
+  name: "kept_queue",
+  severity: "warning",
+  title: "A removed bridge or message rule has left messages",
+  advice: "To send them to their target, add it again with that target. To send them to a new target of the same " +
+    "name, or to delete them, see: emqttd ctl queues kept",
+  manual: "docs/reference/configuration.md#kept-queues",
+  ends: "check",
+  concern: "queue",
+  isNamedByOperator: true
+}
+
 export const jobTimedOut: AlertKind = {
   name: "job_timed_out",
   severity: "warning",

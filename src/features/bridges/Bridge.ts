@@ -5,12 +5,13 @@ import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { bridgeQueueNearlyFull } from "./alerts.ts"
 import type { BridgeConnections } from "./BridgeConnections.ts"
+import type { BridgeHistory } from "./history/BridgeHistory.ts"
 import type { BridgeStatus, QueueLimit } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import type { BridgeSettings } from "./settings/bridges.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 
-interface BridgeParts extends Pick<Bridge, "connections" | "loops" | "settings" | "tally"> {
+interface BridgeParts extends Pick<Bridge, "connections" | "history" | "loops" | "settings" | "tally"> {
   readonly log: EventLog
 }
 
@@ -23,6 +24,7 @@ export class Bridge {
   readonly tally: BridgeTally
   loops: LoopWatch
   readonly connections: BridgeConnections
+  readonly history: BridgeHistory
   /** Set if an operator has started or stopped the bridge. Undefined: the settings decide. */
   ordered: "started" | "stopped" | undefined = undefined
   node: string | undefined = undefined
@@ -31,11 +33,12 @@ export class Bridge {
   private readonly out = new RateMeter(lastTenSeconds)
   private readonly in = new RateMeter(lastTenSeconds)
 
-  constructor({ connections, log, loops, settings, tally }: BridgeParts) {
+  constructor({ connections, history, log, loops, settings, tally }: BridgeParts) {
     this.settings = settings
     this.tally = tally
     this.loops = loops
     this.connections = connections
+    this.history = history
     this.log = log
   }
 

@@ -16,7 +16,6 @@ import { WaitingMessages } from "../../broker/consumer/WaitingMessages.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { brokerSource } from "../../broker/publish/Source.ts"
 import type { Session } from "../../broker/session/Session.ts"
-import { bridgeClientId } from "../../config/sessionIds.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -59,6 +58,10 @@ export interface ConnectionParts extends ConsumerParts {
    * subscribes to anything.
    */
   readonly filters: ReadonlyMap<string, QoS>
+  /** Filters of earlier settings that the remote broker may still have. The connection unsubscribes from them. */
+  readonly formerFilters: () => Iterable<string>
+  /** Undefined for the connection to a former session. */
+  readonly index: number | undefined
   readonly tally: BridgeTally
   readonly supervisor: Supervisor
   readonly run: RunBeside
@@ -132,6 +135,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private tls: RemoteAccess["tls"] | undefined
   /** The subscriptions at each remote broker, by its address. */
   private readonly filtersAtRemotes = new Map<string, RemoteFilters>()
+  /** The client id that these subscriptions belong to. */
+  private filtersOf = ""
   private readonly capabilitiesOfRemotes = new Map<string, RemoteCapabilities>()
   private unacknowledgedConnections = 0
   private messageFailures = 0
@@ -198,6 +203,15 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       roundTripMillis: connection?.roundTripMillis,
       ...this.waiting.look(this.session)
     }
+  }
+
+  get isConnected(): boolean {
+    return this.connection?.isAccepted === true
+  }
+
+  /** True if the remote broker has confirmed exactly the wanted subscriptions. */
+  get isSubscribed(): boolean {
+    return this.isConnected && isDeepStrictEqual(this.filtersAtRemotes.get(this.addressInUse), this.parts.filters)
   }
 
   /** Completes when `status` knows the age of the oldest message. */
@@ -312,8 +326,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   /** Only the first connection of a bridge publishes its status. */
   private publishStatus(isConnected: boolean): void {
-    const { clientId, settings: { localStatusTopic, name } } = this.parts
-    if (localStatusTopic === "" || clientId !== bridgeClientId(name, 0)) return
+    const { index, settings: { localStatusTopic } } = this.parts
+    if (localStatusTopic === "" || index !== 0) return
     const message = Message.make({
       topic: localStatusTopic,
       payload: statusPayload(isConnected),
@@ -395,8 +409,16 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       connectTimeoutMillis: settings.connectTimeoutMillis,
       answerTimeoutMillis: settings.answerTimeoutMillis,
       isCautious: this.unacknowledgedConnections >= maxUnacknowledgedConnections,
-      atRemote: getOrInsert(this.filtersAtRemotes, this.addressInUse, () => new Map())
+      atRemote: this.filtersAtRemote(remoteClientId)
     }
+  }
+
+  private filtersAtRemote(remoteClientId: string): RemoteFilters {
+    if (this.filtersOf !== remoteClientId) this.filtersAtRemotes.clear()
+    this.filtersOf = remoteClientId
+    const atRemote = getOrInsert(this.filtersAtRemotes, this.addressInUse, (): RemoteFilters => new Map())
+    for (const filter of this.parts.formerFilters()) if (!atRemote.has(filter)) atRemote.set(filter, "unsure")
+    return atRemote
   }
 
   private stopAttempt(): void {

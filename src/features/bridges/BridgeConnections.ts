@@ -6,7 +6,7 @@ import { Effect } from "effect"
 import { openSession } from "../../broker/consumer/SessionClient.ts"
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { BridgeSpread } from "../../broker/session/bridges/BridgeSpread.ts"
-import { bridgeClientId, bridgeZone } from "../../config/sessionIds.ts"
+import { bridgeZone } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { bridgeDown } from "./alerts.ts"
 import { BridgeConnection, type ConnectionParts, sessionRetryMillis } from "./BridgeConnection.ts"
@@ -19,7 +19,7 @@ export interface BridgeConnectionsParts extends Pick<ConnectionParts, "run" | "s
 
 /** The reason why the bridge must not connect. */
 export interface Bar {
-  readonly state: "stopped" | "elsewhere"
+  readonly state: "stopped" | "elsewhere" | "idle"
   readonly reason: string
 }
 
@@ -206,7 +206,7 @@ export class BridgeConnections {
     })
     if (connection === undefined) return
     run(this.endConnection(connection), () =>
-      sessions.get(bridgeClientId(name, connections))?.command({
+      sessions.get(connection.parts.clientId)?.command({
         _tag: "End",
         reasonCode: ReasonCode.Success,
         reason: "the bridge has fewer connections now"
@@ -214,7 +214,7 @@ export class BridgeConnections {
   }
 
   private sessionOf(index: number): BridgeSession | undefined {
-    const session = this.parts.sessions.get(bridgeClientId(this.parts.name, index))
+    const session = this.parts.sessions.get(this.parts.sessions.bridges.sessionIdOf(this.parts.name, index))
     return session instanceof BridgeSession ? session : undefined
   }
 }

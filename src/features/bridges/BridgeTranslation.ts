@@ -80,7 +80,7 @@ export class BridgeTranslation implements Translation {
   toClient(message: Message): Message | undefined {
     const { limits, loops, mappings, scheduler, tally, topics, version } = this.parts
     const { receivedAt, topic } = message
-    const mapped = mappings.toRemote(topic)
+    const mapped = mappings.queuedToRemote(message)
     if (mapped === undefined) {
       tally.drop("no_mapping", message, "no topic of the bridge's settings matches it any more")
       return undefined

@@ -5,24 +5,24 @@ import { Effect, Redacted, Result } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { Actor } from "../../base/otp/Actor.ts"
 import type { Timed, Timer, TimerWheel } from "../../base/otp/TimerWheel.ts"
-import { formatDuration } from "../../base/std/Quantity.ts"
 import { publishLimitsOf } from "../../broker/connection/ConnectionServices.ts"
-import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
+import { openSession } from "../../broker/consumer/SessionClient.ts"
 import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
 import type { Zone } from "../../broker/consumer/Zone.ts"
 import type { HookResult } from "../../broker/publish/MessageHooks.ts"
 import { later, type PublishResult } from "../../broker/publish/publish.ts"
 import type { Source } from "../../broker/publish/Source.ts"
-import { abandonedQueue } from "../../broker/session/alerts.ts"
+import { needsRetiring, retired, type Target } from "../../broker/session/KeptQueues.ts"
 import {
   bridgeClientId,
   bridgeZone,
+  generationOf,
   isOfAnyBridge,
   isOfBridge,
-  maxBridgeConnections,
   remoteClientId
 } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
 import type { Placement } from "../../manage/cluster/Placement.ts"
 import { decider, type SetDecider } from "../../manage/feature/Deciders.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
@@ -34,7 +34,8 @@ import type { ConnectionParts, RunBeside } from "./BridgeConnection.ts"
 import { type Bar, BridgeConnections, logNoSession } from "./BridgeConnections.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
-import type { BridgeSettings } from "./settings/bridges.ts"
+import { BridgeHistory } from "./history/BridgeHistory.ts"
+import type { BridgeSettings, BridgeTopic } from "./settings/bridges.ts"
 import { withMadeBridges } from "./settings/madeBridges.ts"
 import { remoteLimits } from "./settings/remoteLimits.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
@@ -91,6 +92,14 @@ const comparable = ({ password, ...settings }: BridgeSettings) => ({
   password: Redacted.value(password)
 })
 
+const targetOf = ({ addresses, topics }: BridgeSettings): Target => {
+  const prefixes = topics.flatMap(({ direction, remotePrefix }) => direction === "in" ? [] : [remotePrefix])
+  return {
+    identity: [addresses.toSorted(), [...new Set(prefixes)].sort()],
+    shown: addresses.map(shownAddress).join(", ")
+  }
+}
+
 export class Bridges {
   private readonly parts: BridgesParts
   private readonly byName = new Map<string, Bridge>()
@@ -130,7 +139,10 @@ export class Bridges {
     parts.placement.follow(this.placeAgain)
     parts.sessions.bridges.follow(this.placeAgain)
     const start = new BridgeWatch(parts.core, (now) => {
-      for (const bridge of this.byName.values()) bridge.measure(now)
+      for (const bridge of this.byName.values()) {
+        bridge.measure(now)
+        if (bridge.history.look(now)) this.place()
+      }
       this.retireLate()
     })
     parts.supervisor.startChild({ id: "watch", kind: "worker", restart: "permanent", start })
@@ -158,19 +170,19 @@ export class Bridges {
   readonly apply = Effect.fnUntraced({ self: this }, function* (this: Bridges, configured: Settings) {
     const settings = this.settings = withMadeBridges(configured, this.parts.sessions.bridges.made)
     const names = settings.bridges.map(({ name }) => name)
-    for (const name of names) this.removed.delete(name)
+    const { kept } = this.parts.sessions
     yield* this.parts.placement.offer(names)
     for (const [name, bridge] of this.byName) {
       if (names.includes(name)) continue
-      this.byName.delete(name)
-      yield* bridge.connections.end()
-      this.removed.add(name)
+      kept.release(bridgeZone(name))
+      yield* this.remove(bridge)
     }
     for (const name of this.parts.sessions.bridges.named()) if (!names.includes(name)) this.retire(name)
     for (const one of settings.bridges) {
+      const generation = kept.claim(bridgeZone(one.name), targetOf(one))
       const bridge = this.byName.get(one.name)
-      if (bridge === undefined) yield* this.add(one)
-      else this.change(bridge, one)
+      if (bridge?.history.generation === generation) this.change(bridge, one)
+      else yield* Effect.andThen(bridge === undefined ? Effect.void : this.remove(bridge), this.add(one, generation))
     }
     this.markForOtherNodes(settings)
     this.place()
@@ -201,7 +213,8 @@ export class Bridges {
       bridge.ordered = sessions.bridges.orderOf(name)
       if (!placement.runsHere(name)) bridge.connections.close()
       else if (bridge.connections.open(this.placeAgain)) continue
-      bridge.connections.steer(this.barOf(bridge))
+      const bar = this.barOf(bridge)
+      bridge.connections.steer(bridge.history.steer(bar, placement.runsHere(name)))
     }
   }
 
@@ -214,15 +227,38 @@ export class Bridges {
     return { state: "elsewhere", reason: node === undefined ? "no node runs it" : `it runs on ${node}` }
   }
 
-  private add(one: BridgeSettings): Effect.Effect<void> {
+  private remove({ connections, history, settings: { name } }: Bridge): Effect.Effect<void> {
+    this.byName.delete(name)
+    this.removed.add(name)
+    history.end()
+    return connections.end()
+  }
+
+  private add(one: BridgeSettings, generation: string): Effect.Effect<void> {
     return Effect.callback((resume) => {
       const { placement, run, core: { log, zoneDrops }, sessions, supervisor } = this.parts
       const { name } = one
       const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
       const partsOf = (index: number) => this.partsOf(bridge, index)
       const connections = new BridgeConnections({ name, sessions, supervisor, run, partsOf })
-      const bridge = new Bridge({ settings: one, tally, loops: this.watchLoops(name), connections, log })
+      const history = new BridgeHistory({
+        generation,
+        connections,
+        settings: () => bridge.settings,
+        partsOf: (settings) => this.partsOf(bridge, 0, settings),
+        mappingsOf: (topics) => this.mappingsOf(bridge.settings, topics),
+        register: sessions.bridges
+      })
+      const bridge: Bridge = new Bridge({
+        settings: one,
+        tally,
+        loops: this.watchLoops(name),
+        connections,
+        history,
+        log
+      })
       this.byName.set(name, bridge)
+      this.removed.delete(name)
       connections.resize(one.connections)
       if (!placement.runsHere(name) || !connections.open(() => resume(Effect.void))) resume(Effect.void)
     })
@@ -234,40 +270,37 @@ export class Bridges {
     if (!isDeepStrictEqual(comparable(settings), comparable(next))) {
       bridge.loops = this.watchLoops(next.name)
       connections.renew()
+      bridge.history.changed(settings)
+      this.place()
     }
     if (settings.connections !== next.connections) connections.resize(next.connections)
   }
 
   /**
-   * The settings do not have the bridge any more. If no other node has it, its sessions take no new messages. They keep
-   * their queued messages for some days, in case the bridge comes back.
+   * Sessions that no bridge uses any more take no new messages, and those that they have become a kept queue. If another
+   * node still has the bridge, it goes on with its sessions.
    */
   private retire(name: string): void {
     const { placement, core, sessions, supervisor } = this.parts
-    if (placement.nodeOf(name) !== undefined) return
-    let messages = 0
-    for (let index = 0; index < maxBridgeConnections; index++) {
-      const clientId = bridgeClientId(name, index)
-      const session = sessions.get(clientId)
-      if (session === undefined || session.expiryMillis <= retired.expiryMillis) continue
-      messages += session.pending
-      const zone = core.zoneOf(this.settings, bridgeZone(name))
-      const parts = { ...retired, core, zone, sessions, clientId }
+    const zone = bridgeZone(name)
+    const isGone = !this.byName.has(name) && placement.nodeOf(name) === undefined
+    for (const session of sessions.ofBridgesAndRules()) {
+      const { clientId } = session
+      if (!isOfBridge(clientId, name) || !needsRetiring(session)) continue
+      if (isGone) sessions.kept.keep(zone)
+      else if (generationOf(clientId) === sessions.kept.generationIn(zone)) continue
+      const parts = { ...retired(session), core, zone: core.zoneOf(this.settings, zone), sessions, clientId }
       openSession(parts, supervisor, (failure) => failure === undefined || logNoSession(parts, failure))
     }
-    sessions.bridges.order(name, undefined)
-    const kept = formatDuration(retired.expiryMillis)
-    if (messages > 0) {
-      core.log.warning("bridge: not in the settings any more", { bridge: name, messages, kept }, abandonedQueue)
-    }
+    if (isGone) sessions.bridges.order(name, undefined)
   }
 
   /** Other nodes and workers read their settings a little later, and a session may be on its way here meanwhile. */
   private retireLate(): void {
-    for (const name of this.removed) {
-      const isLeft = [...this.parts.sessions.ofBridgesAndRules()]
-        .some(({ clientId, expiryMillis }) => isOfBridge(clientId, name) && expiryMillis > retired.expiryMillis)
-      if (isLeft) this.retire(name)
+    for (const { clientId, services: { zone } } of [...this.parts.sessions.ofBridgesAndRules()].filter(needsRetiring)) {
+      const name = zone.slice(bridgeZone("").length)
+      const isFormer = generationOf(clientId) !== this.parts.sessions.kept.generationIn(zone)
+      if (isOfAnyBridge(clientId) && (isFormer || this.removed.has(name))) this.retire(name)
     }
   }
 
@@ -311,15 +344,20 @@ export class Bridges {
     return false
   }
 
-  private partsOf({ loops, settings: one, tally }: Bridge, index: number): ConnectionParts {
+  private mappingsOf({ peer }: BridgeSettings, topics: ReadonlyArray<BridgeTopic>): TopicMappings {
+    return new TopicMappings(topics, remoteLimits(peer), publishLimitsOf(this.settings))
+  }
+
+  private partsOf({ history, loops, settings, tally }: Bridge, index: number, one = settings): ConnectionParts {
     const { identity, onState, run, core, sessions, supervisor } = this.parts
-    const mappings = new TopicMappings(one.topics, remoteLimits(one.peer), publishLimitsOf(this.settings))
+    const mappings = this.mappingsOf(one, one.topics)
     const clientIdAtRemote = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
     return {
       core,
       zone: countingDrops(core.zoneOf(this.settings, bridgeZone(one.name)), core, tally),
       sessions,
-      clientId: bridgeClientId(one.name, index),
+      clientId: bridgeClientId(one.name, index, history.generation),
+      index,
       userName: one.user,
       subscriptions: mappings.localSubscriptions,
       settings: one,
@@ -330,10 +368,14 @@ export class Bridges {
       mappings,
       loops,
       filters: index === 0 ? mappings.remoteFilters : noFilters,
+      formerFilters: () => index === 0 ? history.formerFilters : [],
       tally,
       supervisor,
       run,
-      onState
+      onState: (clientId, isConnected) => {
+        if (index === 0 && isConnected === true) history.connected(clientId)
+        onState(clientId, isConnected)
+      }
     }
   }
 }

@@ -1,4 +1,5 @@
 // Bridges: connections to other MQTT brokers.
+import { bridgeZone } from "../../config/sessionIds.ts"
 import type { Feature } from "../../manage/feature/Feature.ts"
 import * as alerts from "./alerts.ts"
 import { BridgesService } from "./BridgesService.ts"
@@ -17,7 +18,7 @@ export const bridges: Feature = {
     inRecovery: true,
     isNeeded: ({ bridges }, { losses, sessions: { bridges: register } }) =>
       !losses.isLocked && (bridges.length > 0 || register.made.length > 0 || register.named().length > 0),
-    follow: ({ losses, sessions: { bridges: register } }, renew) => {
+    follow: ({ losses, sessions: { bridges: register, kept } }, renew) => {
       // Another node of the cluster may make or remove a bridge.
       let made: string | undefined
       register.follow(() => {
@@ -25,6 +26,7 @@ export const bridges: Feature = {
         made = JSON.stringify(register.made)
         if (made !== before) renew()
       })
+      kept.follow(bridgeZone(""), renew)
       if (losses.isLocked) losses.whenUnlocked(renew)
     },
     provides: BridgesService,

@@ -24,6 +24,8 @@ export interface Envelope {
   readonly owner?: string | undefined
   /** The Kafka topics that the message has crossed. */
   readonly crossed?: Crossed | undefined
+  /** Names the settings that have made the result (Formats.ts). Undefined: the first ones of its rule. */
+  readonly format?: string | undefined
   readonly fields: ValueMap
   /** The sink needs these parts of the message beside the fields (`Writer.keep`). They have no bytes. */
   readonly context?: ValueMap | undefined
@@ -65,9 +67,23 @@ const asTexts = (fields: ValueMap): TextFields => {
 }
 
 /** All but the fields. JSON leaves out the keys that are undefined. */
-const headOf = ({ clientId, context, crossed, hops, id, owner, topic }: Envelope, bytes: TextFields["bytes"]) => {
+const headOf = (
+  { clientId, context, crossed, format, hops, id, owner, topic }: Envelope,
+  bytes: TextFields["bytes"]
+) => {
   const texts = context && asTexts(context)
-  return { id, clientId, topic, hops, crossed, owner, context: texts?.fields, contextBytes: texts?.bytes, bytes }
+  return {
+    id,
+    clientId,
+    topic,
+    hops,
+    crossed,
+    owner,
+    format,
+    context: texts?.fields,
+    contextBytes: texts?.bytes,
+    bytes
+  }
 }
 
 /** The form in which a result is stored as JSON. A broker that does not know the key `bytes` reads them as texts. */
@@ -144,6 +160,7 @@ class Opened implements Envelope {
   readonly hops: number
   readonly owner: string | undefined
   readonly crossed: Crossed | undefined
+  readonly format: string | undefined
   readonly context: ValueMap | undefined
   readonly #texts: TextFields
   readonly #json: string | undefined
@@ -156,6 +173,7 @@ class Opened implements Envelope {
     this.hops = head.hops
     this.owner = head.owner
     this.crossed = head.crossed
+    this.format = head.format
     this.context = head.context
     this.#texts = texts
     this.#json = json
@@ -186,6 +204,8 @@ export const fieldsJson = (result: Envelope): string => result instanceof Opened
 export const withBase64 = (result: Envelope): Envelope =>
   (result instanceof Opened ? result : new Opened(result, asTexts(result.fields))).inBase64
 
+export const withFields = (result: Envelope, fields: ValueMap): Envelope => new Opened(result, asTexts(fields))
+
 /** Returns undefined if the stored result is damaged. */
 export const opened = (message: WithPayload & { readonly parsed?: unknown }): Envelope | undefined => {
   const { buffer, end, parsed, payloadLength } = message
@@ -194,7 +214,8 @@ export const opened = (message: WithPayload & { readonly parsed?: unknown }): En
 
 export const envelopeOf = (value: Value): Envelope | undefined => {
   if (!isMap(value)) return undefined
-  const { bytes, clientId, context = null, contextBytes, crossed, fields = null, hops, id, owner, topic } = value
+  const { bytes, clientId, context = null, contextBytes, crossed, fields = null, format, hops, id, owner, topic } =
+    value
   if (!isMap(fields)) return undefined
   return new Opened({
     id: textOf(id ?? null),
@@ -203,6 +224,7 @@ export const envelopeOf = (value: Value): Envelope | undefined => {
     hops: typeof hops === "number" ? hops : 0,
     owner: typeof owner === "string" ? owner : undefined,
     crossed: isList(crossed) ? crossed.map(textOf) : undefined,
+    format: typeof format === "string" ? format : undefined,
     context: !isMap(context) ? undefined : isList(contextBytes) ? decoded(context, contextBytes.map(Number)) : context
   }, { fields, bytes: isList(bytes) && bytes.length > 0 ? bytes.map(Number) : undefined })
 }

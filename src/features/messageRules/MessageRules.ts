@@ -4,11 +4,11 @@ import { Effect, Exit, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import { openSession, retired } from "../../broker/consumer/SessionClient.ts"
+import { openSession } from "../../broker/consumer/SessionClient.ts"
 import { type MessageLimits, messageLimitsOf } from "../../broker/publish/messageLimits.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource, type Source } from "../../broker/publish/Source.ts"
-import { abandonedQueue } from "../../broker/session/alerts.ts"
+import { needsRetiring, retired, type Target } from "../../broker/session/KeptQueues.ts"
 import { countDrop } from "../../broker/session/outgoing/ZoneDrops.ts"
 import type { RuleSession, RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import { entriesOf, pathsOf, revealed } from "../../config/guard/tablesOf.ts"
@@ -28,7 +28,9 @@ import { deadLetters, messageRuleNotice, resultsLost, sinkFailing } from "./aler
 import { type MessageRuleInvalid, openWriter, readNotice, readRule, readTemplates } from "./checkRules.ts"
 import { DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
 import { type Envelope, sealed, withBase64 } from "./Envelope.ts"
+import { Formats } from "./Formats.ts"
 import { NoticeWriter } from "./NoticeWriter.ts"
+import { type OpenFormer, withFormerResults } from "./formerResults.ts"
 import { republishing } from "./republish.ts"
 import { ResultWriter, type RunWrite, type WriterOwner } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
@@ -39,7 +41,7 @@ import { type RuleHealth, type RuleStatus, RuleStatuses } from "./RuleStatus.ts"
 import { VersionService } from "./VersionService.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
-import { type SinkSettings, tableOfSink } from "./settings/sinks.ts"
+import { type SinkSettings, tableOfSink, typeOfSink } from "./settings/sinks.ts"
 import type { Writer } from "./Sink.ts"
 import { type EventName, eventOf, isAlarmSource, isEventSource, topicFiltersOf } from "./sources.ts"
 import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
@@ -111,6 +113,18 @@ const reportDamaged = ({ log, zoneDrops }: Parts<"log" | "zoneDrops">, rule: str
   countDrop(zoneDrops.of(ruleZone(rule)), "damaged")
   log.alerts.report(resultsLost, rule, "a stored result was damaged")
   log.about(rule, "warning", "message rule: a stored result is damaged and is dropped", { rule, bytes }, raisedBeside)
+}
+
+/** The template of a database names the table. */
+const targetOf = ({ notify, publishTopic, template }: MessageRuleSettings, sink: SinkSettings | undefined): Target => {
+  if (sink === undefined) {
+    const shown = notify === "" ? `topic ${publishTopic}` : `channel ${notify}`
+    return { identity: shown, shown }
+  }
+  const { database, form } = typeOfSink(sink)
+  const place = entriesOf("sinks", tableOfSink(sink), sink)
+    .filter(({ setting: { key } }) => key === Object.keys(form.usual)[0] || key === "topic").map(({ value }) => value)
+  return { identity: [sink.type, place, database === undefined ? "" : template], shown: `sink ${sink.name}` }
 }
 
 /** Finds the births of Sparkplug B that a message rule needs. */
@@ -278,6 +292,7 @@ export class MessageRules {
     for (const [name, active] of this.active) {
       if (settings.message_rules.some((one) => one.name === name)) continue
       this.active.delete(name)
+      this.parts.sessions.kept.release(ruleZone(name))
       yield* this.end(active)
     }
     yield* this.retireSessions(settings)
@@ -293,7 +308,10 @@ export class MessageRules {
       const present = this.active.get(one.name)
       const topicFilters = topicFiltersOf(parsed.sources, settings.bridges)
       const hasSameTopics = isDeepStrictEqual(present?.readers?.parts.topicFilters, topicFilters)
-      if (present !== undefined && hasSameTopics && isSame(present, one, sink)) {
+      const { bridges: register, kept } = this.parts.sessions
+      const zone = ruleZone(one.name)
+      const hasSameSession = present?.readers?.parts.generation === kept.generationIn(zone)
+      if (present !== undefined && hasSameTopics && hasSameSession && isSame(present, one, sink)) {
         // The operator may have repaired the target.
         return present.writer?.tryNow()
       }
@@ -301,13 +319,15 @@ export class MessageRules {
       const definition = { settings: one, rule: parsed, sink }
       const rule = present?.rule ?? new RunningRule(definition, new RuleNotices(one.name, log))
       const active: Active = { rule, sink }
-      const target = yield* Effect.tapError(this.targetOf(active, one, parsed), ({ message }) => {
+      const target = yield* Effect.tapError(this.outputOf(active, one, parsed, sink), ({ message }) => {
         active.error = message
         // A running rule continues unchanged.
         if (present === undefined || present.error !== undefined) this.active.set(one.name, active)
         return this.endWriter(active)
       })
-      rule.change(definition, "write" in target ? target.keep : undefined)
+      const generation = kept.claim(zone, targetOf(one, sink))
+      const formats = new Formats(register, definition)
+      rule.change(definition, "write" in target ? target.keep : undefined, formats.current)
       for (const warning of rule.warnings) {
         log.about(`${one.name}.${warning}`, "warning", "message rule has a warning", {
           rule: one.name,
@@ -320,8 +340,18 @@ export class MessageRules {
       const { batchSize, poolSize } = batching
       const window = Math.min(maxOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut))
       const notifier = this.parts.notifier()
-      if ("write" in target) {
-        const writer = encodingBytes(target, one, rule.notices)
+      if (!one.enabled) {
+        // Without a writer, the results stay in their sessions.
+      } else if ("write" in target) {
+        const open: OpenFormer = (former) =>
+          Effect.map(
+            this.writerOf(active, former.settings, former.rule, former.sink),
+            (opened) => encodingBytes(opened, one, rule.notices)
+          )
+        const writer = withFormerResults(encodingBytes(target, one, rule.notices), formats, {
+          open,
+          hasRoom: (count) => this.deadLetters.count(one.name) + count <= one.setAsideMessages
+        })
         active.writer = new ResultWriter(
           { ...batching, window },
           writer,
@@ -329,13 +359,14 @@ export class MessageRules {
           this.ownerOf(active, one, writer)
         )
       } else if (notifier !== undefined) {
-        const parts = { notifier, settings: one, template: target, tally: rule.tally, window }
+        const parts = { notifier, settings: one, template: target, formats, tally: rule.tally, window }
         active.notices = new NoticeWriter(parts, present?.notices)
       }
       active.readers = new RuleReaders({
         ...this.parts,
-        zone: this.parts.core.zoneOf(settings, ruleZone(one.name)),
+        zone: this.parts.core.zoneOf(settings, zone),
         rule: one,
+        generation,
         topicFilters,
         window,
         takesBatches: batching.batchMillis > 0,
@@ -382,22 +413,31 @@ export class MessageRules {
   }
 
   /** A rule with `notify` has only its template. */
-  private targetOf(
+  private outputOf(
     active: Active,
     one: MessageRuleSettings,
-    parsed: ParsedRule
+    parsed: ParsedRule,
+    sink: SinkSettings | undefined
   ): Effect.Effect<Writer | Template, MessageRuleInvalid> {
+    return one.notify === "" ? this.writerOf(active, one, parsed, sink) : readNotice(one)
+  }
+
+  private writerOf(
+    active: Active,
+    one: MessageRuleSettings,
+    parsed: ParsedRule,
+    sink: SinkSettings | undefined
+  ): Effect.Effect<Writer, MessageRuleInvalid> {
     const { core } = this.parts
-    if (one.notify !== "") return readNotice(one)
-    if (active.sink === undefined) {
+    if (sink === undefined) {
       const { journal, scheduler } = core
       const { hops, queue } = this
       const parts = { journal, scheduler, queue, hops, limits: () => this.limits, notices: active.rule.notices }
       return Effect.map(readTemplates(one), (templates) => republishing(one, templates, parts))
     }
-    active.scope = Scope.makeUnsafe()
+    active.scope ??= Scope.makeUnsafe()
     const host = { dataDir: core.currentSettings.node.dataDir, brokerName: () => core.router.marks.ownName }
-    return Scope.provide(openWriter(one, parsed, active.sink, host), active.scope)
+    return Scope.provide(openWriter(one, parsed, sink, host), active.scope)
   }
 
   private failing(active: Active, reason: string | undefined, retryMillis: number, response?: string): void {
@@ -428,23 +468,17 @@ export class MessageRules {
     return readers === undefined ? undefined : this.parts.ruleSessions.get(readers.clientId)
   }
 
-  /**
-   * The session of a rule that is not in the settings any more gets no new messages. It keeps its results for a week, in
-   * case the rule comes back.
-   */
+  /** The session of a rule that is not in the settings any more gets no new messages. Its results become a kept queue. */
   private retireSessions(settings: Settings): Effect.Effect<void> {
     const { core, sessions, supervisor } = this.parts
-    const left = this.parts.ruleSessions.all().filter(({ expiryMillis, ruleName }) =>
-      expiryMillis === Infinity && !settings.message_rules.some(({ name }) => name === ruleName)
+    const left = this.parts.ruleSessions.all().filter((session) =>
+      needsRetiring(session) && !settings.message_rules.some(({ name }) => name === session.ruleName)
     )
-    return Effect.forEach(left, ({ clientId, ruleName }) =>
+    return Effect.forEach(left, (session) =>
       Effect.callback<void>((resume) => {
-        core.log.warning(
-          "message rule is gone: its results are kept for seven days",
-          { client_id: clientId },
-          abandonedQueue
-        )
-        const parts = { ...retired, zone: core.zoneOf(settings, ruleZone(ruleName)), sessions, clientId }
+        const { clientId, services: { zone } } = session
+        sessions.kept.keep(zone, sessions.remote !== null)
+        const parts = { ...retired(session), zone: core.zoneOf(settings, zone), sessions, clientId }
         openSession(parts, supervisor, () => resume(Effect.void))
       }), { discard: true })
   }

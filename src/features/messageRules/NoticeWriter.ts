@@ -1,18 +1,21 @@
 // Brings the results of a message rule with `notify` to the notifier, which groups, throttles and retries them.
 // Invariant: while the channel fails, no result leaves the rule's queue.
+import { Result } from "effect"
 import { truncated } from "../../base/std/text.ts"
 import { type Notifier, RuleResults } from "../alerts/channels/index.ts"
 import { templateFields } from "./Envelope.ts"
+import type { Fitted, Formats } from "./Formats.ts"
 import type { Taken } from "./RuleReaders.ts"
 import type { RuleTally } from "./RunningRule.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { jsonOf } from "./sql/Value.ts"
-import { filledText, type Template } from "./template.ts"
+import { filledText, parseTemplate, type Template } from "./template.ts"
 
 interface NoticeParts {
   readonly notifier: Notifier
   readonly settings: MessageRuleSettings
   readonly template: Template
+  readonly formats: Formats
   readonly tally: RuleTally
   /** The reader hands on this many results at a time. */
   readonly window: number
@@ -43,11 +46,10 @@ export class NoticeWriter {
   }
 
   push(taken: ReadonlyArray<Taken>): void {
-    const { notifier, settings, tally, template } = this.parts
+    const { formats, notifier, tally } = this.parts
     const { dueAt } = this.results
     for (const { done: forget, result } of taken) {
-      const fields = templateFields(result)
-      const whole = settings.template === "" ? jsonOf(fields) : filledText(template, fields)
+      const whole = this.textOf(formats.fit(result))
       const text = truncated(whole.toWellFormed(), longestText)
       const done = () => {
         tally.written++
@@ -56,6 +58,15 @@ export class NoticeWriter {
       this.results.add({ id: result.id, source: `${result.clientId}\0${result.topic}`, text, done }, notifier.clock())
     }
     if (this.results.dueAt !== dueAt) notifier.wake()
+  }
+
+  /** A result that fits no template is shown with all its fields. */
+  private textOf({ former, lacks, result }: Fitted): string {
+    const fields = templateFields(result)
+    const { template } = former?.settings ?? this.parts.settings
+    if (template === "" || lacks !== undefined) return jsonOf(fields)
+    const parsed = former === undefined ? undefined : Result.getOrUndefined(parseTemplate(template))
+    return filledText(parsed ?? this.parts.template, fields)
   }
 
   stop(): void {

@@ -1,17 +1,18 @@
 // Reads the sessions of one message rule. Its own session gets the new results. Other sessions come from a node that
 // has left the cluster, or from a former name of this node. Every session of the rule that is on this node is read
-// until it is empty.
+// until it is empty, unless it belongs to a kept queue.
 import { Effect } from "effect"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import {
   type ConsumerParts,
   nowhere,
+  openSession,
   type RefusedFilter,
-  retired,
   SessionClient
 } from "../../broker/consumer/SessionClient.ts"
+import { needsRetiring, retired } from "../../broker/session/KeptQueues.ts"
 import { RuleSession, type RuleSessions } from "../../broker/session/rules/RuleSession.ts"
-import { ruleClientId } from "../../config/sessionIds.ts"
+import { generationOf, ruleClientId, ruleZone } from "../../config/sessionIds.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -24,6 +25,7 @@ import type { MessageRuleSettings } from "./settings/messageRules.ts"
 export interface RuleReadersParts
   extends Pick<ReaderParts, "core" | "damaged" | "sessions" | "take" | "takesBatches" | "window" | "zone"> {
   readonly rule: MessageRuleSettings
+  readonly generation: string
   readonly topicFilters: ReadonlyArray<string>
   readonly ruleSessions: RuleSessions
   readonly supervisor: Supervisor
@@ -46,12 +48,13 @@ export class RuleReaders {
   /** `former` has the readers of this rule from before a reload. */
   constructor(parts: RuleReadersParts, former: RuleReaders | undefined) {
     this.parts = parts
-    this.clientId = former?.parts.rule.keep === parts.rule.keep ? former.clientId : this.firstClientId
+    const isSame = former?.parts.rule.keep === parts.rule.keep && former.parts.generation === parts.generation
+    this.clientId = isSame ? former.clientId : this.firstClientId
   }
 
   private get firstClientId(): string {
-    const { rule: { keep, name }, core } = this.parts
-    return ruleClientId(name, keep, core.currentSettings.node.name)
+    const { rule: { keep, name }, core, generation } = this.parts
+    return ruleClientId(name, keep, core.currentSettings.node.name, generation)
   }
 
   /** Finishes when the rule's own session has its subscriptions, or is not available. */
@@ -88,15 +91,20 @@ export class RuleReaders {
 
   /** These results are older than those of the rule's own session, so a start reads them at once. */
   private readInherited(): void {
-    const { rule, ruleSessions } = this.parts
-    for (const { clientId, expiryMillis, pending, ruleName } of ruleSessions.all()) {
+    const { rule, ruleSessions, sessions, supervisor } = this.parts
+    for (const session of ruleSessions.all()) {
+      const { clientId, durable, expiryMillis, inbox, pending, ruleName } = session
       if (ruleName !== rule.name || clientId === this.clientId) continue
       const reader = this.readers.get(clientId)
-      if (pending === 0 && expiryMillis !== Infinity) {
+      const isKept = sessions.kept.isKept(ruleZone(ruleName), generationOf(clientId))
+      if (isKept || (pending + inbox.messageCount === 0 && expiryMillis !== Infinity)) {
         reader?.stop()
         this.readers.delete(clientId)
+        const hasWrongExpiry = isKept ? needsRetiring(session) : reader !== undefined && durable !== null
+        if (hasWrongExpiry) openSession({ ...this.parts, ...retired(session), clientId }, supervisor, () => {})
       } else if (reader === undefined) {
-        this.read({ ...retired, clientId, opened: () => {} })
+        session.outliveReader()
+        this.read({ ...retired(), ...durable === null && { expiryMillis: 0 }, clientId, opened: () => {} })
       }
     }
   }

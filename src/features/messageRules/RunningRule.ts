@@ -114,6 +114,7 @@ export class RunningRule {
   /** The placeholders of the rule's templates. */
   private paths: Template["paths"] = []
   private keep: Keep | undefined
+  private format: string | undefined
 
   constructor(definition: RuleDefinition, notices: RuleNotices) {
     this.settings = definition.settings
@@ -122,7 +123,8 @@ export class RunningRule {
     this.change(definition)
   }
 
-  change({ rule, settings, sink }: RuleDefinition, keep?: Keep): void {
+  change({ rule, settings, sink }: RuleDefinition, keep?: Keep, format?: string): void {
+    this.format = format
     this.keep = keep
     this.settings = settings
     this.rule = rule
@@ -187,7 +189,17 @@ export class RunningRule {
     const { context, fields = selected } = this.keep?.(selected, scope.columns) ?? asSelected
     const owner = this.resultOwner(scope)
     const { crossed } = scope.columns
-    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, context, crossed, owner }
+    const envelope = {
+      id,
+      clientId: labelOf(clientId),
+      topic,
+      hops,
+      fields,
+      context,
+      crossed,
+      owner,
+      format: this.format
+    }
     const message = sealed(envelope, now, this.settings.maxAgeMillis, smallBytes - messageSize(scope.columns))
     this.limitResults(message.payloadLength)
     return message
@@ -212,7 +224,8 @@ export class RunningRule {
       const own = `${id}-${messages.length + 1}`
       const named = partOf(selected, "id") === id ? { ...selected, id: own } : selected
       const { context, fields = named } = this.keep?.(named, scope.columns) ?? asSelected
-      const message = sealed({ id: own, clientId, topic, hops, fields, context, crossed, owner }, now, maxAgeMillis)
+      const envelope = { id: own, clientId, topic, hops, fields, context, crossed, owner, format: this.format }
+      const message = sealed(envelope, now, maxAgeMillis)
       bytes += message.payloadLength
       this.limitResults(bytes)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")

@@ -1,4 +1,5 @@
 // Message rules: SQL that selects messages and events, and brings the results to a sink.
+import { ruleZone } from "../../config/sessionIds.ts"
 import { isInCluster } from "../../manage/feature/Extension.ts"
 import type { Feature } from "../../manage/feature/Feature.ts"
 import * as alerts from "./alerts.ts"
@@ -19,6 +20,7 @@ export const messageRules: Feature = {
     inRecovery: true,
     // The store may have sessions of message rules that are not in the settings any more.
     isNeeded: ({ message_rules }, { ruleSessions }) => message_rules.length > 0 || ruleSessions.all().length > 0,
+    follow: ({ sessions }, renew) => sessions.kept.follow(ruleZone(""), renew),
     provides: MessageRulesService,
     whileOff: { ends: [alerts.messageRuleFaulty, alerts.sinkFailing, alerts.deadLetters, alerts.messageRuleNotice] },
     load: () => import("./layer.ts")

@@ -1,5 +1,5 @@
 // Collects the warnings about a message rule and its templates. They do not keep it from starting. Pure.
-import { Result } from "effect"
+import { Redacted, Result } from "effect"
 import { nearest } from "../../config/suggest.ts"
 import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { type SinkSettings, typeOfSink } from "./settings/sinks.ts"
@@ -9,6 +9,14 @@ import { allWithin, expressionsOf, type Path, type Statement } from "./sql/Synta
 import type { Step } from "./sql/Value.ts"
 import { parseTemplate, type Template } from "./template.ts"
 
+/** The values of the sink's settings that can have placeholders, by their properties. */
+export const templatesOfSink = (sink: SinkSettings): Readonly<Record<string, unknown>> =>
+  Object.fromEntries((typeOfSink(sink).templates ?? []).map((name) => [name, sink[name]]))
+
+/** Takes the value of a setting, which may be a list or a secret. */
+export const textsOf = (value: unknown): ReadonlyArray<string> =>
+  [value].flat().map((one) => String(Redacted.isRedacted(one) ? Redacted.value(one) : one))
+
 /** The templates that get the results of a rule, each with the key of its setting and the paths that SELECT must give. */
 export const templatesOf = (
   { publishTopic, template }: MessageRuleSettings,
@@ -16,7 +24,7 @@ export const templatesOf = (
 ): ReadonlyArray<readonly [key: string, Template]> => {
   const ofTarget = sink === undefined
     ? [["publish_topic", publishTopic] as const]
-    : typeOfSink(sink).templates?.(sink).map((text) => ["sink", text] as const) ?? []
+    : Object.values(templatesOfSink(sink)).flatMap(textsOf).map((text) => ["sink", text] as const)
   const given = sink === undefined ? undefined : typeOfSink(sink).givenFields
   return [["template", template] as const, ...ofTarget].flatMap(([key, text]) => {
     const parsed = parseTemplate(text)
@@ -46,7 +54,7 @@ export const ruleWarnings = (
 // Finds the placeholders of a message rule that are null for every message, because its SQL never gives their value,
 // and the values that no placeholder takes.
 
-const shown = (path: ReadonlyArray<Step>): string =>
+export const shown = (path: ReadonlyArray<Step>): string =>
   path.map((step, index) => typeof step === "number" ? `[${step}]` : index === 0 ? step : `.${step}`).join("")
 
 /** Undefined: the results are the elements of FOREACH, which can have any keys. */
@@ -65,6 +73,10 @@ const overlap = (a: ReadonlyArray<Step>, b: ReadonlyArray<Step>): boolean =>
   a.every((step, index) =>
     index >= b.length || step === b[index] || (typeof step === "number" && typeof b[index] === "number")
   )
+
+/** False if no result of this statement has a value at the path. */
+export const mayGive = (statement: Statement, path: ReadonlyArray<Step>): boolean =>
+  givenPaths(statement)?.some((one) => overlap(one, path)) ?? true
 
 const warningOf = (path: ReadonlyArray<Step>, statement: Statement): string | undefined => {
   const [name] = path

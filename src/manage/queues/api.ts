@@ -2,8 +2,8 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../base/std/collections.ts"
-import { type All, holder, merged, missing } from "../combining.ts"
-import { declared, group } from "../endpoint.ts"
+import { type All, alone, holder, joinByName, merged, missing } from "../combining.ts"
+import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
 import { tenantOfRow, tenantQuery } from "../pages.ts"
@@ -69,6 +69,27 @@ export const QueueDeletionQuery = Schema.Struct({
   dry_run: Schema.Literals(["true", "false"])
 })
 
+export const KeptQueue = Schema.Struct({
+  /** Such as "bridge:cloud". Further queues of the same owner have a suffix. */
+  name: Schema.String,
+  kind: Schema.Literals(["bridge", "message_rule"]),
+  /** The name of the bridge or message rule that was removed. */
+  owner: Schema.String,
+  /** Where the messages were meant to go. Empty if that is not known. */
+  target: Schema.String,
+  messages: Schema.Int,
+  bytes: Schema.Finite,
+  /** True if another bridge or message rule has that name now. */
+  can_resume: Schema.Boolean
+})
+
+export const KeptQueueList = Schema.Struct({ queues: Schema.Array(KeptQueue), missing })
+
+export const DiscardedQueue = Schema.Struct({ messages: Schema.Int, missing })
+
+export type KeptQueue = typeof KeptQueue.Type
+export type KeptQueueList = typeof KeptQueueList.Type
+export type DiscardedQueue = typeof DiscardedQueue.Type
 export type QueuedMessage = typeof QueuedMessage.Type
 export type QueuePage = typeof QueuePage.Type
 export type QueueDeletion = typeof QueueDeletion.Type
@@ -82,6 +103,7 @@ const jointCursor = (all: All<{ readonly next: string | null }>): string | null 
 const error = [Invalid, NotFound, Refused] as const
 const ofSession = { params: { clientId: Schema.String }, error }
 const ofGroup = { params: { group: Schema.String }, error }
+const ofKept = { params: { name: Schema.String } }
 const reading = { query: QueueQuery.fields, success: QueuePage }
 const deleting = { query: QueueDeletionQuery.fields, success: QueueDeletion }
 const roles = ["administrator"] as const
@@ -96,7 +118,7 @@ const aboutGroup = "The group is a filter such as $share/workers/jobs. Each node
 export const QueuesApi = group("queues", {
   prefix: "/api/v1/queues",
   summary: "Queues",
-  description: "The messages that wait for a session or a shared group."
+  description: "The messages that wait for a session or a shared group, and those of removed bridges and message rules."
 }, [
   HttpApiEndpoint.get("ofSession", "/sessions/:clientId", { ...ofSession, ...reading }).pipe(declared({
     summary: "Show the queue of a session",
@@ -134,5 +156,27 @@ export const QueuesApi = group("queues", {
       in_flight: sumOf(all, ({ in_flight }) => in_flight),
       next: jointCursor(all)
     }))
+  })),
+  HttpApiEndpoint.get("kept", "/kept", { success: KeptQueueList }).pipe(declared({
+    summary: "List the kept queues",
+    description:
+      "A kept queue has the messages that waited when a bridge or a message rule was removed. It stays until it is resumed or discarded.",
+    combining: merged<KeptQueueList>("members", (all) => ({
+      queues: joinByName(
+        all.flatMap(({ queues }) => queues),
+        (one, other) => ({ ...one, messages: one.messages + other.messages, bytes: one.bytes + other.bytes })
+      )
+    }))
+  })),
+  HttpApiEndpoint.post("resume", "/kept/:name/resume", { ...ofKept, ...changeOfOne }).pipe(declared({
+    summary: "Resume a kept queue",
+    description:
+      "The bridge or message rule that has the name of the removed one sends the messages to its own target.",
+    combining: alone
+  })),
+  HttpApiEndpoint.delete("discard", "/kept/:name", { ...ofKept, success: DiscardedQueue, error }).pipe(declared({
+    summary: "Discard a kept queue",
+    description: "Deletes its messages, and returns their number. That is 0 if there is no such queue.",
+    combining: merged<DiscardedQueue>("members", (all) => ({ messages: sumOf(all, ({ messages }) => messages) }))
   }))
 ])

@@ -5,6 +5,7 @@ import { counted } from "../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import {
   listFlags,
+  namedArgument,
   numberFlag,
   optionalArgument,
   switchFlag,
@@ -12,8 +13,8 @@ import {
   textFlag
 } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
-import { ask, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
-import type { QueueDeletion, QueueDeletionQuery, QueuedMessage, QueuePage, QueueQuery } from "./api.ts"
+import { ask, askAndPrint, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
+import type { KeptQueueList, QueueDeletion, QueueDeletionQuery, QueuedMessage, QueuePage, QueueQuery } from "./api.ts"
 
 const queueFlags = {
   clientId: optionalArgument("client-id", "The client id of a session"),
@@ -139,8 +140,42 @@ const remove = Command.make("delete", {
     ])
   )
 
+const keptLines = ({ queues }: KeptQueueList): ReadonlyArray<string> =>
+  queues.length === 0 ? ["no kept queues"] : [
+    ...aligned([
+      ["QUEUE", "MESSAGES", "SIZE", "FORMER TARGET"],
+      ...queues.map((one) => [plain(one.name), String(one.messages), bytesText(one.bytes), plain(one.target) || "-"])
+    ]),
+    ...queues.some(({ can_resume }) => can_resume) ? ["send to the new target: emqttd ctl queues resume QUEUE"] : [],
+    "delete: emqttd ctl queues discard QUEUE"
+  ]
+
+const kept = Command.make("kept", {}, () => askAndPrint((api) => api.queues.kept(), keptLines)).pipe(
+  Command.withDescription("List the queues that removed bridges and message rules have left")
+)
+
+const ofKept = { name: namedArgument("queue", "The name of a kept queue, as `emqttd ctl queues kept` prints it") }
+
+const resume = Command.make(
+  "resume",
+  ofKept,
+  (params) =>
+    askAndPrint(
+      (api) => Effect.as(api.queues.resume({ params }), { resumed: params.name }),
+      ({ resumed }) => [`resumed: ${plain(resumed)}`]
+    )
+).pipe(Command.withDescription("Send a kept queue to the target that its name has now"))
+
+const discard = Command.make("discard", ofKept, (params) =>
+  Effect.gen(function* () {
+    const discarded = yield* ask((api) => api.queues.discard({ params }))
+    if (discarded.messages > 0) return yield* print(discarded, ({ messages }) => [`deleted messages: ${messages}`])
+    const line = `emqttd: there is no kept queue ${plain(params.name)}. See: emqttd ctl queues kept`
+    return yield* exitWith(ExitCode.Refused, [line], "NotFound")
+  })).pipe(Command.withDescription("Delete a kept queue with its messages"))
+
 export const queuesCommand = Command.make("queues").pipe(
   Command.withDescription("Show and delete the messages that wait for a session or a shared group"),
-  Command.withSubcommands([show, remove]),
+  Command.withSubcommands([show, remove, kept, resume, discard]),
   inHelp("Messages", 2.5)
 )

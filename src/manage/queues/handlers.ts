@@ -21,6 +21,7 @@ import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { QueueDeletionQuery, QueuedMessage, QueueQuery, QueuesApi } from "./api.ts"
 import { requireAllMembers, seesQueue } from "./groupOwnership.ts"
+import { discardKept, listKept, resumeKept } from "./keptQueues.ts"
 import {
   type Cursor,
   cursorBefore,
@@ -36,6 +37,7 @@ import {
 type Needs = Parts<
   | "auditLog"
   | "builtIn"
+  | "catchUp"
   | "clusteredNode"
   | "currentSettings"
   | "journal"
@@ -69,6 +71,9 @@ export const handlers: Handlers<typeof QueuesApi, Needs> = (node) => {
   const ofGroup = (group: string, query: QueueQuery, isDeletion = false) =>
     Effect.flatMap(scopeOf(node, query), (scope) => groupQueue(node, scope, group, isDeletion))
   return {
+    kept: () => Effect.sync(() => ({ queues: listKept(node) })),
+    resume: ({ params }) => resumeKept(node, params.name),
+    discard: ({ params }) => discardKept(node, params.name),
     ofSession: ({ params, query }) =>
       Effect.flatMap(ofSession(params.clientId, query), (one) => show(node, one, query)),
     deleteOfSession: ({ params, query }) =>

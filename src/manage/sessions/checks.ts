@@ -1,6 +1,8 @@
 // Finds the longest queues of sessions and shared groups, and those that removed bridges and message rules have left.
+import { sumOf } from "../../base/std/collections.ts"
 import { counted } from "../../base/std/text.ts"
-import { abandonedQueue, jobStuck, longQueue } from "../../broker/session/alerts.ts"
+import { abandonedQueue, jobStuck, keptQueue, longQueue } from "../../broker/session/alerts.ts"
+import { queueNameOf } from "../../broker/session/KeptQueues.ts"
 import type { Session } from "../../broker/session/Session.ts"
 import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
@@ -40,14 +42,11 @@ class LongestQueues {
   }
 }
 
-/** The queue of a bridge or rule expires only after its removal from the settings. No other list shows it then. */
-function* ofRemoved({ services: { scheduler: { now } }, sessions }: Parts<"services" | "sessions">): Iterable<Finding> {
-  for (const { clientId: subject, expiresAt, kind, pending } of sessions.ofBridgesAndRules()) {
-    if (pending === 0 || expiresAt === Infinity) continue
-    const days = counted(Math.ceil((expiresAt - now) / dayMillis), "day")
-    const message = `This ${kind} is not in the settings any more. ` +
-      `The broker keeps its ${counted(pending, "message")} for ${days}, in case it comes back.`
-    yield { kind: abandonedQueue, subject, message, count: pending }
+function* ofKept({ sessions }: Parts<"sessions">): Iterable<Finding> {
+  for (const [subject, parts] of Map.groupBy(sessions.kept.waiting, queueNameOf)) {
+    const count = sumOf(parts, ({ pending }) => pending)
+    const message = `The broker keeps ${counted(count, "message")} that it had not sent before the removal.`
+    yield { kind: keptQueue, subject, message, count }
   }
 }
 
@@ -72,6 +71,9 @@ const causeOfQueue = ({ client, details: { outgoing } }: Session): string => {
 export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> = [{
   kinds: [jobStuck],
   find: ({ services }) => services.groups.jobs?.stuckJobs() ?? []
+}, {
+  kinds: [keptQueue],
+  find: ofKept
 }, {
   kinds: [longQueue, abandonedQueue],
   *scan(node) {
@@ -102,6 +104,6 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
       const queues = (queue.absentMillis ?? 0) > abandonedMillis ? abandoned : used
       queues.add(queue.key, size, () => ({ message: `${size} messages wait for this group, because ${reason}.` }))
     }
-    return [...ofRemoved(node), ...used.all, ...abandoned.all]
+    return [...used.all, ...abandoned.all]
   }
 }]

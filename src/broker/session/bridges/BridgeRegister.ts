@@ -1,9 +1,9 @@
 // The data about bridges that all nodes of a cluster share: orders of an operator, the number of connections, and the
 // name under which remote brokers know this cluster. Each entry is a record of the store, and the cluster copies it to
-// all nodes. Owned by Sessions.
+// all nodes. It also has the notes about the queues of bridges and message rules. Owned by Sessions.
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
 import { getOrInsert } from "../../../base/std/collections.ts"
-import { bridgeZone, isBridgeZone } from "../../../config/sessionIds.ts"
+import { bridgeClientId, bridgeZone, isBridgeZone } from "../../../config/sessionIds.ts"
 import type { RecordKind } from "../../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"
@@ -155,6 +155,32 @@ export class BridgeRegister extends ReplicatedRecords<string> {
 
   addIdentity({ madeAt, name }: BridgeIdentity): void {
     this.set(`identity ${name}`, String(madeAt))
+  }
+
+  // --- notes about the queues of a zone: what they are for, and which settings have filled them ---------------------
+
+  note(zone: string, name: string): string | undefined {
+    return this.entries.get(`${zone} ${name}`)
+  }
+
+  setNote(zone: string, name: string, value: string | undefined): void {
+    this.set(`${zone} ${name}`, value)
+  }
+
+  /** The notes whose names begin with `prefix`, by the rest of their names. */
+  notes(zone: string, prefix: string): ReadonlyMap<string, string> {
+    const start = `${zone} ${prefix}`
+    return new Map(this.keysOfNotes(start).map((key) => [key.slice(start.length), this.entries.get(key) ?? ""]))
+  }
+
+  /** A key is the zone, a space and the name. */
+  keysOfNotes(start: string): ReadonlyArray<string> {
+    return [...this.entries.keys()].filter((key) => key.startsWith(start))
+  }
+
+  /** The id of the session that takes the new messages of this connection. */
+  sessionIdOf(bridge: string, connection: number): string {
+    return bridgeClientId(bridge, connection, this.note(bridgeZone(bridge), "generation") ?? "")
   }
 
   // --- inside ------------------------------------------------------------------------------------------------------

@@ -1,8 +1,11 @@
 // The session of one connection of a bridge. Its client is the remote broker. It takes only the messages that its
 // bridge gives to this connection (BridgeSpread.ts).
+import { generationOf, withGeneration } from "../../../config/sessionIds.ts"
 import type { Message } from "../../../mqtt/Message.ts"
+import type { QoS } from "../../../mqtt/Packet.ts"
 import type { RetainedReading } from "../../retain/RetainedTree.ts"
 import { Route } from "../../router/Route.ts"
+import { ownSubscription } from "../../router/Subscription.ts"
 import { CommitBatch } from "../CommitBatch.ts"
 import { leaveLongQueueOnDisk } from "../outgoing/eviction.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
@@ -31,7 +34,8 @@ export class BridgeSession extends Session {
   constructor(clientId: string, services: SessionServices, registry: SessionRegistry, register: BridgeRegister) {
     super(clientId, services, registry)
     const { zone } = services
-    this.index = clientId === zone ? 0 : Number(clientId.slice(zone.length + 1)) - 1
+    const first = withGeneration(zone, generationOf(clientId))
+    this.index = clientId === first ? 0 : Number(clientId.slice(first.length + 1)) - 1
     this.spread = register.spreadOf(zone)
     this.register = register
   }
@@ -39,6 +43,15 @@ export class BridgeSession extends Session {
   override deliver(message: Message, route: Route): void {
     // A message of a shared group is always taken, because no other subscriber gets it.
     if (route.group === undefined && !this.spread.isFor(this.index, message.publisher)) return
+    this.take(message, route)
+  }
+
+  /** Takes a message of a kept queue. */
+  takeKept(message: Message, qos: QoS): void {
+    this.take(message, Route.of(this, ownSubscription(message.topic, { qos, retainAsPublished: true }), undefined))
+  }
+
+  private take(message: Message, route: Route): void {
     this.taken++
     const isStored = message.qos > 0 && route.qos > 0 && this.durable !== null
     this.commitBatch.add(this, isStored)

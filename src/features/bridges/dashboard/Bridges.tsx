@@ -9,6 +9,7 @@ import { inPath } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { route } from "../../../dashboard/state/route.ts"
 import { useShared } from "../../../dashboard/state/Shared.ts"
+import { KeptQueues } from "../../../dashboard/system/KeptQueues.tsx"
 import { Counts, State } from "../../../dashboard/system/State.tsx"
 import { texts } from "../../../dashboard/texts.ts"
 import { Card } from "../../../dashboard/widgets/Card.tsx"
@@ -67,6 +68,7 @@ const List = () => {
           actions={actionFor}
         />
       </Card>
+      <KeptQueues kind="bridge" />
       {bridgeKinds.fills.map((kind) => <kind.List key={kind.table} />)}
       <PartFigures kind="bridge" of={response.value?.bridges} />
     </>

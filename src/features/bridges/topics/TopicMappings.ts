@@ -1,6 +1,7 @@
 // The topics of one bridge: which local topics go to the remote broker and under which names, and the reverse. Pure,
 // except for its memory of the last results. If several mappings match a topic, the first one in the settings counts.
 import { controlCharacter, hasControl } from "../../../mqtt/controlCharacters.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS, SubscriptionRequest } from "../../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../../mqtt/PublishDecoder.ts"
 import { levelsOf, matches, validateTopicName } from "../../../mqtt/Topic.ts"
@@ -105,9 +106,22 @@ const errorHere = (limits: PublishLimits | undefined, topic: string): string | u
 
 const fitting = (topic: string): string | undefined => validateTopicName(topic) ? topic : undefined
 
+/** Topics that the bridge had before. Messages that wait here or at the remote broker may still need them. */
+interface FormerTopics {
+  readonly mappings: TopicMappings
+  /** When they were replaced, by the broker's clock. */
+  readonly until: number
+  /** True if the bridge has been connected with them, to the remote broker that it still has. */
+  readonly wasUsed: boolean
+}
+
 export class TopicMappings {
   /** True if this broker refuses control characters. */
   readonly refusesControl: boolean
+  /** The newest first. */
+  former: ReadonlyArray<FormerTopics> = []
+  /** The number of messages that have needed a former topic. */
+  formerUses = 0
   private readonly out: Direction
   private readonly in: Direction
 
@@ -126,9 +140,37 @@ export class TopicMappings {
     return this.out.map(topic)
   }
 
+  /**
+   * The topic at the remote broker for a message of the queue. A message keeps the topic that it had when it was queued,
+   * so that a typing error costs nothing. But if the bridge has never used that topic, the change may be its
+   * correction. A retained message goes where the present settings expect its value.
+   */
+  queuedToRemote({ receivedAt, retain, topic }: Pick<Message, "receivedAt" | "retain" | "topic">): Mapped | undefined {
+    const present = this.out.map(topic)
+    if (this.former.length === 0) return present
+    const isUsable = present !== undefined && present.error === undefined
+    let chosen: Mapped | undefined
+    for (const { mappings, until, wasUsed } of this.former) {
+      const mapped = mappings.toRemote(topic)
+      if (mapped === undefined || mapped.error !== undefined) continue
+      if ((wasUsed && !retain && receivedAt <= until) || (!isUsable && chosen === undefined)) chosen = mapped
+    }
+    if (chosen === undefined || (isUsable && chosen.topic === present.topic)) return present
+    this.formerUses++
+    return present === undefined ? chosen : { ...chosen, maxAgeMillis: present.maxAgeMillis }
+  }
+
   /** The topic in this broker. Undefined: no mapping takes the message. */
   toBroker(topic: string): Mapped | undefined {
-    return this.in.map(topic)
+    const present = this.in.map(topic)
+    if (present !== undefined) return present
+    for (const { mappings } of this.former) {
+      const mapped = mappings.toBroker(topic)
+      if (mapped === undefined) continue
+      this.formerUses++
+      return mapped
+    }
+    return undefined
   }
 
   /**

@@ -31,12 +31,7 @@ export const declaration = sinkType({
     usual: { brokers: "kafka-1:9092", topic: "readings", tls: "", sasl_mechanism: "", username: "", password: "" },
     selection: "*"
   },
-  templates: ({ recordHeaders, recordKey, recordTimestamp, topic }) => [
-    topic,
-    recordKey,
-    recordTimestamp,
-    ...recordHeaders
-  ],
+  templates: ["topic", "recordKey", "recordTimestamp", "recordHeaders"],
   givenFields: ["id", "clientid", "topic", "timestamp"],
   isStrict: true
 })

@@ -5,6 +5,7 @@ import { PartFigures } from "../../../dashboard/overview/Figures.tsx"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { route } from "../../../dashboard/state/route.ts"
 import { useShared } from "../../../dashboard/state/Shared.ts"
+import { KeptQueues } from "../../../dashboard/system/KeptQueues.tsx"
 import { Counts } from "../../../dashboard/system/State.tsx"
 import { texts } from "../../../dashboard/texts.ts"
 import { Card } from "../../../dashboard/widgets/Card.tsx"
@@ -98,6 +99,7 @@ const Lists = () => {
           actions={retryAction}
         />
       </Card>
+      <KeptQueues kind="message_rule" />
       <PartFigures kind="message_rule" of={rules} />
       <Card
         title={sinkTexts.title}

@@ -29,7 +29,7 @@ export const retainOrPlaceholder = orPlaceholder("true, false", trueOrFalse)
 
 const fields = {
   enabled: setting("enabled", "Enabled", trueOrFalse, true)`
-    Whether the message rule runs. If not, results that wait for its sink stay.`,
+    Whether the message rule runs. If not, it makes no results and sends none, and those that wait stay.`,
   sql: setting("sql", "SQL", anyText, "", "required")`
     The SQL that picks messages and their fields. FROM names topic filters, and WHERE can add a condition such as
     payload.temp > 30. Required.`,

@@ -9,7 +9,7 @@ import {
   secretHeaders,
   trueOrFalse
 } from "../../../config/settingCodecs.ts"
-import { type Fields, setting, type ValuesOf } from "../../../config/table.ts"
+import { type Fields, setting } from "../../../config/table.ts"
 
 /** The dashboard gets this as JSON. */
 export interface SinkForm {
@@ -40,8 +40,8 @@ export interface SinkDeclaration<F extends Fields> {
   /** The check of the settings reads `url` as the URL of this database. */
   readonly database?: DatabaseKind
   readonly tables?: TableDialect
-  /** The values of settings that may have placeholders for the fields of a result. */
-  readonly templates?: (settings: ValuesOf<F>) => ReadonlyArray<string>
+  /** The settings that may have placeholders for the fields of a result. */
+  readonly templates?: ReadonlyArray<keyof F & string>
   /** The fields of a message that these templates can read even if SELECT does not name them. */
   readonly givenFields?: ReadonlyArray<string>
   /** Its sinks refuse the settings of other types, and those refuse its own. Types without it ignore each other's. */

@@ -171,7 +171,7 @@ export const queuedIn = ({ sessions }: SettingsHost, zone: string): ReadonlyArra
     .map((session) => ({ messages: session.pending, bytes: queuedBytesOf(session) }))
 
 export const removedQueue = (host: SettingsHost, zone: string, owner: string): ReadonlyArray<string> =>
-  lineOf(queuedIn(host, zone), (amount) => `deletes ${amount} in the queue of ${owner} after 7 days, unless it returns`)
+  lineOf(queuedIn(host, zone), (amount) => `keeps ${amount} of ${owner} until it returns, or until you discard them`)
 
 function* ofQueues(host: SettingsHost, next: Settings): Work<ReadonlyArray<string>> {
   const { currentSettings: former, services: { memory }, sessions } = host

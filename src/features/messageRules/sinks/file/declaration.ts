@@ -12,8 +12,8 @@ export const declaration = sinkType({
       the path ends with .csv or .tsv, or if the template looks like "\${a},\${b}".`,
     maxFileBytes: setting("max_file_size", "Maximum file size", size("64KiB", "1TiB"), "100MiB")`
       A new file begins at this size, {range}, and each day. The old file gets the date in its name.`,
-    maxFiles: setting("max_files", "Files to keep", integer(1, 10_000), 10)`
-      How many files stay on the disk, {range}. The oldest one is deleted.`
+    maxFiles: setting("max_files", "Files to keep", integer(0, 10_000), 0)`
+      How many files stay on the disk, {range}. Above this number, the oldest file is deleted. 0 = all files stay.`
   },
   form: { usual: { path: "results.jsonl" } }
 })

@@ -1,12 +1,14 @@
 // Writes results into a file: a line of JSON or CSV for each, or a line of the message rule's template. A line is on
 // disk before its result leaves the broker.
 import { Effect, Result } from "effect"
-import { access, constants, type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises"
+import { existsSync } from "node:fs"
+import { access, constants, type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"
 import { csvCell } from "../../../../base/platform/csvCell.ts"
 import { isWindows } from "../../../../base/platform/windows/isWindows.ts"
 import { sumOf } from "../../../../base/std/collections.ts"
-import { errorCode } from "../../../../base/std/errors.ts"
+import { errorCode, errorMessage } from "../../../../base/std/errors.ts"
+import { bytesText } from "../../../../base/std/text.ts"
 import { type Envelope, fieldsJson, templateFields } from "../../Envelope.ts"
 import type { SinkSettings } from "../../settings/sinks.ts"
 import { type OpenSink, SinkFailed, type Writer, wrongSetting } from "../../Sink.ts"
@@ -31,6 +33,20 @@ const endLine = async (file: FileHandle, size: number): Promise<number> => {
 
 const longestHead = 64 * 1024
 
+/** The sink leaves a tenth of the store's disk free, but no more than this. The results then wait in that space. */
+const maxLeftBytes = 1024 ** 3
+
+/** Rejects if the disk is too short for `more` bytes. A system that does not tell its free space shows ENOSPC later. */
+const checkSpace = async (file: FileHandle, path: string, dataDir: string, more: number): Promise<void> => {
+  const [disk, data] = await Promise.all([statfs(path).catch(() => undefined), stat(dataDir).catch(() => undefined)])
+  if (disk === undefined || disk.blocks === 0) return
+  const free = disk.bavail * disk.bsize
+  const left = data?.dev === (await file.stat()).dev ? Math.min(maxLeftBytes, disk.blocks * disk.bsize / 10) : 0
+  if (free - more >= left) return
+  const kept = left === 0 ? "" : `, and the sink leaves ${bytesText(left)} to the store`
+  throw new Error(`the disk has only ${bytesText(free)} free${kept}. Move or delete old files`)
+}
+
 /**
  * Log rotation: the file gets another name when it is large enough or when a new day begins. A text is on disk when
  * `append` returns.
@@ -38,14 +54,16 @@ const longestHead = 64 * 1024
 class RotatingFile {
   private readonly path: string
   private readonly settings: SinkSettings
+  private readonly dataDir: string
   private file: FileHandle | undefined
   private bytes = 0
   private day = ""
   /** A file that is mounted by itself cannot be renamed, so it goes on beyond its day. */
   private isMounted = false
 
-  constructor(path: string, settings: SinkSettings) {
+  constructor(path: string, settings: SinkSettings, dataDir: string) {
     this.path = path
+    this.dataDir = dataDir
     this.settings = settings
   }
 
@@ -61,6 +79,7 @@ class RotatingFile {
   async append(text: string, isSameFile = false): Promise<void> {
     const data = Buffer.from(text)
     const file = (isSameFile ? this.file : undefined) ?? await this.ready(data.length)
+    await checkSpace(file, this.path, this.dataDir, data.length)
     try {
       await file.appendFile(data)
       await file.datasync()
@@ -101,11 +120,14 @@ class RotatingFile {
   }
 
   /** `results.jsonl` becomes `results.jsonl.2026-01-31T10-15-00.000`. */
-  private async rotate(isFull: boolean): Promise<void> {
+  async rotate(isFull: boolean): Promise<void> {
     await this.close()
-    const timestamp = new Date().toISOString().slice(0, -1).replaceAll(":", "-")
+    const nameAt = (time: number) => `${this.path}.${new Date(time).toISOString().slice(0, -1).replaceAll(":", "-")}`
+    let time = Date.now()
+    // A rename would replace a file of the same millisecond.
+    while (existsSync(nameAt(time))) time++
     try {
-      await rename(this.path, `${this.path}.${timestamp}`)
+      await rename(this.path, nameAt(time))
     } catch (error) {
       // On Windows, EBUSY means that another program has the file open.
       if (errorCode(error) !== "EBUSY" || isWindows) throw error
@@ -114,6 +136,7 @@ class RotatingFile {
       const message = "the file is full, and a mounted file cannot be rotated. Empty it, or mount its directory"
       throw new Error(message, { cause: error })
     }
+    if (this.settings.maxFiles === 0) return
     const folder = dirname(this.path)
     const former = (await readdir(folder)).filter((name) =>
       timestampAtEnd.test(name) && name.replace(timestampAtEnd, "") === basename(this.path)
@@ -143,9 +166,18 @@ const lineWriter = ({ format, path }: SinkSettings, template: Template): (result
 const rowOf = ({ fields }: Envelope): ReadonlyMap<string, string> =>
   new Map(Object.entries(fields).map(([name, value]) => [csvCell(exactText(name)), csvCell(exactText(value))]))
 
-/** The first line of each file names the columns. Returns the positions of the rows that have other ones. */
-const appendRows = async (file: RotatingFile, rows: ReadonlyArray<ReadonlyMap<string, string>>) => {
-  const head = await file.firstLine(sumOf(rows, (row) => Buffer.byteLength([...row.values()].join()) + 1))
+/**
+ * The first line of each file names the columns. Returns the positions of the rows that have other ones. With
+ * `isChanged`, other settings have made these rows than the last ones, so other columns begin a new file.
+ */
+const appendRows = async (file: RotatingFile, rows: ReadonlyArray<ReadonlyMap<string, string>>, isChanged: boolean) => {
+  const bytes = sumOf(rows, (row) => Buffer.byteLength([...row.values()].join()) + 1)
+  let head = await file.firstLine(bytes)
+  const named = new Set(cellsOf(head ?? "").map(csvCell))
+  if (isChanged && head !== undefined && [...rows[0]?.keys() ?? []].some((name) => !named.has(name))) {
+    await file.rotate(false)
+    head = await file.firstLine(bytes)
+  }
   const columns = head === undefined ? [...rows[0]?.keys() ?? []] : cellsOf(head).map(csvCell)
   const known = new Set(columns)
   const fits = rows.map((row) => [...row.keys()].every((name) => known.has(name)))
@@ -168,7 +200,7 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings, { dataD
   const name = `sinks.${settings.name}`
   if (settings.path === "") return yield* wrongSetting(`${name}.path is missing`)
   const path = resolve(dataDir, settings.path)
-  const file = new RotatingFile(path, settings)
+  const file = new RotatingFile(path, settings, dataDir)
   /** One write at a time. */
   let last: Promise<unknown> = Promise.resolve()
   // A write that was interrupted still goes on.
@@ -180,15 +212,23 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings, { dataD
         last = next.catch(() => {})
         return next
       },
-      catch: (error) => new SinkFailed({ kind: "passing", message: `${path}: ${errorCode(error) || String(error)}` })
+      catch: (error) =>
+        new SinkFailed({ kind: "passing", message: `${path}: ${errorCode(error) || errorMessage(error)}` })
     })
+  let lastFormat: string | undefined
   const table: Writer["write"] = (results) =>
-    writeFitting(name, results, rowOf, (rows) =>
-      Effect.flatMap(inTurn(() => appendRows(file, rows)), (others) => {
-        const message = `${name}: the first line of the file lacks a field of the result. Move the file away`
-        const refused = new Map(others.map((index) => [index, message]))
-        return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ kind: "data", message, refused }))
-      }))
+    writeFitting(
+      name,
+      results,
+      rowOf,
+      (rows) =>
+        Effect.flatMap(inTurn(() => appendRows(file, rows, results[0]?.format !== lastFormat)), (others) => {
+          lastFormat = results[0]?.format
+          const message = `${name}: the first line of the file lacks a field of the result. Move the file away`
+          const refused = new Map(others.map((index) => [index, message]))
+          return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ kind: "data", message, refused }))
+        })
+    )
   return {
     probe: Effect.as(inTurn(() => checkWritable(path)), `the broker may write ${path}`),
     writer: (template) =>

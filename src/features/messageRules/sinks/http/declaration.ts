@@ -1,5 +1,4 @@
 // The sink for web services.
-import { Redacted } from "effect"
 import { choice } from "../../../../config/settingCodecs.ts"
 import { setting } from "../../../../config/table.ts"
 import { sinkType, webFields } from "../../settings/sinkType.ts"
@@ -14,5 +13,5 @@ export const declaration = sinkType({
       a list of results in JSON. "lines" = one request with a line for each result.`
   },
   form: { usual: { url: "", headers: "" } },
-  templates: ({ headers, url }) => [url, ...headers.map(Redacted.value)]
+  templates: ["url", "headers"]
 })

@@ -1,0 +1,78 @@
+// Lists, resumes and discards the queues that removed bridges and message rules have left (broker/session/KeptQueues.ts).
+import { Effect } from "effect"
+import { sumOf } from "../../base/std/collections.ts"
+import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
+import { madeBridgeName } from "../../broker/session/bridges/MadeBridge.ts"
+import { queueNameOf } from "../../broker/session/KeptQueues.ts"
+import { endInStore } from "../../broker/session/life/end.ts"
+import { generationOf, isBridgeZone } from "../../config/sessionIds.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { NotFound, refuse } from "../errors.ts"
+import { changedNothing, commitChange, requireWritable } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
+import { askSession } from "../sessions/handlers.ts"
+import type { KeptQueue } from "./api.ts"
+
+type Reading = Parts<"currentSettings" | "sessions">
+type Changing = Reading & Parts<"auditLog" | "catchUp" | "clusteredNode" | "journal" | "log">
+
+const partsOf = (name: string) => {
+  const [kind = "", owner = ""] = name.split(":")
+  return { zone: `${kind}:${owner}`, owner, generation: generationOf(name) }
+}
+
+const hasOwner = ({ currentSettings: { bridges, message_rules }, sessions }: Reading, name: string): boolean => {
+  const { owner, zone } = partsOf(name)
+  if (!isBridgeZone(zone)) return message_rules.some((one) => one.name === owner)
+  return bridges.some((one) => one.name === owner) || sessions.bridges.made.map(madeBridgeName).includes(owner)
+}
+
+export const listKept = (node: Reading): ReadonlyArray<KeptQueue> =>
+  [...Map.groupBy(node.sessions.kept.waiting, queueNameOf)].map(([name, sessions]) => {
+    const { generation, owner, zone } = partsOf(name)
+    return {
+      name,
+      kind: isBridgeZone(zone) ? "bridge" : "message_rule",
+      owner,
+      target: node.sessions.kept.formerTarget(zone, generation),
+      messages: sumOf(sessions, ({ pending }) => pending),
+      bytes: sumOf(sessions, queuedBytesOf),
+      can_resume: hasOwner(node, name)
+    }
+  })
+
+export const resumeKept = Effect.fnUntraced(function* (node: Changing, name: string) {
+  const { generation, owner, zone } = partsOf(name)
+  yield* requireWritable(node)
+  if (!node.sessions.kept.isKept(zone, generation)) {
+    return yield* new NotFound({ message: `there is no kept queue ${name}` })
+  }
+  if (!hasOwner(node, name) || generation === node.sessions.kept.generationIn(zone)) {
+    return yield* refuse(`no ${isBridgeZone(zone) ? "bridge" : "message rule"} ${owner} runs. Add it first.`)
+  }
+  node.sessions.kept.resume(zone, generation)
+  yield* commitChange(node, "kept queue resumed by the administrator", { queue: name })
+})
+
+/** In a cluster the queue stays marked as kept, because a node that is down may have a part of it. */
+export const discardKept = Effect.fnUntraced(function* (node: Changing, name: string) {
+  const { kept } = node.sessions
+  let messages = 0
+  for (const session of kept.waiting.filter((one) => queueNameOf(one) === name)) {
+    messages += yield* askSession<number>((respond) => {
+      const run = () => {
+        if (!kept.waiting.includes(session)) return respond(0)
+        const { pending } = session
+        endInStore(session)
+        session.terminate(ReasonCode.AdministrativeAction, "discarded by the administrator")
+        respond(pending)
+      }
+      session.command({ _tag: "Step", run, onEnded: () => respond(0) })
+    })
+  }
+  if (messages === 0) return yield* Effect.as(changedNothing, { messages })
+  const { generation, zone } = partsOf(name)
+  if (node.clusteredNode === undefined) kept.resume(zone, generation)
+  yield* commitChange(node, "kept queue discarded by the administrator", { queue: name, messages })
+  return { messages }
+})
