@@ -58,9 +58,12 @@ const templatesIn = ({ settings, sink }: RuleDefinition): Readonly<Record<string
 
 const originIn = (url: string): string => /^\w+:\/\/[^/?]*/.exec(url)?.[0] ?? ""
 
-/** Undefined if it may have a secret. Of a URL, only the path and the query belong to a format. */
+/**
+ * Undefined if it may have a secret. Of a URL, only the path and the query belong to a format, and of the headers of
+ * HTTP only those with placeholders.
+ */
 const storable = (name: string, value: unknown): string | ReadonlyArray<string> | undefined => {
-  if ([value].flat().some(Redacted.isRedacted)) return undefined
+  if ([value].flat().some(Redacted.isRedacted)) return pathsIn(value).length === 0 ? [] : undefined
   if (Array.isArray(value)) return textsOf(value)
   const text = String(value)
   return name !== "url" ? text : shownAddress(text) === text ? text.slice(originIn(text).length) : undefined
@@ -201,7 +204,9 @@ export class Formats {
       const value = format.templates[name]
       if (value === undefined) return undefined
       if (sink === undefined || name === "template") settings = { ...settings, [name]: value }
-      else sink = { ...sink, [name]: name === "url" ? originIn(sink.url) + String(value) : value }
+      else if (name === "url") sink = { ...sink, url: originIn(sink.url) + String(value) }
+      else if (name === "headers") sink = { ...sink, headers: sink.headers.filter((one) => pathsIn(one).length === 0) }
+      else sink = { ...sink, [name]: value }
     }
     return { settings, rule, sink }
   }

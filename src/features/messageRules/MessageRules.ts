@@ -1,6 +1,7 @@
 // Makes the message rules of this node from the settings, changes them after a reload, and brings their results to the
 // sinks. The session of each rule exists before clients can publish. An invalid rule does not affect the others.
 import { Effect, Exit, Scope } from "effect"
+import { basename } from "node:path"
 import { isDeepStrictEqual } from "node:util"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
@@ -115,7 +116,7 @@ const reportDamaged = ({ log, zoneDrops }: Parts<"log" | "zoneDrops">, rule: str
   log.about(rule, "warning", "message rule: a stored result is damaged and is dropped", { rule, bytes }, raisedBeside)
 }
 
-/** The template of a database names the table. */
+/** The template of a database names the table. The folder of a file differs from worker to worker. */
 const targetOf = ({ notify, publishTopic, template }: MessageRuleSettings, sink: SinkSettings | undefined): Target => {
   if (sink === undefined) {
     const shown = notify === "" ? `topic ${publishTopic}` : `channel ${notify}`
@@ -123,7 +124,9 @@ const targetOf = ({ notify, publishTopic, template }: MessageRuleSettings, sink:
   }
   const { database, form } = typeOfSink(sink)
   const place = entriesOf("sinks", tableOfSink(sink), sink)
-    .filter(({ setting: { key } }) => key === Object.keys(form.usual)[0] || key === "topic").map(({ value }) => value)
+    .filter(({ setting: { key } }) => key === Object.keys(form.usual)[0] || key === "topic").map(({ setting, value }) =>
+      setting.codec.use?.kind === "output" ? basename(String(value)) : value
+    )
   return { identity: [sink.type, place, database === undefined ? "" : template], shown: `sink ${sink.name}` }
 }
 
@@ -206,7 +209,7 @@ export class MessageRules {
     const { ruleSessions, core } = parts
     this.limits = messageLimitsOf(core.currentSettings)
     this.deadLetters = deadLetters
-    this.statuses = new RuleStatuses(ruleSessions, this.deadLetters, core.zoneDrops)
+    this.statuses = new RuleStatuses(ruleSessions, this.deadLetters, core.zoneDrops, parts.sessions.kept)
     this.runner = new RuleRunner(core, (session) => this.ruleOf(session))
     const publish = (message: Message, source: Source) => {
       this.runner.hops = this.hops.get(message) ?? 0

@@ -2,9 +2,10 @@
 import type { Effect } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
 import { awaitReads, WaitingMessages } from "../../broker/consumer/WaitingMessages.ts"
+import type { KeptQueues } from "../../broker/session/KeptQueues.ts"
 import type { ZoneDrops } from "../../broker/session/outgoing/ZoneDrops.ts"
 import type { RuleSession, RuleSessions } from "../../broker/session/rules/RuleSession.ts"
-import { ruleZone } from "../../config/sessionIds.ts"
+import { generationOf, ruleZone } from "../../config/sessionIds.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 import type { UnreadableExample } from "./RuleNotices.ts"
 import type { RuleTally, RunningRule } from "./RunningRule.ts"
@@ -64,9 +65,11 @@ export class RuleStatuses {
   private readonly sessions: RuleSessions
   private readonly deadLetters: DeadLetters
   private readonly drops: ZoneDrops
+  private readonly kept: KeptQueues
   private readonly waiting = new WeakMap<RuleSession, WaitingMessages>()
 
-  constructor(sessions: RuleSessions, deadLetters: DeadLetters, drops: ZoneDrops) {
+  constructor(sessions: RuleSessions, deadLetters: DeadLetters, drops: ZoneDrops, kept: KeptQueues) {
+    this.kept = kept
     this.sessions = sessions
     this.deadLetters = deadLetters
     this.drops = drops
@@ -86,7 +89,9 @@ export class RuleStatuses {
   of(health: RuleHealth): RuleStatus {
     const { response, error, rule: { notices, settings: { name, notify, sink }, tally, warnings } } = health
     const sinkError = health.sinkError ?? health.notices?.error
-    const waiting = this.sessions.all().filter(({ ruleName }) => ruleName === name)
+    const waiting = this.sessions.all().filter(({ clientId, ruleName }) =>
+      ruleName === name && !this.kept.isKept(ruleZone(name), generationOf(clientId))
+    )
       .map((session) => this.waitingIn(session).look(session))
     const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
     const retryMillis = (health.retryAt ?? 0) - performance.now()

@@ -24,7 +24,9 @@ export const withFormerResults = (writer: Writer, formats: Formats, { hasRoom, o
   const writeAlike = Effect.fnUntraced(function* ({ former, lacks }: Fitted, results: ReadonlyArray<Envelope>) {
     if (lacks !== undefined) {
       const message = `earlier settings have made this result, and it has no value for ${lacks}`
-      if (!hasRoom(results.length)) return yield* wrongSetting(`${message}. There is no room for more dead letters`)
+      if (!hasRoom(results.length)) {
+        return yield* wrongSetting(`${message}. There is no room for more dead letters. Raise set_aside_messages`)
+      }
       return yield* new SinkFailed({ kind: "data", message, refused: new Map(results.map((_, at) => [at, message])) })
     }
     if (former === undefined) return yield* writer.write(results)

@@ -194,7 +194,7 @@ describe("a message rule", () => {
       assert.lengthOf(logged.mock.calls.filter(([, , line]) => line.includes("damaged")), 4)
     }))
 
-  it("that is gone from the settings gets no more messages, and its results wait for a week", async () => {
+  it("that is gone from the settings gets no more messages, and its results wait", async () => {
     const blocked = { ...file, path: ".", retryMinMillis: 100, retryMaxMillis: 100 }
     let rules = [rule({ sink: "f" })]
     const broker = new DurableBroker((settings) => ({ ...settings, message_rules: rules, sinks: [blocked] }))
@@ -205,14 +205,16 @@ describe("a message rule", () => {
       rules = []
       await broker.restart()
       const session = [...broker.broker.sessions.all()].find(({ clientId }) => clientId.startsWith("rule:r:"))
-      assert.deepInclude(session, { expiryMillis: 7 * 24 * 3_600_000, pending: 1 })
+      assert.deepInclude(session, { expiryMillis: 0xffff_fffe * 1000, pending: 1 })
       const other = await broker.connect(5)
       await other.publish("t/a", `{"n": 2}`, { qos: 1 })
       assert.strictEqual(session?.pending, 1)
       const { extensions, services: { settings } } = broker.broker
-      await Effect.runPromise(
-        extensions.of(MessageRulesService).apply({ ...settings, message_rules: [rule({ sink: "f" })], sinks: [file] })
-      )
+      for (const sink of [blocked, file]) {
+        await Effect.runPromise(
+          extensions.of(MessageRulesService).apply({ ...settings, message_rules: [rule({ sink: "f" })], sinks: [sink] })
+        )
+      }
       await other.publish("t/a", `{"n": 3}`, { qos: 1 })
       await eventually("the rule is back", () => statusOf(broker).written === 2)
       assert.sameDeepMembers([...linesOf(broker)], [{ n: 1 }, { n: 3 }])

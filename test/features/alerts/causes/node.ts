@@ -3,8 +3,9 @@ import { Effect } from "effect"
 import { limitReached } from "../../../../src/broker/listener/alerts.ts"
 import { clockNotSet, clockStepped, partDown } from "../../../../src/manage/node/alerts.ts"
 import { defect } from "../../../../src/metrics/generalAlerts.ts"
-import { abandonedQueue, longQueue } from "../../../../src/broker/session/alerts.ts"
+import { abandonedQueue, keptQueue, longQueue } from "../../../../src/broker/session/alerts.ts"
 import { adminCall } from "../../../support/adminCall.ts"
+import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
 import { eventually } from "../../../support/eventually.ts"
 import type { Cause, Scene } from "../Cause.ts"
 
@@ -85,6 +86,19 @@ export const causes: ReadonlyArray<Cause> = [{
     ...await fillQueue(scene, 1_000, false),
     message: /acknowledges late: .* the 32 in flight.* raise session\.max_inflight/
   })
+}, {
+  kind: keptQueue,
+  cause: async ({ start }) => {
+    const bridge = bridgeSettings("cloud", "mqtt://127.0.0.1", [{ filter: "t" }], { start: "manual" })
+    const inner = await start((all) => ({ ...all, bridges: [bridge] }))
+    await (await inner.connect(5)).publish("t", "x", { qos: 1 })
+    await Effect.runPromise(inner.broker.reload({ ...inner.broker.currentSettings, bridges: [] }))
+    return {
+      subject: "bridge:cloud",
+      count: 1,
+      end: () => adminCall(inner, "DELETE", "/api/v1/queues/kept/bridge:cloud")
+    }
+  }
 }, {
   kind: abandonedQueue,
   name: "a phone that is away",
