@@ -100,6 +100,8 @@ const nextBackoff = ({ retryMaxMillis, retryMinMillis }: BridgeSettings, lastMil
 
 export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   parts: ConnectionParts
+  /** True once another client with its client id has taken the session at the remote broker. */
+  wasTakenOver = false
   /** Why it must not connect. Undefined: it may. */
   private barred: { readonly state: BarredState; readonly reason: string } | undefined
   private state: BridgeState = "stopped"
@@ -209,9 +211,12 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     return this.connection?.isAccepted === true
   }
 
-  /** True if the remote broker has confirmed exactly the wanted subscriptions. */
+  /** True if the remote broker has confirmed exactly the wanted subscriptions, or has had the time to refuse some. */
   get isSubscribed(): boolean {
-    return this.isConnected && isDeepStrictEqual(this.filtersAtRemotes.get(this.addressInUse), this.parts.filters)
+    const { connection, parts: { filters, settings }, scheduler } = this
+    if (connection?.isAccepted !== true) return false
+    return isDeepStrictEqual(this.filtersAtRemotes.get(this.addressInUse), filters) ||
+      scheduler.now - connection.connectedAt > settings.answerTimeoutMillis
   }
 
   /** Completes when `status` knows the age of the oldest message. */
@@ -452,6 +457,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   connectionEnded(connection: RemoteConnection, ending: RemoteEnding): void {
     if (this.connection !== connection) return
     this.connection = null
+    this.wasTakenOver ||= ending.reasonCode === ReasonCode.SessionTakenOver
     this.detectPoisonMessage(connection, ending)
     if (ending.step === "connack" && ending.reasonCode !== undefined) this.capabilities.refused(ending.reasonCode)
     else if (ending.step !== "connected") this.capabilities.mayHaveNewSession = true

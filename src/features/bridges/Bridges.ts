@@ -12,6 +12,7 @@ import type { Zone } from "../../broker/consumer/Zone.ts"
 import type { HookResult } from "../../broker/publish/MessageHooks.ts"
 import { later, type PublishResult } from "../../broker/publish/publish.ts"
 import type { Source } from "../../broker/publish/Source.ts"
+import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import { needsRetiring, retired, type Target } from "../../broker/session/KeptQueues.ts"
 import {
   bridgeClientId,
@@ -35,6 +36,7 @@ import { type Bar, BridgeConnections, logNoSession } from "./BridgeConnections.t
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
 import { BridgeHistory } from "./history/BridgeHistory.ts"
+import { ensureHistory } from "./history/StoredHistory.ts"
 import type { BridgeSettings, BridgeTopic } from "./settings/bridges.ts"
 import { withMadeBridges } from "./settings/madeBridges.ts"
 import { remoteLimits } from "./settings/remoteLimits.ts"
@@ -289,6 +291,7 @@ export class Bridges {
       if (!isOfBridge(clientId, name) || !needsRetiring(session)) continue
       if (isGone) sessions.kept.keep(zone)
       else if (generationOf(clientId) === sessions.kept.generationIn(zone)) continue
+      if (session instanceof BridgeSession && session.pending > 0) ensureHistory(sessions.bridges, name, session)
       const parts = { ...retired(session), core, zone: core.zoneOf(this.settings, zone), sessions, clientId }
       openSession(parts, supervisor, (failure) => failure === undefined || logNoSession(parts, failure))
     }

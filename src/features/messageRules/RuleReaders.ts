@@ -93,18 +93,19 @@ export class RuleReaders {
   private readInherited(): void {
     const { rule, ruleSessions, sessions, supervisor } = this.parts
     for (const session of ruleSessions.all()) {
-      const { clientId, durable, expiryMillis, inbox, pending, ruleName } = session
+      const { clientId, expiryMillis, inbox, pending, ruleName } = session
       if (ruleName !== rule.name || clientId === this.clientId) continue
       const reader = this.readers.get(clientId)
+      const isInMemory = expiryMillis <= 1
       const isKept = sessions.kept.isKept(ruleZone(ruleName), generationOf(clientId))
       if (isKept || (pending + inbox.messageCount === 0 && expiryMillis !== Infinity)) {
         reader?.stop()
         this.readers.delete(clientId)
-        const hasWrongExpiry = isKept ? needsRetiring(session) : reader !== undefined && durable !== null
+        const hasWrongExpiry = isKept ? needsRetiring(session) : reader !== undefined && !isInMemory
         if (hasWrongExpiry) openSession({ ...this.parts, ...retired(session), clientId }, supervisor, () => {})
       } else if (reader === undefined) {
         session.outliveReader()
-        this.read({ ...retired(), ...durable === null && { expiryMillis: 0 }, clientId, opened: () => {} })
+        this.read({ ...retired(), ...isInMemory && { expiryMillis: 0 }, clientId, opened: () => {} })
       }
     }
   }

@@ -210,7 +210,7 @@ describe("a bridge that is not in the settings any more", () => {
       bridged.isThere = false
       await bridged[how]()
       const session = () => bridged.here.broker.sessions.get("bridge:far")
-      const days = 7 * 24 * 3_600_000
+      const days = 0xffff_fffe * 1000
       await eventually(
         "a session that expires",
         () => session()?.expiryMillis === days && session()?.connected === false
@@ -222,7 +222,7 @@ describe("a bridge that is not in the settings any more", () => {
       await missed.idle()
       missed.client?.drop()
       assert.strictEqual(session()?.pending, pending)
-      // A further start does not begin the seven days anew.
+      // A further start keeps the session.
       const expiresAt = session()?.details.expiresAt ?? 0
       assert.isAtLeast(expiresAt, bridged.here.broker.services.scheduler.now + days - 60_000)
       bridged.isThere = true

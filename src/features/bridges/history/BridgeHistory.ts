@@ -263,8 +263,9 @@ export class BridgeHistory {
       .find((one) => one !== this.generation && !sessions.kept.isKept(bridgeZone(name), one))
     const kept = generation === undefined ? undefined : readHistory(register, name, generation)
     if (generation === undefined || kept === undefined) return
-    const until = Date.now()
-    this.write(withFormer(stored, [kept, ...kept.former].map(({ topics }) => ({ topics, until, usedWith: [] }))))
+    const added = [kept, ...kept.former]
+      .filter(({ topics }) => !stored.former.some((one) => isDeepStrictEqual(one.topics, topics)))
+    this.write(withFormer(stored, added.map(({ topics }) => ({ topics, until: Date.now(), usedWith: [] }))))
     const queues = Array.from(
       { length: kept.connections },
       (_, index) => new ResumedQueue(bridgeClientId(name, index, generation), main)

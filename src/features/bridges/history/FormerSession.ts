@@ -68,6 +68,7 @@ export class FormerSession {
     this.messages = mappings.formerUses
     if (isConnected) this.connectedAt ??= now
     if (isConnected || !main.isConnected) this.excusedAt = now
+    if (connection.wasTakenOver) return { failure: "another client uses that client id" }
     const { failure } = connection.status
     if (now - this.excusedAt > patienceMillis) return { failure }
     if (this.step === "first") {

@@ -1,8 +1,9 @@
 // What all nodes remember of the earlier settings of a bridge, for each generation of its sessions. It has no secrets.
 import { Option, Schema } from "effect"
 import type { BridgeRegister } from "../../../broker/session/bridges/BridgeRegister.ts"
-import { bridgeZone } from "../../../config/sessionIds.ts"
-import { bridgeDirections } from "../settings/bridges.ts"
+import type { BridgeSession } from "../../../broker/session/bridges/BridgeSession.ts"
+import { bridgeZone, generationOf } from "../../../config/sessionIds.ts"
+import { bridgeDirections, bridgeTopicDefaults } from "../settings/bridges.ts"
 
 const Topics = Schema.Array(Schema.Struct({
   filter: Schema.String,
@@ -54,3 +55,11 @@ export const writeHistory = (
 export const generationsOf = (register: BridgeRegister, bridge: string): ReadonlyArray<string> => [
   ...register.notes(bridgeZone(bridge), prefix).keys()
 ]
+
+/** A queue may be older than the history. If it is resumed, a message that fits no topic then keeps its own. */
+export const ensureHistory = (register: BridgeRegister, bridge: string, { clientId, index }: BridgeSession): void => {
+  const generation = generationOf(clientId)
+  const known = readHistory(register, bridge, generation) ??
+    { topics: [{ ...bridgeTopicDefaults, filter: "#" }], usedWith: [], connections: 1, former: [], sessions: [] }
+  writeHistory(register, bridge, generation, { ...known, connections: Math.max(known.connections, index + 1) })
+}

@@ -102,6 +102,18 @@ describe("a file", () => {
     }
   })
 
+  it("deletes none of its former files by default, however fast it rotates", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "emqttd-sink-"))
+    try {
+      await withSink({ type: "file", path: join(folder, "out"), maxFileBytes: 1 }, "", async (write) => {
+        for (let n = 0; n < 30; n++) await write(results({ n }))
+      })
+      assert.lengthOf(readdirSync(folder), 30)
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
+  })
+
   it("is a new one after another program has given it another name", async () => {
     const folder = mkdtempSync(join(tmpdir(), "emqttd-sink-"))
     const path = join(folder, "out")
