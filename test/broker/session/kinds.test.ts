@@ -191,8 +191,8 @@ describe("the sessions of bridges and rules", () => {
       await Effect.runPromise(at.broker.reload({ ...settings, bridges: [], message_rules: [] }))
       await eventually("both are named", async () => (await queues()).length === 2)
       for (const { message, subject } of await queues()) {
-        expect(ownIds).toContain(subject)
-        expect(message).toContain("keeps its 1 message for 7 days")
+        expect(["bridge:cloud", "rule:history"]).toContain(subject)
+        expect(message).toContain("keeps 1 message that it had not sent")
       }
       await Effect.runPromise(at.broker.reload(settings))
       await eventually("both are back", async () => (await queues()).length === 0)

@@ -19,7 +19,7 @@ describe("acknowledgements", () => {
           const { messageId } = await link.receive("publish", { topic, qos, dup: false })
           link.send({ cmd: "puback", messageId })
         }
-        await eventually("nothing waits", () => remote.broker.session(bridgeClientId("b", 0)).pending === 0)
+        await eventually("nothing waits", () => remote.broker.session(bridgeClientId("b", 0, "")).pending === 0)
       }
       link.drop()
     }

@@ -49,7 +49,7 @@ describe("bridges to RabbitMQ", releaseOnly, () => {
       return received.has(`in/${name}/${round}/probe`)
     })
     for (const topic of [`in/${name}/${round}`, `out/${name}/${round}`]) await send(topic).then(() => arrive(topic))
-    await eventually(`nothing waits for ${name}`, () => broker.session(bridgeClientId(name, 0)).pending === 0)
+    await eventually(`nothing waits for ${name}`, () => broker.session(bridgeClientId(name, 0, "")).pending === 0)
   }
 
   beforeAll(async () => {

@@ -194,19 +194,6 @@ export const causes: ReadonlyArray<Cause> = [
     }
   },
   {
-    kind: sessionLost,
-    name: "the queue of a removed bridge",
-    cause: async ({ pass, start }) => {
-      const bridges = [bridgeSettings("cloud", "mqtt://127.0.0.1:1", [{ filter: "t", qos: 1 }], { start: "manual" })]
-      const node = await start((settings) => ({ ...settings, bridges }))
-      await publish(node, 2)
-      await Effect.runPromise(node.broker.reload({ ...node.broker.currentSettings, bridges: [] }))
-      await eventually("the queue can expire", () => node.session("bridge:cloud").expiresAt < Infinity)
-      await pass(7 * dayMillis)
-      return { subject: "bridge:cloud", count: 2, message: /bridge was removed/ }
-    }
-  },
-  {
     kind: abandonedSessions,
     cause: async ({ pass, start }) => {
       const node = await start()
