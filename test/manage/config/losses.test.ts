@@ -31,9 +31,11 @@ it("a dry run counts the messages that a change deletes", async () => {
     .not.toMatch(/message/)
   expect(await effects({ set: { "streams.s.max_bytes": "1MiB" } })).toMatch(/deletes up to 1 message .* stream s/)
   expect(await effects({ unset: ["streams.s"] })).toMatch(/3 messages \(1.1 MiB\) of stream s are deleted/)
-  expect(await effects({ unset: ["bridges.b"] })).toMatch(/deletes 3 messages .* bridge b after 7 days/)
-  expect(await effects({ set: { "bridges.b.topics": [{ filter: "u" }] } })).toMatch(/deletes up to 3 .* bridge b/)
-  expect(await effects({ unset: ["message_rules.r"] })).toMatch(/deletes 3 messages .* message rule r/)
+  expect(await effects({ unset: ["bridges.b"] })).toMatch(/keeps 3 messages .* bridge b until it returns/)
+  expect(await effects({ set: { "bridges.b.topics": [{ filter: "u" }] } })).not.toMatch(/deletes/)
+  expect(await effects({ set: { "bridges.b.topics": [{ filter: "t/#", max_age: "1s" }] } }))
+    .toMatch(/deletes up to 3 .* bridge b/)
+  expect(await effects({ unset: ["message_rules.r"] })).toMatch(/keeps 3 messages .* message rule r/)
   expect(await effects({ set: { "queue.capacity": 2 } })).toMatch(/leaves 1 queue with 3 messages/)
   await expect.poll(() => effects({ set: { "streams.s.max_age": "1s", "retain.expiry": "1s" } }), {
     interval: 400,
