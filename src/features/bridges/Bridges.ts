@@ -238,7 +238,7 @@ export class Bridges {
 
   private add(one: BridgeSettings, generation: string): Effect.Effect<void> {
     return Effect.callback((resume) => {
-      const { placement, run, core: { log, zoneDrops }, sessions, supervisor } = this.parts
+      const { placement, run, core: { log, scheduler, zoneDrops }, sessions, supervisor } = this.parts
       const { name } = one
       const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
       const partsOf = (index: number) => this.partsOf(bridge, index)
@@ -249,7 +249,8 @@ export class Bridges {
         settings: () => bridge.settings,
         partsOf: (settings) => this.partsOf(bridge, 0, settings),
         mappingsOf: (topics) => this.mappingsOf(bridge.settings, topics),
-        register: sessions.bridges
+        register: sessions.bridges,
+        now: () => scheduler.now
       })
       const bridge: Bridge = new Bridge({
         settings: one,
@@ -300,10 +301,12 @@ export class Bridges {
 
   /** Other nodes and workers read their settings a little later, and a session may be on its way here meanwhile. */
   private retireLate(): void {
-    for (const { clientId, services: { zone } } of [...this.parts.sessions.ofBridgesAndRules()].filter(needsRetiring)) {
-      const name = zone.slice(bridgeZone("").length)
-      const isFormer = generationOf(clientId) !== this.parts.sessions.kept.generationIn(zone)
-      if (isOfAnyBridge(clientId) && (isFormer || this.removed.has(name))) this.retire(name)
+    const { sessions } = this.parts
+    for (const { clientId } of [...sessions.ofBridgesAndRules()].filter(needsRetiring)) {
+      if (!isOfAnyBridge(clientId)) continue
+      const [, name = ""] = clientId.split(":")
+      const isFormer = generationOf(clientId) !== sessions.kept.generationIn(bridgeZone(name))
+      if (isFormer || this.removed.has(name)) this.retire(name)
     }
   }
 

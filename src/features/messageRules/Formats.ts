@@ -3,6 +3,7 @@
 // so a corrected template also applies to the backlog. Addresses and passwords are always the present ones.
 // Invariant: no result is written with null for a field that its own SQL did not select.
 import { Option, Record, Redacted, Result, Schema } from "effect"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
 import type { BridgeRegister } from "../../broker/session/bridges/BridgeRegister.ts"
 import { shortDigest } from "../../broker/session/KeptQueues.ts"
@@ -18,8 +19,8 @@ import { isMap, type Step, type Value, withPart } from "./sql/Value.ts"
 import { parseTemplate, valueAt } from "./template.ts"
 
 const Format = Schema.Struct({
-  /** When it was first used, in ms since 1970. */
-  at: Schema.Finite,
+  /** A later format of the rule has a greater one. */
+  serial: Schema.Int,
   sql: Schema.String,
   /** The type of its sink. "" if it has none. */
   type: Schema.String,
@@ -30,7 +31,7 @@ const Format = Schema.Struct({
 })
 type Format = typeof Format.Type
 
-const decode = Schema.decodeUnknownOption(Schema.fromJsonString(Format))
+const decode = Schema.decodeUnknownOption(Format)
 
 /** For each message rule. A result of a forgotten format is written only if it has all fields. */
 const maxFormats = 100
@@ -141,18 +142,19 @@ export class Formats {
       (one) => one !== undefined
     )
     const format = { sql, type: sink?.type ?? "", templates, paths: Object.values(this.paths).flat().map(shown) }
-    const { at: _, ...first } = this.read("") ?? { ...format, at: 0 }
+    const { serial: _, ...first } = this.read("") ?? { ...format, serial: 0 }
     const id = shortDigest(first) === shortDigest(format) ? "" : shortDigest(format)
     this.current = id || undefined
     if (this.read(id) !== undefined) return
+    const serialOf = (one: string) => this.read(one)?.serial ?? 0
     const others = [...register.notes(this.zone, "format ").keys()].filter((one) => one !== "")
-      .sort((one, other) => (this.read(other)?.at ?? 0) - (this.read(one)?.at ?? 0))
+      .sort((one, other) => serialOf(other) - serialOf(one))
     for (const old of others.slice(maxFormats - 2)) register.setNote(this.zone, `format ${old}`, undefined)
-    register.setNote(this.zone, `format ${id}`, JSON.stringify({ at: Date.now(), ...format }))
+    register.setNote(this.zone, `format ${id}`, JSON.stringify({ serial: serialOf(others[0] ?? "") + 1, ...format }))
   }
 
   private read(id: string): Format | undefined {
-    return Option.getOrUndefined(decode(this.register.note(this.zone, `format ${id}`)))
+    return Option.getOrUndefined(decode(readRoundedJson(this.register.note(this.zone, `format ${id}`) ?? "")))
   }
 
   fit(stored: Envelope): Fitted {

@@ -479,7 +479,8 @@ export class MessageRules {
     )
     return Effect.forEach(left, (session) =>
       Effect.callback<void>((resume) => {
-        const { clientId, services: { zone } } = session
+        const { clientId } = session
+        const zone = ruleZone(session.ruleName)
         sessions.kept.keep(zone, sessions.remote !== null)
         const parts = { ...retired(session), zone: core.zoneOf(settings, zone), sessions, clientId }
         openSession(parts, supervisor, () => resume(Effect.void))

@@ -19,6 +19,7 @@ import { generationsOf, readHistory, type RemoteSession, type StoredHistory, wri
 interface HistoryParts {
   readonly generation: string
   readonly register: BridgeRegister
+  readonly now: () => number
   readonly connections: BridgeConnections
   readonly settings: () => BridgeSettings
   /** Returns the parts of a first connection with these settings. */
@@ -65,6 +66,8 @@ export class BridgeHistory {
   private session: FormerSession | undefined
   private resumed: { readonly generation: string; readonly queues: ReadonlyArray<ResumedQueue> } | undefined
   private uses = 0
+  /** When this node has got the former topics. Their own times may come from the clock of another node. */
+  private learnedAt = 0
   private neededAt = 0
   private drainedAt: number | undefined
   private isWriting = false
@@ -139,11 +142,11 @@ export class BridgeHistory {
   // --- topics ------------------------------------------------------------------------------------------------------
 
   private record(): void {
-    const { generation, register, settings } = this.parts
+    const { generation, now, register, settings } = this.parts
     const { connections, name, topics } = settings()
     const known = readHistory(register, name, generation) ??
       { topics, usedWith: [], connections, former: [], sessions: [] }
-    const replaced = { topics: known.topics, until: Date.now(), usedWith: known.usedWith }
+    const replaced = { topics: known.topics, until: now(), usedWith: known.usedWith }
     const history = isDeepStrictEqual(known.topics, topics)
       ? known
       : withFormer({ ...known, topics, usedWith: [] }, [replaced])
@@ -152,19 +155,16 @@ export class BridgeHistory {
 
   /** The register calls back, and the bridge is steered again meanwhile. */
   private write(history: StoredHistory): void {
-    const { connections, generation, mappingsOf, register, settings } = this.parts
-    const [main] = connections.all
-    if (main === undefined) return
-    const { scheduler } = main.parts.core
+    const { connections, generation, mappingsOf, now, register, settings } = this.parts
+    if (connections.all.length === 0) return
     if (!isDeepStrictEqual(history.former, this.stored?.former)) {
-      this.neededAt = scheduler.now
+      this.learnedAt = this.neededAt = now()
       this.drainedAt = undefined
     }
     this.stored = history
-    const offset = scheduler.now - scheduler.clock.toSystemTime(scheduler.now)
     this.former = history.former.map(({ topics, until, usedWith }) => ({
       mappings: mappingsOf(topics),
-      until: until + offset,
+      until,
       wasUsed: isAt(settings(), usedWith)
     }))
     for (const { parts } of connections.all) parts.mappings.former = this.former
@@ -183,10 +183,9 @@ export class BridgeHistory {
     const isSettled = this.resumed === undefined && all.every(({ isSubscribed }) => isSubscribed)
     if (uses !== this.uses || !isSettled) this.neededAt = now
     this.uses = uses
-    const changedAt = Math.max(...this.former.map(({ until }) => until))
     const hasOlder = () =>
       all.some(({ status: { oldestMillis = Infinity, queuedMessages } }) =>
-        queuedMessages > 0 && now - oldestMillis <= changedAt + unusedMillis
+        queuedMessages > 0 && now - oldestMillis <= this.learnedAt + unusedMillis
       )
     if (!isSettled || hasOlder()) return void (this.drainedAt = undefined)
     this.drainedAt ??= now
@@ -265,7 +264,7 @@ export class BridgeHistory {
     if (generation === undefined || kept === undefined) return
     const added = [kept, ...kept.former]
       .filter(({ topics }) => !stored.former.some((one) => isDeepStrictEqual(one.topics, topics)))
-    this.write(withFormer(stored, added.map(({ topics }) => ({ topics, until: Date.now(), usedWith: [] }))))
+    this.write(withFormer(stored, added.map(({ topics }) => ({ topics, until: this.parts.now(), usedWith: [] }))))
     const queues = Array.from(
       { length: kept.connections },
       (_, index) => new ResumedQueue(bridgeClientId(name, index, generation), main)

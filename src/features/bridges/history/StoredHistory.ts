@@ -1,5 +1,6 @@
 // What all nodes remember of the earlier settings of a bridge, for each generation of its sessions. It has no secrets.
 import { Option, Schema } from "effect"
+import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import type { BridgeRegister } from "../../../broker/session/bridges/BridgeRegister.ts"
 import type { BridgeSession } from "../../../broker/session/bridges/BridgeSession.ts"
 import { bridgeZone, generationOf } from "../../../config/sessionIds.ts"
@@ -31,26 +32,26 @@ const StoredHistory = Schema.Struct({
   usedWith: Schema.Array(Schema.String),
   /** The largest number of connections. */
   connections: Schema.Int,
-  /** The newest first. */
+  /** The newest first. `until` is a time of the broker's clock. */
   former: Schema.Array(Schema.Struct({ topics: Topics, until: Schema.Finite, usedWith: Schema.Array(Schema.String) })),
   sessions: Schema.Array(RemoteSession)
 })
 export type StoredHistory = typeof StoredHistory.Type
 
-const json = Schema.fromJsonString(Schema.toCodecJson(StoredHistory))
+const json = Schema.toCodecJson(StoredHistory)
 const [decode, encode] = [Schema.decodeUnknownOption(json), Schema.encodeSync(json)]
 
 const prefix = "history "
 
 export const readHistory = (register: BridgeRegister, bridge: string, generation: string): StoredHistory | undefined =>
-  Option.getOrUndefined(decode(register.note(bridgeZone(bridge), prefix + generation)))
+  Option.getOrUndefined(decode(readRoundedJson(register.note(bridgeZone(bridge), prefix + generation) ?? "")))
 
 export const writeHistory = (
   register: BridgeRegister,
   bridge: string,
   generation: string,
   history: StoredHistory | undefined
-): void => register.setNote(bridgeZone(bridge), prefix + generation, history && encode(history))
+): void => register.setNote(bridgeZone(bridge), prefix + generation, history && JSON.stringify(encode(history)))
 
 export const generationsOf = (register: BridgeRegister, bridge: string): ReadonlyArray<string> => [
   ...register.notes(bridgeZone(bridge), prefix).keys()
