@@ -346,7 +346,8 @@ export class Exchanges {
   /** Resends packets that were sent before `sentBefore`. Only 3.1 and 3.1.1 clients get this on a live connection. */
   retry(sentBefore: number, acl: ReadAuthorizer | null): void {
     const { connection } = this
-    if (connection === null || this.inflight.size === 0 || connection.outlet.congested) return
+    // While bytes wait for a slow link, the first copy may be among them.
+    if (connection === null || this.inflight.size === 0 || connection.outlet.unsentBytes > 0) return
     for (const entry of this.inflight.inOrder()) {
       if (!entry.sent || entry.sentAt > sentBefore || !entry.written || entry.batch > this.journal.committed) continue
       this.sendAgain(connection, entry, acl)
