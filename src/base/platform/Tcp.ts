@@ -66,6 +66,8 @@ export interface TcpSocket {
   write(buffer: Buffer, start: number, end: number, tailBytes?: number): boolean
   /** Bytes that `write` accepted and the kernel has not accepted yet. */
   readonly bufferedBytes: number
+  /** The kernel accepts bytes only while it has fewer unsent ones than this. It works on Bun on Linux. */
+  limitUnsent?(bytes: number): void
   /**
    * Half-closes the connection after all waiting bytes are sent, so the remote end can read everything. `close` follows
    * when the remote end has closed too. Call `destroy` if you do not want to wait for that.
@@ -108,6 +110,10 @@ export class WrappedSocket implements TcpSocket {
 
   write(buffer: Buffer, start: number, end: number, tailBytes?: number): boolean {
     return this.raw.write(buffer, start, end, tailBytes)
+  }
+
+  limitUnsent(bytes: number): void {
+    this.raw.limitUnsent?.(bytes)
   }
 
   end(): void {
@@ -175,6 +181,8 @@ export interface TcpListenOptions {
   readonly backlog: number
   /** TCP keep alive: the kernel probes a connection after this time without traffic, in ms. 0 or undefined = never. */
   readonly keepAliveMillis?: number | undefined
+  /** The first value of `limitUnsent` for each connection. Undefined = no limit. */
+  readonly maxUnsentBytes?: number | undefined
   /** Permissions of a Unix socket's file. Undefined = as the umask of the process allows. */
   readonly unixMode?: number | undefined
   readonly preface?: Preface | undefined

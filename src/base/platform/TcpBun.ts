@@ -9,6 +9,7 @@ import { setImmediate } from "node:timers"
 import { errorMessage } from "../std/errors.ts"
 import { AcceptGate } from "./AcceptGate.ts"
 import { withPreface } from "./Preface.ts"
+import { limitUnsent } from "./socketOptions.ts"
 import { listenFailed, type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
 import { tuneListener } from "./tuneListener.ts"
 import { keepingOthersOut, onUnixPath } from "./unixSocket.ts"
@@ -65,6 +66,10 @@ class BunSocket<S> implements TcpSocket {
     else this.rest[this.rest.length - 1] = Buffer.concat([last, bytes])
     this.restBytes += end - from
     return false
+  }
+
+  limitUnsent(bytes: number): void {
+    if (!this.closed) limitUnsent(this.socket, bytes)
   }
 
   end(): void {

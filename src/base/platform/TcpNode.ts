@@ -9,6 +9,7 @@ import type { Duplex } from "node:stream"
 import { AcceptGate } from "./AcceptGate.ts"
 import { withPreface } from "./Preface.ts"
 import { runtime } from "./runtimeName.ts"
+import { limitUnsent } from "./socketOptions.ts"
 import {
   type ListenFailed,
   listenFailed,
@@ -44,6 +45,10 @@ export class NodeSocket<S extends Stream = Socket> implements TcpSocket {
     if (!this.socket.writable || end <= start) return !this.socket.writableNeedDrain
     // The stream may keep the range, and the caller will overwrite it. So it gets a copy.
     return this.socket.write(Buffer.from(buffer.subarray(start, end)))
+  }
+
+  limitUnsent(bytes: number): void {
+    limitUnsent(this.socket, bytes)
   }
 
   end(): void {

@@ -15,6 +15,7 @@ import { findHttpChecks } from "./findHttpChecks.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
 import { RecordSocket } from "./RecordSocket.ts"
 import { runtime } from "./runtimeName.ts"
+import { crossedBytes } from "./socketOptions.ts"
 import {
   type NamedClient,
   type PeerCertificate,
@@ -110,10 +111,14 @@ const closedUnused: HandshakeFailure = { code: "ECONNRESET", reason: "closed aft
 /** A closed socket waits this long for the runtime's report, which normally comes in the same turn. */
 const reportMillis = 100
 
+/** A handshake gets its time limit again if this many bytes have crossed within it, but only so many times in all. */
+const leastProgressBytes = 100
+const maxPeriods = 6
+
 interface Handshake {
   /** A socket forgets its address when it is closed. */
   readonly address: string
-  readonly timer: ReturnType<typeof setTimeout>
+  timer: ReturnType<typeof setTimeout>
   readonly fail: (failure: HandshakeFailure) => void
 }
 
@@ -134,7 +139,13 @@ class Handshakes {
     const fail = (failure: HandshakeFailure) => {
       if (this.end(socket) !== undefined) failed(failure)
     }
-    this.under.set(socket, { address, timer: setTimeout(() => fail(tooLong), timeoutMillis), fail })
+    const check = (period: number, bytesBefore: number) => {
+      const bytes = crossedBytes(socket) ?? socket.bytesRead
+      if (period === maxPeriods || bytes - bytesBefore < leastProgressBytes) return fail(tooLong)
+      handshake.timer = setTimeout(check, timeoutMillis, period + 1, bytes)
+    }
+    const handshake: Handshake = { address, timer: setTimeout(check, timeoutMillis, 1, 0), fail }
+    this.under.set(socket, handshake)
     socket.once("close", () => {
       // Deno closes the socket first, and then reports the certificate that it has rejected.
       if (this.under.has(socket)) setTimeout(() => fail(closedEarly), reportMillis)
@@ -303,7 +314,7 @@ const tlsServer = <S>(
     ...contexts().usual,
     requestCert: options.clientCertificate !== "off",
     rejectUnauthorized: options.clientCertificate === "required",
-    handshakeTimeout: options.handshakeTimeoutMillis,
+    handshakeTimeout: maxPeriods * options.handshakeTimeoutMillis,
     noDelay: true,
     // Deno also calls this for clients that send no server name. Bun does not, see `exchange`.
     SNICallback: (serverName, respond) => respond(null, contexts().of(serverName))

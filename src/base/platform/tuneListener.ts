@@ -1,8 +1,9 @@
-// Calls libc to set two options of a listening socket that Bun does not offer: a backlog above 512, and TCP keep alive.
-// Accepted sockets inherit the keep alive.
+// Calls libc to set options of a listening socket that Bun does not offer: a backlog above 512, TCP keep alive, and a
+// limit for unsent bytes. Accepted sockets inherit the last two.
 // If this fails, the listener still works without these options.
 import { bunFfi } from "./bunFfi.ts"
 import { openLibc } from "./openLibc.ts"
+import { limitUnsent } from "./socketOptions.ts"
 import type { TcpListenOptions } from "./Tcp.ts"
 
 /** SOL_SOCKET and SO_KEEPALIVE, then TCP's idle time, interval and number of probes, for macOS and Linux. */
@@ -17,7 +18,10 @@ const probes = 5
 /** `listener` is Bun's listener with its descriptor. Returns false if the options could not be set. */
 export const tuneListener = (
   listener: object | undefined,
-  { backlog, keepAliveMillis = 0 }: Pick<TcpListenOptions, "backlog" | "keepAliveMillis">
+  { backlog, keepAliveMillis = 0, maxUnsentBytes }: Pick<
+    TcpListenOptions,
+    "backlog" | "keepAliveMillis" | "maxUnsentBytes"
+  >
 ): boolean => {
   const ffi = bunFfi()
   if (listener === undefined || !("fd" in listener) || typeof listener.fd !== "number" || ffi === undefined) {
@@ -43,6 +47,7 @@ export const tuneListener = (
     set(IPPROTO_TCP, names.count, probes)
     set(names.level, names.keepAlive, 1)
   }
+  if (maxUnsentBytes !== undefined) limitUnsent(listener, maxUnsentBytes)
   libc.close()
   return true
 }

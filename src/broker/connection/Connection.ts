@@ -47,13 +47,16 @@ import {
 import { Incoming, type Publisher } from "./publish/Incoming.ts"
 import { acceptance, connackVersion, fittingConnack, fittingDisconnect, refusalConnack } from "./responses.ts"
 import { type OtherResult, RuleAsking } from "./RuleAsking.ts"
-import { ChunkMailbox, takeFrames } from "./takeFrames.ts"
+import { ChunkMailbox, progressAfter, slowestBytesPerSecond, takeFrames } from "./takeFrames.ts"
 
 /** A client that does not read its last bytes is disconnected after this time, in ms. */
 const lingerMillis = 5_000
 
 /** Before the broker closes a connection, its acks may wait this long for the store and for other nodes, in ms. */
 const drainMillis = 1_000
+
+/** A client with a congested outlet may send packets and read nothing for this long, or for its keep alive, in ms. */
+const unreadMillis = 600_000
 
 const noFarewell = new Uint8Array(0)
 
@@ -217,7 +220,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
 
   /** Bytes that the socket has not taken yet. */
   get bufferedBytes(): number {
-    return this.socket.bufferedBytes
+    return this.phase === Phase.Closed ? this.socket.bufferedBytes : this.outlet.waitingBytes
   }
 
   // --- the mailbox -------------------------------------------------------------------------------------------------
@@ -295,6 +298,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.drained) {
       this.drained = false
       this.outlet.drained()
+      // A client in a long download may be unable to ping, or may wait for its last PINGRESP.
+      if (this.session !== null) this.idle.lastReceivedAt = this.scheduler.now
       this.session?.wake()
     }
     // While the broker reads nothing from a client, the client does not count as silent.
@@ -337,7 +342,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
    * responses, the broker stops reading from it.
    */
   get takesFrames(): boolean {
-    return !this.busy && (this.socketGone || (!this.outlet.congested && !this.isHeld))
+    return !this.busy && (this.socketGone || (this.outlet.takesResponses && !this.isHeld))
   }
 
   nextFrame(): boolean {
@@ -355,7 +360,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       this.chunks.workedOff()
       return false
     }
-    this.idle.lastReceivedAt = this.scheduler.now
+    const rate = this.session === null ? slowestBytesPerSecond.connecting : slowestBytesPerSecond.connected
+    this.idle.lastReceivedAt = progressAfter(this.idle.lastReceivedAt, chunk.length, rate, this.scheduler.now)
     this.services.counters.bytes_received_total += chunk.length
     if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) {
       if (isHttpCheck(chunk)) {
@@ -402,6 +408,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.phase === Phase.AwaitingConnect || session === null) {
       return this.onControl(decodeControl(this.reader, this.version))
     }
+    this.idle.lastReceivedAt = this.scheduler.now
     switch (type) {
       case PacketType.Publish:
         return this.publishing(session).onPublish(this.reader)
@@ -493,6 +500,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.listener.admitted(this)
     if (session.isForBridge) this.recogniseBridge()
     this.accepting = true
+    this.idle.lastReceivedAt = this.scheduler.now
     this.accepted = {
       connectedAt: this.scheduler.now,
       keepAliveSeconds: attempt.keepAliveSeconds,
@@ -696,7 +704,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   private closeSocket(hasSentDisconnect: boolean): void {
-    this.outlet.flush()
+    this.outlet.flushAll()
     // Without a DISCONNECT of the client, the socket is only half closed. After a full close, bytes that the client
     // still sends would cause a reset, and the client could lose the reason.
     if (hasSentDisconnect && this.socket.hangUp !== undefined) this.socket.hangUp()
@@ -713,14 +721,14 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   private adviceOn({ because, clause }: Ending): string | undefined {
-    const { connectedAt, incoming, scheduler, services, session, sessionId, version } = this
+    const { connectedAt, incoming, keepAliveSeconds, scheduler, services, session, sessionId, version } = this
     // Only a client that leaves or falls silent by itself may have given up at a packet.
-    const inflight = because === "closed" || because === "keepalive_timeout"
-      ? session?.details.outgoing?.inflight
-      : undefined
+    const hasGivenUp = because === "closed" || because === "keepalive_timeout"
+    const inflight = hasGivenUp ? session?.details.outgoing?.inflight : undefined
+    const begun = hasGivenUp ? { down: this.outlet.begunPacketBytes, up: this.reader.pendingBytes } : undefined
     const repeatsRefused = incoming?.repeatsRefused === true
     const last = { clientId: clientKeyOf(sessionId), version, connectedAt, clause, repeatsRefused, inflight }
-    return loopAdvice(last, services.log.history, scheduler.now)
+    return loopAdvice({ ...last, keepAliveSeconds, begun }, services.log.history, scheduler.now)
   }
 
   /** Tells the session at once, before the client's next connection can arrive. A second call does nothing. */
@@ -765,7 +773,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     const { now } = this.scheduler
     const isAccepted = this.phase === Phase.Connected || this.phase === Phase.Waiting
     if (this.isHeld || this.phase === Phase.Waiting) this.idle.lastReceivedAt = now
-    if (now < this.dueAt && isAccepted) return this.idle.set(this.dueAt)
+    if (now < this.dueAt) return this.idle.set(this.dueAt)
     // CONNACK may wait for the store, whose own limit then ends the wait with a reason.
     if (this.phase === Phase.Opening && this.services.journal.admission.delaysWrites) return this.idle.set(now + 1_000)
     if (now >= this.idle.endsAt) {
@@ -773,6 +781,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     }
     if (this.enhanced instanceof EnhancedAuth && now >= this.enhanced.dueAt) {
       return this.reauthenticate(this.enhanced.late())
+    }
+    if (now >= this.unreadDueAt) {
+      const reason = `the client has read nothing for ${Math.round((now - this.outlet.stalledSince) / 1000)} s`
+      this.services.counters.connections_timed_out_total++
+      return this.disconnect(ReasonCode.QuotaExceeded, reason)
     }
     // The retry of a renewal is due, but waits for a packet.
     if (isAccepted && now < this.idle.dueAt) return this.idle.set(Math.min(this.idle.dueAt, now + 1_000))
@@ -784,6 +797,10 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   private get dueAt(): number {
-    return Math.min(this.idle.dueAt, this.enhanced?.dueAt ?? Infinity)
+    return Math.min(this.idle.dueAt, this.enhanced?.dueAt ?? Infinity, this.unreadDueAt)
+  }
+
+  private get unreadDueAt(): number {
+    return this.outlet.stalledSince + Math.max(unreadMillis, this.idle.idleMillis)
   }
 }

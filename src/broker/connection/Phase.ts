@@ -96,7 +96,7 @@ export const endingOf = (settings: Settings, packet: Disconnect, endsWithSession
  * which deadline has passed.
  */
 export class IdleTimer {
-  /** In ms, as all times here. */
+  /** When the client last made progress. In ms, as all times here. */
   lastReceivedAt: number
   /** How long the client may be silent. */
   idleMillis: number

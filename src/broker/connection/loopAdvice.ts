@@ -10,11 +10,14 @@ export interface LastMoment {
   readonly clientId: string
   readonly version: ProtocolVersion
   readonly connectedAt: number
+  readonly keepAliveSeconds: number
   /** The clause of the protocol error that has ended it. */
   readonly clause: string | undefined
   /** The client has repeated a refused QoS 2 message. */
   readonly repeatsRefused: boolean
   readonly inflight: InflightWindow | undefined
+  /** The size of a packet that is under way to the client, and the bytes that have arrived of one from the client. */
+  readonly begun: { readonly down: number; readonly up: number } | undefined
 }
 
 const ofClauses: ReadonlyMap<string | undefined, string> = new Map([
@@ -35,6 +38,10 @@ const refusedAgain = "the client repeats a refused QoS 2 message and disconnects
 const largeMessage = "the client gives up at a message of more than 10 KiB, as rumqttc does by default. " +
   "Raise the maximum packet size in the client (rumqttc: set_max_packet_size)"
 
+const slowMessage = (direction: "to" | "from", size: string, keepAliveSeconds: number): string =>
+  `one message of ${size} ${direction} the client takes longer on its link than its keep alive of ${keepAliveSeconds} s, ` +
+  "so the client gives up waiting for PINGRESP. Send large data in chunks, or raise the keep alive in the client"
+
 const repeatedPubrel = "the client gives up at a repeated PUBREL, as rumqttc does. " +
   "Subscribe with QoS 1, and delete the session with emqttd ctl sessions delete"
 
@@ -48,15 +55,18 @@ export const leakedWindowAdvice = "if the client has stopped publishing, it coun
 const earlierEnds = 2
 const loopMillis = 10 * 60_000
 
+/** Even a slow link carries a smaller message within a usual keep alive. */
+const slowMessageBytes = 32 * 1024
+
 /** The packet that causes a loop is sent this soon after CONNACK, in ms. */
 const startMillis = 5_000
 
 export const loopAdvice = (last: LastMoment, history: ClientEvents, now: number): string | undefined => {
-  const advice = ofClauses.get(last.clause) ?? (last.repeatsRefused ? refusedAgain : undefined)
+  const advice = ofClauses.get(last.clause) ?? (last.repeatsRefused ? refusedAgain : ofSlowMessage(last, now))
   if (advice === undefined && (last.inflight?.size ?? 0) === 0) return undefined
-  const ends = history.ofClient(last.clientId).filter(({ at, info }) =>
-    info.event === "disconnected" && at > now - loopMillis
-  )
+  const since = now -
+    Math.max(loopMillis, (earlierEnds + 1) * Math.min(now - last.connectedAt, 2_000 * last.keepAliveSeconds))
+  const ends = history.ofClient(last.clientId).filter(({ at, info }) => info.event === "disconnected" && at > since)
   if (ends.length < earlierEnds) return undefined
   if (advice !== undefined) return advice
   for (const entry of last.inflight?.inOrder() ?? []) {
@@ -66,6 +76,23 @@ export const loopAdvice = (last: LastMoment, history: ClientEvents, now: number)
   }
   return undefined
 }
+
+/** A client gives up for its keep alive only after that time. One that refuses a size gives up at once. */
+const ofSlowMessage = ({ begun, connectedAt, inflight, keepAliveSeconds }: LastMoment, now: number) => {
+  const pingedBefore = now - keepAliveSeconds * 1000
+  if (begun === undefined || keepAliveSeconds === 0 || connectedAt > pingedBefore) return undefined
+  // The kernel or a proxy may have taken the whole message.
+  const sizes = (inflight?.inOrder() ?? []).map(({ message, sent, sentAt }) =>
+    message !== null && sent && sentAt <= pingedBefore ? message.end - message.start : 0
+  )
+  const down = sizes.reduce((one, other) => Math.max(one, other), begun.down)
+  if (down >= slowMessageBytes) return slowMessage("to", kibibytes(down), keepAliveSeconds)
+  return begun.up < slowMessageBytes
+    ? undefined
+    : slowMessage("from", `more than ${kibibytes(begun.up)}`, keepAliveSeconds)
+}
+
+const kibibytes = (bytes: number): string => `${Math.floor(bytes / 1024)} KiB`
 
 const ofUnacknowledged = ({ message, state }: InflightEntry, version: ProtocolVersion): string | undefined => {
   if (state === ExchangeState.AwaitingPubcomp) return repeatedPubrel

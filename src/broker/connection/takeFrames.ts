@@ -39,6 +39,16 @@ export const takeFrames = (source: FrameSource, scheduler: Scheduler): boolean =
   return true
 }
 
+/** The slowest arrival of a packet that counts as progress. Before the login, a connection has to be faster. */
+export const slowestBytesPerSecond = { connected: 100, connecting: 1_000 } as const
+
+/**
+ * Returns the time of the last progress after `bytes` of an incomplete packet have arrived. Each byte makes up for some
+ * silence, so a sender that trickles falls behind until its time limit ends it.
+ */
+export const progressAfter = (progressAt: number, bytes: number, bytesPerSecond: number, now: number): number =>
+  Math.min(now, progressAt + bytes * 1000 / bytesPerSecond)
+
 /**
  * The bytes that the platform has read for one connection and that the connection has not handled yet.
  * Invariant: a full mailbox stops reading from the socket until all bytes are handled. So it never holds more than its

@@ -18,7 +18,7 @@ const localhostIpv6 = "::1"
 const closedPorts = new Set<number>()
 const whileCopied = { times: 50, schedule: Schedule.spaced(10) }
 
-export interface Accepting<S> extends TcpHandlers<S>, Pick<TcpListenOptions, "afterQueuedWork"> {
+export interface Accepting<S> extends TcpHandlers<S>, Pick<TcpListenOptions, "afterQueuedWork" | "maxUnsentBytes"> {
   /** Called when a connection was closed because it has no valid PROXY header. */
   readonly onPrefaceFailed: (reason: string, remoteAddress: string) => void
 }
@@ -49,6 +49,7 @@ export const bind = Effect.fnUntraced(function* <S>(
     unixMode: Number.parseInt(unixMode, 8),
     preface,
     reusePort,
+    maxUnsentBytes: listener.maxUnsentBytes,
     afterQueuedWork: listener.afterQueuedWork
   }
   const wasOwn = closedPorts.has(port)

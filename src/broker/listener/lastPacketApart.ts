@@ -29,8 +29,9 @@ export class PacketSocket extends WrappedSocket {
     return this.raw.peerCertificate
   }
 
-  override write(buffer: Buffer, start: number, end: number): boolean {
-    return this.raw.write(buffer, start, end, lastPacketBytes(buffer, start, end))
+  /** A caller that writes only a part of a packet passes `tailBytes`. */
+  override write(buffer: Buffer, start: number, end: number, tailBytes?: number): boolean {
+    return this.raw.write(buffer, start, end, tailBytes ?? lastPacketBytes(buffer, start, end))
   }
 }
 

@@ -6,8 +6,8 @@ export const connection = section({
   isLive: true,
   fields: {
     connectTimeoutMillis: setting("connect_timeout", "Time limit for CONNECT", duration("100ms", "10m"), "10s")`
-      Time limit from the accepted socket to a complete CONNECT, {range}. After it the socket is closed. Raise it for
-      satellite links.`,
+      Time limit from the accepted socket to a complete CONNECT, {range}. After it the socket is closed. Each 1,000
+      bytes that arrive add one second. Raise it for satellite links.`,
     maxPacketSize: setting("max_packet_size", "Maximum message size", size("128B", "268435460B"), "16MiB", "uniform")`
       The largest packet that a client may send. The broker disconnects a client that sends a larger one. Each client
       can make the broker hold this amount of memory.
@@ -29,7 +29,8 @@ export const connection = section({
       Length of a client id in bytes, {range}. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2).`,
     keepAliveMultiplier: setting("keep_alive_multiplier", "Keep alive tolerance", decimal(1, 10), 1.5)`
       A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep
-      Alive timeout (3.x: closed), and its will is published. {range}; MQTT specifies 1.5.`,
+      Alive timeout (3.x: closed), and its will is published. {range}; MQTT specifies 1.5. A client is not silent while
+      a large packet arrives from it with at least 100 bytes a second, or while it reads a backlog of messages.`,
     maxKeepAliveSeconds: setting("max_keep_alive", "Maximum keep alive", integer(0, 65_535), 0)`
       The longest Keep Alive in seconds, {range}; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients
       are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected

@@ -246,7 +246,8 @@ const fields = {
     for an ESP8266: the broker does not see a client's request for small records. Larger messages still arrive, in
     several records. With Deno the broker does not start if this is below 16KiB.`,
   handshakeTimeoutMillis: setting("handshake_timeout", "Time limit for the handshake", duration("100ms", "10m"), "10s")`
-    Time limit for a TLS handshake, {range}. After it the connection is closed.`,
+    Time limit for a TLS handshake, {range}. After it the connection is closed. A handshake that makes progress gets
+    this time again, up to six times in all.`,
   maxHandshakes: setting("max_handshakes", "Maximum handshakes", integer(1, 1_000_000), 1_000)`
     TLS handshakes at the same time, or connections that wait for their PROXY header, {range}. A further connection is
     closed, so that connected clients keep their service.`,

@@ -80,6 +80,8 @@ const lookMillis = 1_000
  */
 const maxUnacknowledgedConnections = 2
 const maxFailuresPerMessage = 3
+/** A bridge is stalled if this many connections in a row have ended without getting a message across. */
+const stalledAfterConnections = 2
 /** Limit of remembered topics whose messages were dropped. The next message with such a topic is dropped sooner. */
 const maxRefusedTopics = 1_000
 /** Limit of messages for `local_status_topic` that wait for a plugin. */
@@ -142,6 +144,10 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private readonly capabilitiesOfRemotes = new Map<string, RemoteCapabilities>()
   private unacknowledgedConnections = 0
   private messageFailures = 0
+  /** The number of connections in a row that have ended in silence. */
+  private timeouts = 0
+  /** The connections in a row that have ended before a message was across. */
+  private unfinished: { readonly direction: "out" | "in"; readonly count: number; readonly since: number } | undefined
   private readonly refusedTopics = new Set<string>()
 
   constructor(parts: ConnectionParts) {
@@ -168,6 +174,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   bar(state: BarredState, reason: string): void {
     this.barred = { state, reason }
+    this.unfinished = undefined
     this.wake()
   }
 
@@ -181,6 +188,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.accepted.clear()
     this.capabilitiesOfRemotes.clear()
     this.retryAt = 0
+    this.unfinished = undefined
     this.stopAttempt()
     this.connection?.disconnect("the settings of the bridge have changed")
     this.wake()
@@ -191,11 +199,12 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   get status(): ConnectionStatus {
-    const { connection, failedAt, failure, reason, retryAt, since, state } = this
+    const { connection, failedAt, failure, reason, retryAt, since, stall, state } = this
     return {
       clientId: this.parts.remoteClientId,
       state,
-      reason,
+      reason: state === "connected" && stall !== undefined ? `no progress: ${stall.reason}` : reason,
+      stall,
       failure,
       failedAt,
       address: shownAddress(this.addressInUse),
@@ -217,6 +226,28 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     if (connection?.isAccepted !== true) return false
     return isDeepStrictEqual(this.filtersAtRemotes.get(this.addressInUse), filters) ||
       scheduler.now - connection.connectedAt > settings.answerTimeoutMillis
+  }
+
+  private get stall(): ConnectionStatus["stall"] {
+    const { connection, parts: { settings }, scheduler: { now }, unfinished } = this
+    // From then on, the alert bridge_down says more.
+    if (connection === null && now - this.since > (bridgeDown.delayMillis ?? 0)) return undefined
+    if (unfinished !== undefined && unfinished.count >= stalledAfterConnections && !this.hasRecovered) {
+      const what = unfinished.direction === "out" ? "a message was acknowledged" : "a large message had arrived"
+      return { since: unfinished.since, reason: `${unfinished.count} connections in a row ended before ${what}` }
+    }
+    const since = connection?.unacknowledgedSince ?? Infinity
+    const isLate = now - since >= 2 * settings.answerTimeoutMillis
+    return isLate ? { since, reason: "the remote broker acknowledges no message" } : undefined
+  }
+
+  /** True if the message at which the last connections have ended is across, or does not wait any more. */
+  private get hasRecovered(): boolean {
+    const { connection, scheduler: { now }, unfinished } = this
+    if (unfinished?.direction === "out") return this.pending === 0 || (connection?.acknowledged ?? 0) > 0
+    if (connection?.isAccepted !== true) return false
+    return connection.hasReceivedLarge ||
+      (now - connection.connectedAt >= goodAfterMillis && !connection.isReceivingLarge)
   }
 
   /** Completes when `status` knows the age of the oldest message. */
@@ -274,14 +305,14 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     const { lazyIdleMillis } = this.parts.settings
     if (connection.isAccepted && now - connection.connectedAt >= goodAfterMillis) {
       this.backoffMillis = 0
-      if (connection.isCautious) {
+      if (connection.isCautious && !connection.isTransferring && connection.unacknowledgedSince === Infinity) {
         this.unacknowledgedConnections = 0
         this.messageFailures = 0
         return connection.disconnect("no message is in doubt any more")
       }
     }
     if (this.isLazy) {
-      if (this.pending > 0) this.usedAt = now
+      if (this.pending > 0 || connection.isTransferring) this.usedAt = now
       if (now - this.usedAt >= lazyIdleMillis) return connection.disconnect("no messages wait")
     }
     if (connection.isAccepted) this.lookForFirst(connection, now)
@@ -413,6 +444,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       remoteLimits: limits,
       connectTimeoutMillis: settings.connectTimeoutMillis,
       answerTimeoutMillis: settings.answerTimeoutMillis,
+      timeouts: this.timeouts,
       isCautious: this.unacknowledgedConnections >= maxUnacknowledgedConnections,
       atRemote: this.filtersAtRemote(remoteClientId)
     }
@@ -456,6 +488,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   connectionEnded(connection: RemoteConnection, ending: RemoteEnding): void {
     if (this.connection !== connection) return
+    if (ending.step === "connected") this.noteProgress(connection, ending)
     this.connection = null
     this.wasTakenOver ||= ending.reasonCode === ReasonCode.SessionTakenOver
     this.detectPoisonMessage(connection, ending)
@@ -468,6 +501,17 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     }
     if (ending.step === "connack" && this.tryNextProtocol(ending)) return this.wake()
     this.failed(ending.reason)
+  }
+
+  private noteProgress(connection: RemoteConnection, { isByRemote }: RemoteEnding): void {
+    if (this.hasRecovered) this.unfinished = undefined
+    if (!isByRemote) return
+    const { acknowledged, hasReceivedLarge, hasTimedOut, isReceivingLarge, unacknowledgedSince } = connection
+    this.timeouts = !hasTimedOut ? 0 : acknowledged > 0 ? 1 : this.timeouts + 1
+    const isOut = acknowledged === 0 && unacknowledgedSince < Infinity
+    if (!isOut && (hasReceivedLarge || !isReceivingLarge)) return
+    const { count = 0, since = this.scheduler.now } = this.unfinished ?? {}
+    this.unfinished = { direction: isOut ? "out" : "in", count: count + 1, since }
   }
 
   /**

@@ -34,6 +34,8 @@ export interface ConnectionStatus extends Waiting {
   readonly clientId: string
   readonly state: BridgeState
   readonly reason: string
+  /** Set while the bridge connects, but gets no message across. */
+  readonly stall?: { readonly since: number; readonly reason: string } | undefined
   /** Why the last attempt or connection failed, and when. Without a failure they are "" and undefined. */
   readonly failure: string
   readonly failedAt: number | undefined

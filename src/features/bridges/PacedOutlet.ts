@@ -60,12 +60,17 @@ export class PacedOutlet extends Outlet {
     if (this.isPaused) this.congested = true
   }
 
+  override drained(): void {
+    super.drained()
+    if (this.isPaused) this.congested = true
+  }
+
   get isPaused(): boolean {
     return this.left <= 0 && this.clock.now < this.sliceEndsAt
   }
 
   /** The pause is over. */
   resume(): void {
-    if (!this.isPaused) this.drained()
+    if (!this.isPaused) this.remeasure()
   }
 }

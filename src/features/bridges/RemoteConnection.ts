@@ -19,6 +19,7 @@ import { type ConsumerParts, type RefusedFilter, SessionClient } from "../../bro
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { InflightEntry } from "../../broker/session/outgoing/InflightWindow.ts"
 import { OutgoingAliases } from "../../broker/session/outgoing/OutgoingAliases.ts"
+import { smallestSlice } from "../../broker/session/outgoing/SendQueue.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
@@ -30,6 +31,7 @@ import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { bridgeLimited } from "./alerts.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
+import { LinkProgress } from "./LinkProgress.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
 import { type InputParts, RemoteInput } from "./RemoteInput.ts"
 import { connectPacket, statusPacket } from "./remoteLogin.ts"
@@ -41,6 +43,8 @@ export interface RemoteParts extends ConsumerParts, InputParts, WantedSubscripti
   readonly translation: BridgeTranslation
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
+  /** The number of connections before this one that have ended in silence. */
+  readonly timeouts: number
   /** The remote broker gets one message at a time, because one of them may end the connection. */
   readonly isCautious: boolean
 }
@@ -67,6 +71,9 @@ type Phase = (typeof Phase)[keyof typeof Phase]
 /** A remote broker that does not close its half of the connection is cut off after this time, in ms. */
 const lingerMillis = 2_000
 
+/** A connection that ends within an incoming packet of this size may have failed because of that packet. */
+const largePacketBytes = 16 * 1024
+
 /** [MQTT-7.0.0-1] The broker is a client of the remote broker. */
 export class RemoteConnection extends SessionClient implements Publisher, Timed {
   limits: ReceivedConnack | undefined = undefined
@@ -74,6 +81,10 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   roundTripMillis: number | undefined = undefined
   /** Messages that the remote broker has acknowledged on this connection. */
   acknowledged = 0
+  /** True once a large packet has arrived completely. */
+  hasReceivedLarge = false
+  /** True if the connection has ended because the link made no progress. */
+  hasTimedOut = false
   override translation: BridgeTranslation
   protected override readonly parts: RemoteParts
   private readonly socket: TcpSocket
@@ -87,8 +98,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private incoming: Incoming | null = null
   private timer: Timer<Timed> | undefined
   private readonly begunAt: number
-  /** When PINGREQ was sent. 0 means that no PINGREQ waits for a response. */
-  private pingedAt = 0
+  private readonly progress: LinkProgress
   private nextPingAt = Infinity
   private pingMillis = Infinity
   private readonly paced: PacedOutlet | undefined
@@ -99,14 +109,18 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private readonly subscriptions: RemoteSubscriptions
 
   constructor(socket: TcpSocket, parts: RemoteParts, owner: RemoteOwner) {
-    const { core, remoteLimits, zone } = parts
+    const { answerTimeoutMillis, core, login, remoteLimits, timeouts, zone } = parts
+    const { maximumPacketSize } = login
+    const progress = new LinkProgress(socket, { answerTimeoutMillis, timeouts, maximumPacketSize })
+    socket.limitUnsent?.(smallestSlice)
     const paced = remoteLimits.maxPublishRate === Infinity
       ? undefined
-      : new PacedOutlet(socket, core, zone.settings.connection.writeHighWatermarkBytes, remoteLimits, (until) =>
+      : new PacedOutlet(progress, core, zone.settings.connection.writeHighWatermarkBytes, remoteLimits, (until) =>
         this.pauseUntil(until))
-    super("bridge connection", paced ?? zone.outlet(socket), parts)
+    super("bridge connection", paced ?? zone.outlet(progress), parts)
     this.paced = paced
-    const { login } = this.parts = parts
+    this.progress = progress
+    this.parts = parts
     this.socket = socket
     this.owner = owner
     this.version = login.version
@@ -130,12 +144,27 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     return this.parts.isCautious
   }
 
+  /** True while bytes wait for the link, or a large packet is arriving. */
+  get isTransferring(): boolean {
+    return this.outlet.unsentBytes > 0 || this.isReceivingLarge
+  }
+
+  get isReceivingLarge(): boolean {
+    return this.input.reader.pendingBytes >= largePacketBytes
+  }
+
+  /** Since when a message waits for its acknowledgement while nothing leaves. Infinity: no message waits. */
+  get unacknowledgedSince(): number {
+    return Math.max(this.oldestSentAt, this.progress.sentAt)
+  }
+
   // --- the mailbox -------------------------------------------------------------------------------------------------
 
   onChunk(chunk: Buffer): void {
     if (this.phase === Phase.Closed) return
     this.spoken ??= otherProtocol(chunk) ?? "MQTT"
     this.input.chunks.push(chunk)
+    this.progress.onBytes(chunk.length, this.isReceivingLarge, this.scheduler.refresh())
     this.wake()
   }
 
@@ -166,9 +195,11 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     }
     if (this.drained) {
       this.drained = false
+      this.progress.sentAt = this.scheduler.now
       this.outlet.drained()
       this.session?.wake()
     }
+    if (this.isHeld || this.isBusy) this.progress.onHeard(this.scheduler.now)
     let isAllRead: boolean
     try {
       this.takeEvents()
@@ -207,12 +238,12 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
 
   /** Backpressure: true while the bridge reads nothing from the remote broker. */
   private get isHeld(): boolean {
-    if (this.outlet.congested && this.paced?.isPaused !== true) return true
     return (!this.isDeferring && this.incoming?.isFull === true) || this.session?.isBehind === true
   }
 
   get takesFrames(): boolean {
-    return !this.isOver && !this.isBusy && (this.socketGone || !this.isHeld)
+    const takesResponses = this.outlet.takesResponses || this.paced?.isPaused === true
+    return !this.isOver && !this.isBusy && (this.socketGone || (takesResponses && !this.isHeld))
   }
 
   /** Part of `FrameSource`. */
@@ -237,6 +268,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     }
     switch (type) {
       case PacketType.Publish:
+        if (this.input.reader.end - this.input.reader.start >= largePacketBytes) this.hasReceivedLarge = true
         if (!this.isDeferring) this.publishing.onPublish(this.input.reader)
         else if ((this.input.reader.header & 6) === 0) this.parts.tally.count("refused")
         return
@@ -251,10 +283,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       case PacketType.Unsuback:
         return this.subscriptions.onUnsuback(this.input.reader)
       case PacketType.Pingresp:
-        if (this.pingedAt !== 0) this.roundTripMillis = this.scheduler.refresh() - this.pingedAt
-        this.pingedAt = 0
-        if (!this.accepting) this.accept()
-        return
+        return this.onPingresp()
       case PacketType.Disconnect: {
         const { bodyStart, buffer, end } = this.input.reader
         const code = end > bodyStart ? buffer[bodyStart] ?? 0 : 0
@@ -263,6 +292,13 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       default:
         throw new ProtocolError(ReasonCode.ProtocolError, "MQTT5-2.1.2", `a packet of type ${type}`)
     }
+  }
+
+  private onPingresp(): void {
+    const now = this.scheduler.refresh()
+    const pingedAt = this.progress.onPingresp(this.oldestSentAt, now)
+    if (pingedAt !== undefined) this.roundTripMillis = now - pingedAt
+    if (!this.accepting) this.accept()
   }
 
   private get publishing(): Incoming {
@@ -313,6 +349,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       )
     }
     this.acknowledged++
+    this.progress.sentAt = this.scheduler.now
     if (type !== PacketType.Pubcomp && this.parts.tally.measures(this.scheduler.now)) this.measure(packed & 0xffff)
     this.session?.acknowledge(packed | type << 24)
   }
@@ -429,11 +466,10 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   }
 
   private get nextCheckAt(): number {
-    return Math.min(this.nextPingAt, this.pausedUntil, this.scheduler.now + this.parts.answerTimeoutMillis / 2)
+    return Math.min(this.nextPingAt, this.pausedUntil, this.scheduler.now + this.parts.answerTimeoutMillis / 4)
   }
 
   private onDeadline(now: number): void {
-    const { answerTimeoutMillis } = this.parts
     if (this.phase !== Phase.Connected && this.phase !== Phase.Waiting) {
       return this.endedByRemote(
         this.phase === Phase.AwaitingConnack
@@ -446,31 +482,42 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       this.paced?.resume()
       this.session?.wake()
     }
-    if (this.pingedAt !== 0 && now - this.pingedAt >= answerTimeoutMillis) {
-      return this.endedByRemote("the remote broker does not respond any more")
-    }
-    if (this.hasUnacknowledged(now - answerTimeoutMillis)) {
-      return this.endedByRemote("the remote broker did not acknowledge a message in time (answer_timeout)")
-    }
+    this.checkProgress(now)
+    if (this.isOver) return
     if (now >= this.nextPingAt) {
       this.nextPingAt = now + this.pingMillis
-      if (this.pingedAt === 0) this.ping()
+      // During a long download, the remote broker gets nothing else that keeps the connection alive.
+      if (!this.progress.awaitsPingresp || this.outlet.unsentBytes === 0) this.ping()
     }
     this.setTimer(this.nextCheckAt)
   }
 
+  private checkProgress(now: number): void {
+    const { oldestSentAt, progress } = this
+    if (progress.isSilent(oldestSentAt, now)) {
+      this.hasTimedOut = true
+      return this.endedByRemote("the remote broker does not respond any more (answer_timeout)")
+    }
+    // The session may not have seen an acknowledgement that has come in this turn.
+    if (progress.sentAt < now && progress.isUnacknowledged(oldestSentAt)) {
+      return this.endedByRemote("the remote broker did not acknowledge a message in time (answer_timeout)")
+    }
+    if (progress.wantsProof(oldestSentAt, now)) this.ping()
+  }
+
   private ping(): void {
-    this.pingedAt = this.scheduler.now
+    this.progress.onPing(this.scheduler.now)
     this.outlet.appendBytes(pingreq)
   }
 
-  /** True if a message that this connection sent earlier than `before` is still unacknowledged. */
-  private hasUnacknowledged(before: number): boolean {
-    if (this.connectedAt > before || this.outlet.congested) return false
-    const inflight = this.present?.details.outgoing?.inflight
-    if (inflight === undefined || inflight.size === 0) return false
-    for (const { sent, sentAt, written } of inflight.unordered()) if (sent && written && sentAt < before) return true
-    return false
+  /** When this connection has sent the oldest message that is still unacknowledged. Infinity: there is none. */
+  private get oldestSentAt(): number {
+    const inflight = this.accepting ? this.present?.details.outgoing?.inflight : undefined
+    let oldest = Infinity
+    for (const { sent, sentAt, written } of inflight?.unordered() ?? []) {
+      if (sent && written && sentAt < oldest) oldest = sentAt
+    }
+    return oldest
   }
 
   // --- the end -----------------------------------------------------------------------------------------------------
@@ -500,7 +547,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     if (!this.socketGone) {
       if (this.accepting) this.tellStatus(false)
       if (wasAccepted) this.outlet.appendBytes(encodeDisconnect(this.version, reasonCode, []))
-      this.outlet.flush()
+      this.outlet.flushAll()
       this.input.chunks.discard()
       this.socket.end()
       this.setTimer(this.scheduler.now + lingerMillis)

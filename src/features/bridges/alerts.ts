@@ -15,6 +15,19 @@ export const bridgeDown: AlertKind = {
   isNamedByOperator: true
 }
 
+export const bridgeStalled: AlertKind = {
+  name: "bridge_stalled",
+  severity: "warning",
+  title: "A bridge connects, but makes no progress",
+  advice: "Check the remote broker and the link. If the link breaks during each transfer of a large message, send " +
+    "such data in chunks. Later messages wait meanwhile. See: emqttd ctl bridges show NAME",
+  manual: "docs/reference/bridges.md#slow-links",
+  ends: "check",
+  delayMillis: 60_000,
+  concern: "bridge",
+  isNamedByOperator: true
+}
+
 export const bridgeQueueNearlyFull: AlertKind = {
   name: "bridge_queue_nearly_full",
   severity: "warning",

@@ -30,7 +30,7 @@ export const bridges: Feature = {
       if (losses.isLocked) losses.whenUnlocked(renew)
     },
     provides: BridgesService,
-    whileOff: { ends: [alerts.bridgeDown, alerts.bridgeQueueNearlyFull] },
+    whileOff: { ends: [alerts.bridgeDown, alerts.bridgeStalled, alerts.bridgeQueueNearlyFull] },
     load: () => import("./layer.ts")
   }]
 }

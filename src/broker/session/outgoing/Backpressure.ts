@@ -15,7 +15,7 @@ export interface Sender extends Waiter {
   readonly sentBytes: number
   /** The same, but shared messages count with their `partOf`. It visits each message in flight. */
   measureSent(): number
-  /** Changes when the client reads or acknowledges. */
+  /** Rises when the client reads or acknowledges. */
   readonly progress: number
   readonly unreadBytes: number
   disconnectStalled(): void
@@ -31,7 +31,7 @@ export interface Wanted {
 const sentShare = 3 / 8
 const minReserve = 16 * 1024 * 1024
 
-/** A client without progress is stalled after this time. Some sockets show none within a packet, so its size adds time. */
+/** A client without progress is stalled after this time. The kernel shows progress in steps, so sent bytes add time. */
 const stallSeconds = 5
 const slowBytesPerSecond = 128 * 1024
 
@@ -147,7 +147,7 @@ export class Backpressure {
     for (const claim of claims) {
       const { sender, sender: { progress } } = claim
       const before = former.get(sender)
-      const seconds = before?.progress === progress ? before.seconds + 1 : 0
+      const seconds = before !== undefined && progress <= before.progress ? before.seconds + 1 : 0
       this.stalls.set(sender, { progress, seconds })
       const isStalled = seconds >= stallSeconds + sender.sentBytes / slowBytesPerSecond
       if (isNeeded && isStalled && claim.bytes > littleBytes && this.shares.isExceededBy(claim)) {

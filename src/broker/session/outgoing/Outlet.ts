@@ -1,19 +1,18 @@
 // The way out to one client: ranges of bytes that are written to the socket once a turn. The connection and its session
-// append to it. The scheduler flushes it when no actor has anything left to do. Bytes leave in the order in
-// which they were appended, and nothing leaves after `close`.
+// append to it. The scheduler flushes it when no actor has anything left to do. Packets leave in the order in
+// which they were appended, except that responses pass messages on a slow link (SendQueue.ts). Nothing leaves after
+// `close`.
 import type { Scheduler, Task } from "../../../base/otp/Scheduler.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import type { FollowedClient, Observers } from "../../../metrics/Observers.ts"
 import type { Frame } from "../../../mqtt/Message.ts"
 import type { Output } from "../../../mqtt/Output.ts"
+import { PacketType } from "../../../mqtt/Packet.ts"
 import { largePacket } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
+import { type OutletSocket, SendQueue, smallestSlice } from "./SendQueue.ts"
 
-/** The part of a socket that an outlet needs (`platform/Tcp.ts`). */
-export interface OutletSocket {
-  write(buffer: Buffer, start: number, end: number): boolean
-  readonly bufferedBytes: number
-}
+export type { OutletSocket }
 
 /**
  * If more than this waits within a turn, it is written at once. Otherwise the burst of one turn would look like
@@ -23,6 +22,12 @@ const earlyFlushBytes = 256 * 1024
 
 /** The high watermark if `connection.write_high_watermark` is 0. */
 const defaultHighWatermark = 1024 * 1024
+
+/** A client is read while its messages congest the outlet, until this many bytes of responses wait with them. */
+const maxResponseBytes = 16 * 1024
+
+/** More than any kernel holds for a socket. */
+const noKernelLimit = 2 ** 30
 
 /**
  * The buffer in which the packets of a turn are encoded. All outlets of a broker share it. It starts again at 0 after
@@ -57,7 +62,8 @@ export class Outlet implements Task {
   congested = false
   /** The client that gets these bytes, for a live trace. */
   private readonly client: FollowedClient | null
-  private readonly socket: OutletSocket
+  /** A SendQueue takes the place of the socket when it is needed. */
+  private socket: OutletSocket
   private readonly scheduler: Scheduler
   readonly arena: Arena
   readonly counters: Counters
@@ -91,6 +97,27 @@ export class Outlet implements Task {
     this.arena = arena
     this.counters = counters
     this.setWatermark = highWatermark
+    // A burst that fits into the kernel's buffer must not be dropped.
+    if (this.dropsQos0) socket.limitUnsent?.(noKernelLimit)
+  }
+
+  private get queue(): SendQueue | undefined {
+    return this.socket instanceof SendQueue ? this.socket : undefined
+  }
+
+  /** False if the remote end leaves so many responses unread that its further packets have to wait. */
+  get takesResponses(): boolean {
+    return !this.congested || (this.messagesSent > 0 && (this.queue?.responseBytes ?? 0) < maxResponseBytes)
+  }
+
+  /** Since when the congested socket has sent nothing. Infinity if it is not congested. */
+  get stalledSince(): number {
+    return this.congested ? this.queue?.blockedAt ?? Infinity : Infinity
+  }
+
+  /** The size of a large packet of which the socket has got only a part, or 0. */
+  get begunPacketBytes(): number {
+    return this.queue?.begunPacketBytes ?? 0
   }
 
   private get highWatermark(): number {
@@ -142,8 +169,14 @@ export class Outlet implements Task {
       this.end = end
     }
     this.pending += end - start
+    if (this.congested && (buffer[start] ?? 0) >> 4 !== PacketType.Publish) this.countResponse(end - start)
     // The copy of a large packet has to count before the next session makes its own.
     if (this.pending >= earlyFlushBytes || end - start >= largePacket) this.flush()
+  }
+
+  private countResponse(bytes: number): void {
+    const { queue } = this
+    if (queue !== undefined) queue.responseBytes += bytes
   }
 
   /** Adds a whole control packet, whose bytes nobody else changes. */
@@ -170,17 +203,34 @@ export class Outlet implements Task {
     this.buffer = null
     this.pending = 0
     this.counters.bytes_sent_total += pending
+    if (pending > smallestSlice) this.useQueue()
     const taken = this.earlier === null
       ? this.socket.write(buffer, this.start, this.end)
       : this.writeJoined(this.earlier, buffer, pending)
     // `drained` follows only if the socket did not take the whole write.
     if (taken && this.unsent === 0) this.congested = false
-    else this.measure(taken ? 0 : this.socket.bufferedBytes)
+    else this.measure(taken ? 0 : this.useQueue().bufferedBytes)
   }
 
-  /** The socket has sent everything. */
+  /** Gives the socket everything, before its end. */
+  flushAll(): void {
+    this.flush()
+    this.queue?.release()
+  }
+
+  /** The socket has sent all that it had. */
   drained(): void {
+    this.queue?.drained()
+    this.remeasure()
+  }
+
+  protected remeasure(): void {
     this.measure(this.socket.bufferedBytes)
+  }
+
+  private useQueue(): SendQueue {
+    const queue = this.queue ?? new SendQueue(this.socket, this.scheduler, !this.dropsQos0)
+    return this.socket = queue
   }
 
   private measure(unsent: number): void {
@@ -188,11 +238,14 @@ export class Outlet implements Task {
     // No session pauses a client that only leaves responses unread. Congestion stops its requests.
     this.congested = unsent > (this.messagesSent === 0 && this.memory.isShort ? 0 : this.highWatermark)
     this.unsent = unsent
+    const { queue } = this
+    if (queue !== undefined && !this.congested) queue.responseBytes = 0
     this.memory.unsentChanged(difference)
   }
 
   close(): void {
     this.closed = true
+    this.queue?.clear()
     if (this.unsent > 0) this.measure(0)
     this.buffer = null
     this.earlier = null

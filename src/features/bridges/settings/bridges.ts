@@ -112,8 +112,9 @@ const fields = {
   connectTimeoutMillis: setting("connect_timeout", "Time limit for connecting", duration("100ms", "10m"), "10s")`
     Time limit for each step of connecting: name, TCP, TLS, response to CONNECT. {range}.`,
   answerTimeoutMillis: setting("answer_timeout", "Time limit for acknowledgements", duration("1s", "1h"), "30s")`
-    The remote broker has this time to acknowledge a message, {range}. After it, the bridge connects again and repeats
-    the message.`,
+    The remote broker has this time to acknowledge a message that has arrived there, and the link may make no progress
+    for this time while a response is due, {range}. After it, the bridge connects again and repeats the message. A
+    transfer that keeps moving may take longer.`,
   retryMinMillis: setting("retry_min", "First retry pause", duration("100ms", "1h"), "1s")`
     The pause before the second attempt to connect, {range}. Later pauses are longer, up to retry_max, and vary at
     random, so that not all bridges come back at once.`,
