@@ -15,7 +15,7 @@ import type { LimitsSettings, ListenerSettings, Settings } from "../../config/Se
 import { type Blame, type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { Connection } from "../connection/Connection.ts"
 import type { ConnectionServices, ListenerHandle } from "../connection/ConnectionServices.ts"
-import { smallestSlice } from "../session/outgoing/SendQueue.ts"
+import { smallestSlice } from "../session/outgoing/SliceQueue.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { refusalsAtATime } from "./openFiles.ts"
 import type { Overload } from "./Overload.ts"
@@ -105,7 +105,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     return `listeners.${this.settings.name}.${key}`
   }
 
-  /** The SendQueue of a connection raises this limit if its link is fast. */
+  /** The SliceQueue of a connection raises this limit if its link is fast. */
   readonly maxUnsentBytes = smallestSlice
 
   readonly afterQueuedWork = (run: () => void): void => this.services.scheduler.enqueue({ run })

@@ -573,6 +573,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     const { session } = this
     const sent = session?.details.outgoing?.inflight.inOrder().find(({ written }) => written)
     if (step !== "connected" || !mayBlameMessage || sent === undefined) return
+    // A remote broker refuses a size at once. A long transfer that breaks shows only that the link is bad.
+    if (connection.outlet.begunPacketBytes > 0 && this.scheduler.now - sent.sentAt >= goodAfterMillis) return
     if (!connection.isCautious) {
       this.unacknowledgedConnections++
       return

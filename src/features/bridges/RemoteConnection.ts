@@ -19,7 +19,7 @@ import { type ConsumerParts, type RefusedFilter, SessionClient } from "../../bro
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { InflightEntry } from "../../broker/session/outgoing/InflightWindow.ts"
 import { OutgoingAliases } from "../../broker/session/outgoing/OutgoingAliases.ts"
-import { smallestSlice } from "../../broker/session/outgoing/SendQueue.ts"
+import { smallestSlice } from "../../broker/session/outgoing/SliceQueue.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"

@@ -1,5 +1,6 @@
 // What leaves, in which order, in how many writes; with a socket that records.
 import { assert, describe, it } from "@effect/vitest"
+import { generate } from "mqtt-packet"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { Observers } from "../../../src/metrics/Observers.ts"
 import { Output } from "../../../src/mqtt/Output.ts"
@@ -15,6 +16,9 @@ class RecordingSocket {
     return this.bufferedBytes === 0
   }
 }
+
+const publishOf = (bytes: number): Buffer =>
+  generate({ cmd: "publish", topic: "t", payload: "x".repeat(bytes), qos: 0, dup: false, retain: false })
 
 const setUp = (highWatermark = 1_000_000) => {
   const socket = new RecordingSocket()
@@ -98,18 +102,38 @@ describe("Outlet", () => {
 
   it("a large burst is written at once, so that the turn is not mistaken for congestion; order holds", async () => {
     const { outlet, socket, turn } = setUp()
-    const block = Buffer.alloc(50_000, "x")
+    const block = publishOf(50_000)
     for (let i = 0; i < 6; i++) outlet.append(block, 0, block.length)
     outlet.append(Buffer.from("end"), 0, 3)
-    assert.strictEqual(socket.writes.length, 1)
+    const burst = block.toString("latin1").repeat(6)
+    assert.strictEqual(socket.writes.join(""), burst)
     await turn()
-    assert.strictEqual(socket.writes.join(""), "x".repeat(300_000) + "end")
+    assert.strictEqual(socket.writes.join(""), burst + "end")
   })
 
   it("a large packet is written at once, so that its copy counts before the next one is made", () => {
     const { outlet, socket } = setUp()
-    outlet.append(Buffer.alloc(70_000), 0, 70_000)
-    assert.strictEqual(socket.writes.length, 1)
+    const packet = publishOf(70_000)
+    outlet.append(packet, 0, packet.length)
+    assert.strictEqual(socket.writes.join(""), packet.toString("latin1"))
+  })
+
+  it("takes 16 KiB of responses while messages congest it, and none while only responses do", () => {
+    const { outlet, socket } = setUp(10)
+    const respond = (bytes: number) => {
+      for (let sent = 0; sent < bytes; sent += 2) outlet.appendBytes(Buffer.of(0xd0, 0))
+      outlet.flush()
+    }
+    socket.bufferedBytes = 11
+    respond(2)
+    assert.isFalse(outlet.takesResponses)
+    outlet.messagesSent++
+    const packet = publishOf(70_000)
+    outlet.append(packet, 0, packet.length)
+    respond(16_382)
+    assert.isTrue(outlet.takesResponses)
+    respond(2)
+    assert.isFalse(outlet.takesResponses)
   })
 
   it("is congested while the socket holds more than the watermark", async () => {

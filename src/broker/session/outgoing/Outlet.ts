@@ -1,6 +1,6 @@
 // The way out to one client: ranges of bytes that are written to the socket once a turn. The connection and its session
 // append to it. The scheduler flushes it when no actor has anything left to do. Packets leave in the order in
-// which they were appended, except that responses pass messages on a slow link (SendQueue.ts). Nothing leaves after
+// which they were appended, except that responses pass messages on a slow link (SliceQueue.ts). Nothing leaves after
 // `close`.
 import type { Scheduler, Task } from "../../../base/otp/Scheduler.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
@@ -10,7 +10,7 @@ import type { Output } from "../../../mqtt/Output.ts"
 import { PacketType } from "../../../mqtt/Packet.ts"
 import { largePacket } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
-import { type OutletSocket, SendQueue, smallestSlice } from "./SendQueue.ts"
+import { type OutletSocket, SliceQueue, smallestSlice } from "./SliceQueue.ts"
 
 export type { OutletSocket }
 
@@ -62,7 +62,7 @@ export class Outlet implements Task {
   congested = false
   /** The client that gets these bytes, for a live trace. */
   private readonly client: FollowedClient | null
-  /** A SendQueue takes the place of the socket when it is needed. */
+  /** A SliceQueue takes the place of the socket when it is needed. */
   private socket: OutletSocket
   private readonly scheduler: Scheduler
   readonly arena: Arena
@@ -101,8 +101,8 @@ export class Outlet implements Task {
     if (this.dropsQos0) socket.limitUnsent?.(noKernelLimit)
   }
 
-  private get queue(): SendQueue | undefined {
-    return this.socket instanceof SendQueue ? this.socket : undefined
+  private get queue(): SliceQueue | undefined {
+    return this.socket instanceof SliceQueue ? this.socket : undefined
   }
 
   /** False if the remote end leaves so many responses unread that its further packets have to wait. */
@@ -228,8 +228,8 @@ export class Outlet implements Task {
     this.measure(this.socket.bufferedBytes)
   }
 
-  private useQueue(): SendQueue {
-    const queue = this.queue ?? new SendQueue(this.socket, this.scheduler, !this.dropsQos0)
+  private useQueue(): SliceQueue {
+    const queue = this.queue ?? new SliceQueue(this.socket, this.scheduler, !this.dropsQos0)
     return this.socket = queue
   }
 

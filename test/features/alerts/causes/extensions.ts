@@ -1,7 +1,8 @@
 import { Effect } from "effect"
 import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { bridgeDown, bridgeQueueNearlyFull } from "../../../../src/features/bridges/alerts.ts"
+import { onTestFinished } from "vitest"
+import { bridgeDown, bridgeQueueNearlyFull, bridgeStalled } from "../../../../src/features/bridges/alerts.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../../src/features/bridges/settings/bridges.ts"
 import {
   messageRuleDefaults,
@@ -18,6 +19,8 @@ import { sinkDefaults } from "../../../support/sinkDefaults.ts"
 import { openInbox } from "../channels/Inbox.ts"
 import { adminCall } from "../../../support/adminCall.ts"
 import { freePort } from "../../../support/freePort.ts"
+import { eventually } from "../../../support/eventually.ts"
+import { Relay } from "../../../support/Relay.ts"
 import type { Cause, Scene } from "../Cause.ts"
 
 /** The remote broker starts when the row ends. */
@@ -59,6 +62,22 @@ const startRule = async ({ start }: Scene, status: number, more: Partial<Message
 export const causes: ReadonlyArray<Cause> = [{
   kind: bridgeDown,
   cause: async (scene) => ({ subject: "cloud", message: /^It is not connected: /, end: (await startBridge(scene)).end })
+}, {
+  kind: bridgeStalled,
+  cause: async ({ start, startOther }) => {
+    let breaks = true
+    const link = await Relay.start((await startOther()).broker.addresses[0]?.port ?? 0, {
+      watch: (chunk) => breaks && chunk.includes("picture") && link.cut()
+    })
+    onTestFinished(() => link.close())
+    const topics = [{ ...bridgeTopicDefaults, filter: "up" }]
+    const bridge = { ...bridgeDefaults, name: "cloud", addresses: [`mqtt://${link.host}`], topics }
+    const times = { answerTimeoutMillis: 1_000, retryMinMillis: 100, retryMaxMillis: 100 }
+    const inner = await start((settings) => ({ ...settings, bridges: [{ ...bridge, ...times }] }))
+    await (await inner.connect(5)).publish("up", "picture", { qos: 1 })
+    await eventually("the bridge has tried twice", () => link.connections > 2)
+    return { subject: "cloud", message: /^It makes no progress: \d connections in a row/, end: () => breaks = false }
+  }
 }, {
   kind: bridgeQueueNearlyFull,
   cause: async (scene) => {

@@ -35,7 +35,7 @@ const passingTypes = [PacketType.Puback, PacketType.Pubrec, PacketType.Pubcomp, 
 
 const nothing = Buffer.alloc(0)
 
-export class SendQueue implements OutletSocket {
+export class SliceQueue implements OutletSocket {
   /** The bytes of the responses that were added while the outlet was congested. The outlet counts them. */
   responseBytes = 0
   /** Since when the socket has a slice that it has not sent. Infinity: it takes more. */
