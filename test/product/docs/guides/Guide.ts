@@ -6,15 +6,14 @@ import { assert } from "@effect/vitest"
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import * as fs from "node:fs"
-import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
 import { createInterface } from "node:readline"
 import { onTestFinished } from "vitest"
 import { onlyIf } from "../../../support/applicable.ts"
 import { projectRoot, sourceProgram } from "../../../support/brokerCommand.ts"
+import { Relay } from "../../../support/Relay.ts"
 import { brokerInShell } from "../../../support/Terminal.ts"
-import { relay } from "./relay.ts"
 
 const namespaces = [
   ...(process.getuid?.() === 0 ? [] : ["--map-root-user"]),
@@ -70,7 +69,7 @@ export class Guide {
   private steps: ReadonlyArray<Step>
   private readonly bash: ChildProcessWithoutNullStreams
   private readonly statuses: AsyncIterator<string>
-  private readonly servers: Array<net.Server> = []
+  private readonly servers: Array<Relay> = []
   private scripts = 0
 
   /** `page` is a path in the repository. Everything ends with the test. */
@@ -136,7 +135,7 @@ export class Guide {
   /** Lets the commands reach a server of the test at the port that the page names. */
   async forward(documentedPort: number, serverPort: number): Promise<void> {
     const socket = path.join(this.own, `out-${documentedPort}`)
-    this.servers.push(await relay(socket, serverPort))
+    this.servers.push(await Relay.start(serverPort, { at: socket }))
     await this.relayInside(documentedPort, socket)
   }
 
@@ -144,9 +143,9 @@ export class Guide {
   async expose(documentedPort: number, port = 0): Promise<number> {
     const socket = path.join(this.own, `in-${documentedPort}`)
     await this.relayInside(socket, documentedPort)
-    const server = await relay(port, socket)
+    const server = await Relay.start(socket, { at: port })
     this.servers.push(server)
-    return (server.address() as net.AddressInfo).port
+    return server.port
   }
 
   private async relayInside(from: number | string, to: number | string): Promise<void> {

@@ -99,6 +99,14 @@ it("a command is acknowledged, waits for a sleeping device, or expires", canRunG
   assert.notInclude(await guide.shell("emqttd sub -i valve-7 -c -q 1 -t valve-7/command -W 1 || true"), "flush")
 })
 
+it("a firmware image arrives in chunks, and the script stops if the device has left", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/firmware.md")
+  assert.lengthOf((await guide.run()).match(/^pump-7 +acknowledged after/gm) ?? [], 5)
+  const output = await guide.shell(`wait $!; sed -i s/60s/1s/ send-firmware.sh
+    bash send-firmware.sh pump-7 image.bin 16384 || echo "exit code $?"`)
+  assert.deepStrictEqual(output.match(/^(offset|exit code) \d+/gm), ["offset 16384", "exit code 3"])
+})
+
 it("Node-RED gets a user, and another client ID gets copies", canRunGuides, async () => {
   const guide = new Guide("docs/guides/node-red.md")
   await guide.run()
