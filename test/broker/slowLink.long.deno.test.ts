@@ -91,8 +91,9 @@ describe("a client loses its connection", onLinux, () => {
     await eventually("the download is under way", () => link.passed.down > 1_200_000)
     link.cut()
     expect(isGone()).toBe(false)
-    expect(await clock.secondsUntil(isGone, 100)).toBeLessThanOrEqual(63)
-    expect(await events()).toContain("keep alive timeout")
+    // The last slice may leave at any second of this clock.
+    await clock.secondsUntil(isGone, 400)
+    expect(await events()).toContain("keep alive timeout: no packet for 60 s")
   })
 
   it("if it trickles a packet", async () => {

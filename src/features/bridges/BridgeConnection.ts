@@ -506,9 +506,9 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private noteProgress(connection: RemoteConnection, { isByRemote }: RemoteEnding): void {
     if (this.hasRecovered) this.unfinished = undefined
     if (!isByRemote) return
-    const { acknowledged, hasReceivedLarge, hasTimedOut, isReceivingLarge, unacknowledgedSince } = connection
+    const { acknowledged, hasLeftMessage, hasReceivedLarge, hasTimedOut, isReceivingLarge } = connection
     this.timeouts = !hasTimedOut ? 0 : acknowledged > 0 ? 1 : this.timeouts + 1
-    const isOut = acknowledged === 0 && unacknowledgedSince < Infinity
+    const isOut = acknowledged === 0 && hasLeftMessage
     if (!isOut && (hasReceivedLarge || !isReceivingLarge)) return
     const { count = 0, since = this.scheduler.now } = this.unfinished ?? {}
     this.unfinished = { direction: isOut ? "out" : "in", count: count + 1, since }
@@ -573,8 +573,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     const { session } = this
     const sent = session?.details.outgoing?.inflight.inOrder().find(({ written }) => written)
     if (step !== "connected" || !mayBlameMessage || sent === undefined) return
-    // A remote broker refuses a size at once. A long transfer that breaks shows only that the link is bad.
-    if (connection.outlet.begunPacketBytes > 0 && this.scheduler.now - sent.sentAt >= goodAfterMillis) return
     if (!connection.isCautious) {
       this.unacknowledgedConnections++
       return

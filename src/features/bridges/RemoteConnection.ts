@@ -55,7 +55,7 @@ export interface RemoteEnding {
   readonly reasonCode?: number | undefined
   /** True if the remote broker or the network has caused the end. The next attempt then comes after a back-off. */
   readonly isByRemote: boolean
-  /** True if a message may have caused the end. False after a time-out. */
+  /** True if a message may have caused the end. False after a time-out, and after a long transfer. */
   readonly mayBlameMessage: boolean
   readonly step: "connack" | "session" | "connected"
 }
@@ -71,6 +71,9 @@ type Phase = (typeof Phase)[keyof typeof Phase]
 /** A remote broker that does not close its half of the connection is cut off after this time, in ms. */
 const lingerMillis = 2_000
 
+/** A remote broker that refuses a message closes the connection this soon. A later end may be a break of the link. */
+const refusalMillis = 10_000
+
 /** A connection that ends within an incoming packet of this size may have failed because of that packet. */
 const largePacketBytes = 16 * 1024
 
@@ -85,6 +88,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   hasReceivedLarge = false
   /** True if the connection has ended because the link made no progress. */
   hasTimedOut = false
+  /** True if the connection has ended while a message waited for its acknowledgement. */
+  hasLeftMessage = false
   override translation: BridgeTranslation
   protected override readonly parts: RemoteParts
   private readonly socket: TcpSocket
@@ -532,7 +537,9 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   }
 
   private endedByRemote(reason: string, reasonCode?: number): void {
-    const mayBlameMessage = reasonCode === undefined ? this.socketGone : blamingReasons.has(reasonCode)
+    const mayBlameMessage = reasonCode === undefined
+      ? this.socketGone && this.scheduler.now - this.oldestSentAt < refusalMillis
+      : blamingReasons.has(reasonCode)
     this.finish({ reason, reasonCode, isByRemote: true, mayBlameMessage, step: this.step })
   }
 
@@ -543,6 +550,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private finish(ending: RemoteEnding, reasonCode: number = ReasonCode.NormalDisconnection): void {
     if (this.isOver) return
     const wasAccepted = this.limits !== undefined
+    this.hasLeftMessage = this.oldestSentAt < Infinity
     this.phase = Phase.Closed
     if (!this.socketGone) {
       if (this.accepting) this.tellStatus(false)
