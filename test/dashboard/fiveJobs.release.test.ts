@@ -5,7 +5,7 @@ import mqtt, { type MqttClient } from "mqtt"
 import { randomUUID } from "node:crypto"
 import * as fs from "node:fs"
 import { certificates, opensslMissing } from "../support/certificates.ts"
-import { DatabaseRelay } from "../support/DatabaseRelay.ts"
+import { Relay } from "../support/Relay.ts"
 import { eventually } from "../support/eventually.ts"
 import { Mosquitto, mosquittoMissing } from "../support/Mosquitto.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
@@ -17,13 +17,13 @@ const missing = chromiumMissing ?? mosquittoMissing ?? missingPostgres ?? openss
 const user = { username: "bea", password: "sécret 1" }
 const receiveMaximum = 17
 
-let browser, mosquitto: Mosquitto, database: PostgresDatabase, relay: DatabaseRelay, atRemote: MqttClient
+let browser, mosquitto: Mosquitto, database: PostgresDatabase, relay: Relay, atRemote: MqttClient
 const bridged = new Set<string>()
 
 beforeAll(async () => {
   if (missing !== undefined) return
   database = PostgresDatabase.create()
-  relay = await DatabaseRelay.start(database)
+  relay = await Relay.start(database.socket)
   ;[browser, mosquitto] = await Promise.all([startBrowser(), Mosquitto.start()])
   atRemote = await mqtt.connectAsync(mosquitto.addresses[0])
   await atRemote.on("message", (_, payload) => bridged.add(JSON.parse(String(payload)).batch)).subscribeAsync("#", {

@@ -2,7 +2,7 @@
 // real PostgreSQL.
 import { afterAll, assert, beforeAll, beforeEach, describe, it, onTestFinished } from "@effect/vitest"
 import mqtt from "mqtt"
-import { DatabaseRelay } from "../support/DatabaseRelay.ts"
+import { Relay } from "../support/Relay.ts"
 import { eventually } from "../support/eventually.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { FreshNode } from "./FreshNode.ts"
@@ -91,7 +91,7 @@ describe("an operator in the forms", patient, () => {
 
   it("creates a table with a column for each JSON field", async () => {
     const database = PostgresDatabase.create()
-    const relay = await DatabaseRelay.start(database)
+    const relay = await Relay.start(database.socket)
     const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${node.port}`, { reconnectPeriod: 0 })
     onTestFinished(() => {
       client.end(true)

@@ -3,7 +3,7 @@ import { afterAll, assert, beforeAll, describe, it, onTestFinished } from "@effe
 import { Record } from "effect"
 import { splitPassword } from "../../src/features/messageRules/dashboard/splitPassword.ts"
 import { adminCall } from "../support/adminCall.ts"
-import { DatabaseRelay } from "../support/DatabaseRelay.ts"
+import { Relay } from "../support/Relay.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
@@ -41,7 +41,7 @@ describe("an undo", () => {
 
 it.skipIf(missingPostgres !== undefined)("creates a table once, with quoted names and within the limits", async () => {
   const database = PostgresDatabase.create()
-  const relay = await DatabaseRelay.start(database)
+  const relay = await Relay.start(database.socket)
   onTestFinished(() => relay.close())
   const sink = { "sinks.db": { type: "postgres", url: `postgres://emqttd@${relay.host}/${database.name}` } }
   const draft = { name: "db", set: sink, table: "my-data", columns: [{ name: "order", type: "jsonb" }] }

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { parseAddress, PgConnector } from "../../src/store/postgres/PgConnector.ts"
-import { DatabaseRelay } from "../support/DatabaseRelay.ts"
+import { Relay } from "../support/Relay.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishBytes } from "../support/packets.ts"
@@ -14,8 +14,8 @@ const stoppedLater = (server: PostgresServer): PostgresServer => {
   return server
 }
 
-const relayTo = async (server: PostgresDatabase): Promise<DatabaseRelay> => {
-  const relay = await DatabaseRelay.start(server)
+const relayTo = async (server: PostgresDatabase): Promise<Relay> => {
+  const relay = await Relay.start(server.socket)
   onTestFinished(() => relay.close())
   return relay
 }
@@ -64,10 +64,11 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", () =>
   })
 
   it("stores a commit once whose response was lost, and ends its own connection that still has the lock", async () => {
-    const relay = await relayTo(PostgresDatabase.create())
-    const { expectStored, failures, publish, publisher } = await startBroker(relay.url("lost"))
+    const database = PostgresDatabase.create()
+    const relay = await relayTo(database)
+    const { expectStored, failures, publish, publisher } = await startBroker(database.urlAt(relay.host, "lost"))
     await publish("before")
-    relay.lose("responses")
+    relay.cut("down")
     publisher.send(publishBytes(4, 0x32, "t", { messageId: 9, payload: "pending" }))
     await eventually("the broker gives the connection up", () => failures() > 0)
     await publisher.receive("puback", { messageId: 9 })
@@ -124,9 +125,10 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", () =>
   it("stops when a standby without the last commits is promoted", async () => {
     const primary = stoppedLater(PostgresServer.start())
     const relay = await relayTo(primary)
-    const { loss, publish, publisher } = await startBroker(relay.url("behind"))
-    relay.target = stoppedLater(primary.startStandby())
-    relay.target.query("SELECT pg_promote()")
+    const { loss, publish, publisher } = await startBroker(primary.urlAt(relay.host, "behind"))
+    const standby = stoppedLater(primary.startStandby())
+    relay.target = standby.socket
+    standby.query("SELECT pg_promote()")
     await publish("only on the primary")
     primary.pause()
     publisher.send(publishBytes(4, 0x32, "t", { messageId: 9, payload: "after" }))

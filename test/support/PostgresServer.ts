@@ -96,6 +96,15 @@ export class PostgresDatabase {
     return `postgres://emqttd@localhost/${this.name}?host=${encodeURIComponent(this.directory)}&schema=${schema}`
   }
 
+  /** The same through a relay to `socket`. */
+  urlAt(host: string, schema: string): string {
+    return `postgres://emqttd@${host}/${this.name}?schema=${schema}`
+  }
+
+  get socket(): string {
+    return path.join(this.directory, ".s.PGSQL.5432")
+  }
+
   /** A server with TLS needs its port, which is a part of the name of its socket. */
   query(sql: string, port = 5432): string {
     return run(this.directory, "psql", [...this.login, "-p", `${port}`, "-Atc", sql]).trim()

@@ -180,8 +180,12 @@ interface Relayed {
 }
 
 export class Relay {
-  /** New connections go to this place. */
-  target: Place
+  /** New connections go to this place. Without one, they are closed at once. */
+  target: Place | undefined
+  /** What enters the relay from now on arrives this much later, but never before earlier bytes. */
+  delayMillis: number
+  /** A connection is closed instead of carrying a chunk for which this is true. */
+  breaksAt: (chunk: Buffer, direction: Direction) => boolean = () => false
   /** The number of connections so far. */
   connections = 0
   /** The bytes that have left the relay so far. */
@@ -190,13 +194,15 @@ export class Relay {
   private readonly relayed = new Set<Relayed>()
   private entrance: Entrance | undefined
   private listeningPort = 0
+  private fault: "refusing" | "stalled" | undefined
 
-  private constructor(target: Place, options: RelayOptions) {
+  private constructor(target: Place | undefined, options: RelayOptions) {
     this.target = target
+    this.delayMillis = options.delayMillis ?? 0
     this.options = options
   }
 
-  static async start(target: Place, options: RelayOptions = {}): Promise<Relay> {
+  static async start(target?: Place, options: RelayOptions = {}): Promise<Relay> {
     const relay = new Relay(target, options)
     const listen = options.bytesPerSecond === undefined ? listenWide : listenNarrow
     relay.entrance = await listen(options.at ?? 0, (near) => relay.accept(near))
@@ -225,8 +231,22 @@ export class Relay {
 
   /** Closes the present connections, which both ends notice. */
   disconnect(): void {
-    for (const { sockets } of this.relayed) for (const socket of sockets) socket.destroy()
-    this.relayed.clear()
+    for (const one of this.relayed) this.end(one)
+  }
+
+  /** Closes the present connections, and each new one until `restore`. */
+  refuse(): void {
+    this.fault = "refusing"
+    this.disconnect()
+  }
+
+  /** Connections stay open, but their bytes and their ends wait in the relay until `restore`. */
+  stall(): void {
+    this.fault = "stalled"
+  }
+
+  restore(): void {
+    this.fault = undefined
   }
 
   close(): void {
@@ -235,8 +255,14 @@ export class Relay {
     this.disconnect()
   }
 
+  private end(relayed: Relayed): void {
+    this.relayed.delete(relayed)
+    for (const socket of relayed.sockets) socket.destroy()
+  }
+
   private accept(near: Duplex): void {
     this.connections++
+    if (this.target === undefined || this.fault === "refusing") return void near.destroy()
     const far = this.options.bytesPerSecond === undefined
       ? net.connect({ ...endpointOf(this.target), ...socketOptions })
       : NarrowSocket.connect(this.target)
@@ -246,20 +272,22 @@ export class Relay {
     this.carry(far, near, "down", relayed)
   }
 
-  private carry(from: Duplex, to: Duplex, direction: Direction, { lost }: Relayed): void {
-    const { bytesPerSecond = Infinity, delayMillis = 0, watch } = this.options
+  private carry(from: Duplex, to: Duplex, direction: Direction, relayed: Relayed): void {
+    const { bytesPerSecond = Infinity, watch } = this.options
+    const { lost } = relayed
     const underWay: Array<{ readonly dueAt: number; readonly arrive: () => void }> = []
     /** The time at which the link has sent all that it has taken. */
     let freeAt = 0
 
     const deliver = (): void => {
+      if (this.fault === "stalled" && this.relayed.has(relayed)) return void setTimeout(deliver, pollMillis)
       while (underWay[0] !== undefined && underWay[0].dueAt <= performance.now()) underWay.shift()?.arrive()
       if (underWay[0] !== undefined) setTimeout(deliver, millisUntil(underWay[0].dueAt))
     }
     const send = (bytes: number, arrive: () => void): void => {
       // A timer that fires a little late does not lower the rate.
       freeAt = Math.max(freeAt, performance.now() - 4 * pollMillis) + bytes * 1000 / bytesPerSecond
-      if (underWay.push({ dueAt: freeAt + delayMillis, arrive }) === 1) deliver()
+      if (underWay.push({ dueAt: freeAt + this.delayMillis, arrive }) === 1) deliver()
     }
     const readOn = (): void => {
       if (from.destroyed || (lost.has(direction) && bytesPerSecond < Infinity)) return
@@ -270,6 +298,7 @@ export class Relay {
 
     from.on("data", (chunk: Buffer) => {
       watch?.(chunk, direction)
+      if (this.breaksAt(chunk, direction)) return this.end(relayed)
       send(chunk.length, () => {
         if (lost.has(direction) || !to.writable) return
         this.passed[direction] += chunk.length
@@ -280,6 +309,6 @@ export class Relay {
       readOn()
     })
     from.on("end", () => send(0, () => lost.size === 0 && to.end()))
-    from.on("error", () => send(0, () => lost.size === 0 && to.destroy()))
+    from.on("error", () => send(0, () => lost.size === 0 && to.end(() => to.destroy())))
   }
 }

@@ -12,6 +12,7 @@ import { brokerProgram } from "../../support/brokerCommand.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
+import { Relay } from "../../support/Relay.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import { emqttd, run, start } from "./clientProgram.ts"
 
@@ -212,34 +213,11 @@ describe("a failure is one clear line and an exit code", () => {
   })
 })
 
-/** Forwards connections to the broker, and can cut them. */
-const relay = async () => {
-  const open = new Set<net.Socket>()
-  const server = net.createServer((client) => {
-    const broker = net.connect(port(), "127.0.0.1")
-    // A process that is killed with unread bytes resets its connection, and `pipe` passes on only an orderly end.
-    client.on("error", () => broker.destroy())
-    broker.on("error", () => client.destroy())
-    for (const end of [client, broker]) end.on("close", () => open.delete(end))
-    open.add(client).add(broker)
-    client.pipe(broker).pipe(client)
-  })
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
-  const address = server.address()
-  return {
-    port: typeof address === "object" && address !== null ? address.port : 0,
-    cut: () => {
-      for (const end of open) end.destroy()
-    },
-    stop: () => server.close()
-  }
-}
-
 const client = async (id: string) => await (await TestClient.open(port(), 5)).connect({ clientId: id })
 
 describe("emqttd sub", () => {
   it("subscribes again after a lost connection, and leaves its will when it is killed", async () => {
-    const between = await relay()
+    const between = await Relay.start(port())
     const watcher = await client("watcher")
     await watcher.subscribe("gone")
     const args = [
@@ -258,7 +236,7 @@ describe("emqttd sub", () => {
     const reader = start(emqttd("sub"), args)
     try {
       await reader.said("Subscribed (mid: 1)")
-      between.cut()
+      between.disconnect()
       await watcher.receive("publish", { topic: "gone", payload: "bye" })
       await reader.said("connecting again")
       // It connects a second time.
@@ -274,7 +252,7 @@ describe("emqttd sub", () => {
       await watcher.receive("publish", { topic: "gone", payload: "bye" })
     } finally {
       reader.child.kill("SIGKILL")
-      between.stop()
+      between.close()
     }
   })
 
@@ -338,14 +316,14 @@ describe("emqttd sub", () => {
 
 describe("emqttd pub -l", () => {
   it("sends open lines again after a lost connection", async () => {
-    const between = await relay()
+    const between = await Relay.start(port())
     const reader = await client("lines")
     await reader.subscribe("lines", 1)
     const writer = start(emqttd("pub"), ["-h", "127.0.0.1", "-p", between.port, "-t", "lines", "-l", "-q", 1], "open")
     try {
       writer.child.stdin?.write("one\n")
       await reader.acknowledge(await reader.receive("publish", { payload: "one" }))
-      between.cut()
+      between.disconnect()
       await writer.said("connecting again")
       writer.child.stdin?.end("two\nthree")
       const found = new Set<string>()
@@ -357,7 +335,7 @@ describe("emqttd pub -l", () => {
       assert.strictEqual((await writer.ended).code, 0)
     } finally {
       writer.child.kill("SIGKILL")
-      between.stop()
+      between.close()
     }
   })
 })

@@ -7,7 +7,7 @@ import { describe, expect, it } from "vitest"
 import { eventually } from "../../support/eventually.ts"
 import { BridgeTraffic } from "./support/BridgeTraffic.ts"
 import { type BridgeOptions, bridgeSettings } from "./support/bridgeSettings.ts"
-import { Link } from "./support/Link.ts"
+import { Relay } from "../../support/Relay.ts"
 import { RestartedBroker } from "./support/RestartedBroker.ts"
 
 const nothing = { lost: [], doubled: [], disordered: [], sessionsLost: [] }
@@ -21,13 +21,13 @@ const mappings = [{ filter: "load/#", direction: "both" }] as const
  * check of the settings refuses two bridges to the same one.
  */
 const start = async (bridges: ReadonlyArray<ReadonlyArray<number>>) => {
-  const links = await Promise.all(bridges.map(() => Link.open()))
+  const links = await Promise.all(bridges.map(() => Relay.start()))
   const brokers: Array<RestartedBroker> = []
-  const paths: Array<Link> = []
+  const paths: Array<Relay> = []
   for (const [index, remotes] of bridges.entries()) {
     const options: Array<BridgeOptions> = []
     for (const [number, remote] of remotes.entries()) {
-      const path = await Link.open(links[remote]?.port)
+      const path = await Relay.start(links[remote]?.port)
       paths.push(path)
       options.push({ name: `to${remote}x${number}`, port: path.port, mappings })
     }
@@ -66,7 +66,7 @@ describe("several ways between brokers", () => {
       await settled("without faults")
       traffic.publish()
       await delay(100)
-      paths[0]?.cut()
+      paths[0]?.refuse()
       await delay(300)
       paths[0]?.restore()
       await settled("a link was cut")
@@ -80,7 +80,7 @@ describe("several ways between brokers", () => {
     } finally {
       traffic.close()
       for (const broker of brokers) await broker.stop()
-      for (const path of paths) await path.close()
+      for (const path of paths) path.close()
     }
   })
 })

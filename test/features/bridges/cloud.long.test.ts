@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest"
 import { MqttClient, type Version } from "../../product/e2e/support/MqttClient.ts"
 import { bridgeSettings, type Mapping } from "./support/bridgeSettings.ts"
 import { CloudBroker, type CloudRules } from "./support/CloudBroker.ts"
-import { Link } from "./support/Link.ts"
+import { Relay } from "../../support/Relay.ts"
 import { RestartedBroker } from "./support/RestartedBroker.ts"
 
 const client: Version = { name: "5", level: 5 }
@@ -24,7 +24,7 @@ const start = async (
 ) => {
   const remote = await CloudBroker.start(rules)
   stops.push(() => remote.stop())
-  const link = await Link.open(remote.port)
+  const link = await Relay.start(remote.port)
   stops.push(() => link.close())
   const { mappings = everything, more = [] } = options
   const broker = await RestartedBroker.start(
@@ -142,8 +142,8 @@ describe("the version of MQTT", () => {
     await remote.until(({ connects }) => connects.length > 0)
     let closed = 0
     // Each connection ends at its CONNECT, as behind a proxy without a broker.
-    link.breaksAt = () => closed < 4 && closed++ < 4
-    link.cut()
+    link.breaksAt = (_, direction) => direction === "up" && closed < 4 && closed++ < 4
+    link.refuse()
     link.restore()
     await publish("out/a", "x")
     await remote.until(({ taken }) => taken.length > 0)
@@ -159,7 +159,7 @@ describe("a message is not dropped", () => {
     const { broker, link, remote, publish } = await start({})
     await remote.until(({ connects }) => connects.length > 0)
     let breaks = 0
-    link.breaksAt = (chunk) => (chunk[0] ?? 0) >> 4 !== 1 && breaks++ < 12
+    link.breaksAt = (chunk, direction) => direction === "up" && (chunk[0] ?? 0) >> 4 !== 1 && breaks++ < 12
     for (const payload of payloads) await publish("out/a", payload)
     await remote.until(({ taken }) => taken.length >= payloads.length)
     expect(breaks).toBeGreaterThan(12)

@@ -9,7 +9,7 @@ import { seeded } from "../../base/otp/turns.ts"
 import { hasManySeeds } from "../../support/manySeeds.ts"
 import { BridgeTraffic } from "./support/BridgeTraffic.ts"
 import { bridgeSettings } from "./support/bridgeSettings.ts"
-import type { Link } from "./support/Link.ts"
+import type { Relay } from "../../support/Relay.ts"
 import { type Make, RestartedBroker } from "./support/RestartedBroker.ts"
 
 const rounds = Number(process.env["CRASH_ROUNDS"] ?? (hasManySeeds ? 3 : 1))
@@ -24,13 +24,13 @@ const shown = (findings: object): object =>
   Object.fromEntries(Object.entries(findings).map(([kind, all]) => [kind, Array.isArray(all) ? all.slice(0, 5) : all]))
 
 /** A kill follows a fault of the link, so messages wait on both sides when a broker dies. */
-const faults: ReadonlyArray<(link: Link) => void> = [
-  (link) => link.cut(),
+const faults: ReadonlyArray<(link: Relay) => void> = [
+  (link) => link.refuse(),
   (link) => link.stall(),
   (link) => void (link.delayMillis = 50)
 ]
 
-const calm = (link: Link): void => {
+const calm = (link: Relay): void => {
   link.delayMillis = 0
   link.restore()
 }

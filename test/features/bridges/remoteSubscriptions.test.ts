@@ -9,20 +9,20 @@ import { bridgeSettings } from "../../support/bridgedBrokers.ts"
 import { bytes } from "../../support/bytes.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
-import { Link } from "./support/Link.ts"
+import { Relay } from "../../support/Relay.ts"
 import { BridgesService } from "../../../src/features/bridges/BridgesService.ts"
 
 const firstByte = { connack: 0x20, subscribe: 0x82, unsubscribe: 0xa2 }
 
-/** Returns a test for Link that is true for the first packet of this type only. */
+/** Returns a test for `breaksAt` that is true for the first packet of this type only. */
 const first = (type: keyof typeof firstByte) => {
   let seen = 0
   return (chunk: Buffer) => chunk[0] === firstByte[type] && seen++ === 0
 }
 
-const start = async (prepare: (link: Link) => void = () => {}) => {
+const start = async (prepare: (link: Relay) => void = () => {}) => {
   const remote = await startInnerBroker()
-  const link = await Link.open(remote.broker.addresses[0]?.port)
+  const link = await Relay.start(remote.broker.addresses[0]?.port)
   prepare(link)
   const bridges = (filter: string) => [
     bridgeSettings("b", `mqtt://127.0.0.1:${link.port}`, [{ filter, direction: "in" }, { filter: "out" }], {
@@ -32,7 +32,7 @@ const start = async (prepare: (link: Link) => void = () => {}) => {
   const here = await startInnerBroker((settings) => ({ ...settings, bridges: bridges("in") }))
   onTestFinished(async () => {
     await here.stop()
-    await link.close()
+    link.close()
     await remote.stop()
   })
   const count = (text: string) => here.lines.filter((line) => line.includes(text)).length
@@ -69,9 +69,9 @@ it("repeats an UNSUBSCRIBE that was lost", async () => {
 it("subscribes again if the remote broker has a new session and its CONNACK was lost", async () => {
   const { filtersAfter, link, remote } = await start()
   await filtersAfter(1)
-  link.cut()
+  link.refuse()
   await (await remote.connect(5, { clientId: "bridge", clean: true })).disconnect()
-  link.breaksAtResponse = first("connack")
+  link.breaksAt = first("connack")
   link.restore()
   expect(await filtersAfter(2)).toEqual(["in"])
 })

@@ -9,7 +9,7 @@ import { WorkerNode } from "../../cli/WorkerNode.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
 import { httpPort, startHttpBroker } from "../../broker/http/httpBroker.ts"
 import { onlyIf } from "../../support/applicable.ts"
-import { DatabaseRelay } from "../../support/DatabaseRelay.ts"
+import { Relay } from "../../support/Relay.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { freePort } from "../../support/freePort.ts"
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../../support/PostgresServer.ts"
@@ -140,14 +140,14 @@ describe("health checks", () => {
     "fail on the node that alone loses the database, but not on all",
     async () => {
       const database = PostgresDatabase.create()
-      const relays = new Map([["a", await DatabaseRelay.start(database)], ["b", await DatabaseRelay.start(database)]])
+      const relays = new Map([["a", await Relay.start(database.socket)], ["b", await Relay.start(database.socket)]])
       const cluster = new BrokerCluster((settings) => ({
         ...settings,
         http: { ...settings.http, enabled: true, port: 0 },
         store: {
           ...settings.store,
           engine: "postgres",
-          url: relays.get(settings.node.name).url("emqttd"),
+          url: database.urlAt(relays.get(settings.node.name).host, "emqttd"),
           refuseAfterMillis: 2_000
         },
         cluster: { ...settings.cluster, ownership: "database", suspicionTimeoutMillis: 60_000 }

@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises"
 import { brokerProgram, type Program, projectRoot } from "../../../support/brokerCommand.ts"
 import { freePort } from "../../../support/freePort.ts"
 import { ended, programAt } from "../../../support/serverProcess.ts"
-import { Link } from "./Link.ts"
+import { Relay } from "../../../support/Relay.ts"
 
 export type Make = "emqttd" | "mosquitto"
 
@@ -61,14 +61,14 @@ log_dest stderr
 
 export class RestartedBroker {
   readonly make: Make
-  readonly link: Link
+  readonly link: Relay
   port = 0
   private readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-bridge-"))
   private settings: string
   private child: ChildProcess | undefined
   private printed = ""
 
-  private constructor(make: Make, link: Link, settings: string) {
+  private constructor(make: Make, link: Relay, settings: string) {
     this.make = make
     this.link = link
     this.settings = settings
@@ -78,8 +78,8 @@ export class RestartedBroker {
    * `settings` are added to those that every test needs. `link` is one that exists already, for brokers that need the
    * port of each other.
    */
-  static async start(make: Make, settings = "", link?: Link): Promise<RestartedBroker> {
-    const broker = new RestartedBroker(make, link ?? await Link.open(), settings)
+  static async start(make: Make, settings = "", link?: Relay): Promise<RestartedBroker> {
+    const broker = new RestartedBroker(make, link ?? await Relay.start(), settings)
     await broker.start()
     return broker
   }
@@ -119,7 +119,7 @@ export class RestartedBroker {
 
   async stop(): Promise<void> {
     await this.kill()
-    await this.link.close()
+    this.link.close()
     fs.rmSync(this.folder, { recursive: true, force: true })
   }
 
