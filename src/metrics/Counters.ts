@@ -191,6 +191,8 @@ export class Counters {
   deliveries_dropped_move_incomplete_total = 0
   /** Withdrawn because the store failed and the publisher got 0x97. */
   deliveries_withdrawn_total = 0
+  /** Deletions of retained values that a session had no room to remember for its client. */
+  retained_deletions_forgotten_total = 0
   /** Deleted from a queue by an administrator. */
   deliveries_deleted_total = 0
   deliveries_resent_total = 0

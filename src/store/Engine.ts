@@ -58,6 +58,16 @@ export interface SessionRow {
   readonly expirySetting?: number | null
   /** When the client left. Missing if that is `expiresAt - expiryMillis`, or not known. */
   readonly leftAt?: number
+  /** Missing: the client may lack the retained values with QoS 0 since it has left. */
+  readonly owed?: OwedRow
+}
+
+/** The retained values that the client may lack (session/outgoing/OwedStates.ts). */
+export interface OwedRow {
+  readonly since?: number
+  readonly droppedSince?: number
+  /** Topics, with U+0000 between them. */
+  readonly deletions?: string
 }
 
 export interface SubscriptionRow {
@@ -73,6 +83,8 @@ export interface SubscriptionRow {
   /** For a subscription that reads a stream: its filter and position. Only `session/` reads this text. */
   readonly bookmark?: string
   readonly isAutomatic?: true
+  /** The client may lack the retained messages of the subscription up to this QoS. Missing: it has got all. */
+  readonly owedQos?: number
 }
 
 export interface MessageFields {

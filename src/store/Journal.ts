@@ -176,6 +176,12 @@ export class Journal {
     return this.batches.changed()
   }
 
+  /** Like `subscription`, but nobody waits for it. A crash before its commit may only repeat messages. */
+  subscriptionLazily(row: SubscriptionRow): void {
+    this.batches.open.subscribe(row)
+    this.batches.changedLazily("progress")
+  }
+
   unsubscription(session: number, topicFilter: string): number {
     this.batches.open.unsubscribe(session, topicFilter)
     return this.batches.changed()

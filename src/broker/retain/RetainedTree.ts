@@ -17,7 +17,7 @@ export class RetainedTree {
   readonly root = new RetainedNode("")
   private readonly clock: () => number
   /** Numbers the messages in the order of `set`. A tree made by `salvage` continues these numbers. */
-  private sequence: number
+  sequence: number
   private sweepWalk: RetainedWalk | undefined = undefined
 
   /** `clock` returns milliseconds since the epoch. A coarse clock is enough. */

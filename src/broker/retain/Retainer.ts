@@ -85,6 +85,8 @@ export class Retainer extends MailboxActor<Message> {
   private sweepDue = false
   /** The topics whose retained message has a control character in its topic or in a property. */
   readonly topicsWithControl = new Set<string>()
+  /** No retained message was received later than this. */
+  newestAt = -Infinity
   /** How often the tree was rebuilt after a crash. */
   rebuilds = 0
 
@@ -104,6 +106,11 @@ export class Retainer extends MailboxActor<Message> {
 
   get payloadBytes(): number {
     return this.tree.payloadBytes
+  }
+
+  /** The `sequence` of the message that was retained last. */
+  get lastSequence(): number {
+    return this.tree.sequence
   }
 
   get(topic: string): Message | undefined {
@@ -230,6 +237,7 @@ export class Retainer extends MailboxActor<Message> {
     this.changing = true
     tree.set(message, this.expiryOf(message))
     this.changing = false
+    this.newestAt = Math.max(this.newestAt, message.receivedAt)
     this.noteControl(message)
     if (tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
@@ -294,6 +302,7 @@ export class Retainer extends MailboxActor<Message> {
   /** Loads a stored message before the broker listens. */
   restore(message: Message): void {
     this.tree.set(message, this.expiryOf(message))
+    this.newestAt = Math.max(this.newestAt, message.receivedAt)
     this.noteControl(message)
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }

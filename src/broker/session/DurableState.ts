@@ -72,9 +72,19 @@ export class DurableState {
     if (!this.over) this.changedIn = this.journal.session({ session: this.number, ...row })
   }
 
-  subscribed(subscription: Subscription): void {
+  /** Like `save`, but no ack waits for it. */
+  saveLazily(row: Omit<SessionRow, "session">): void {
+    if (!this.over) this.journal.sessionLazily({ session: this.number, ...row })
+  }
+
+  subscribed(subscription: Subscription, owedQos?: number): void {
     if (this.over) return
-    this.changedIn = this.journal.subscription({ session: this.number, ...subscriptionRow(subscription) })
+    this.changedIn = this.journal.subscription({ session: this.number, ...subscriptionRow(subscription, owedQos) })
+  }
+
+  /** The retained messages that the client may lack have changed. */
+  owes(subscription: Subscription, owedQos: number | undefined): void {
+    if (!this.over) this.journal.subscriptionLazily({ session: this.number, ...subscriptionRow(subscription, owedQos) })
   }
 
   /** The position in a stream has changed. No ack waits for it: after a crash the client gets messages again. */

@@ -35,11 +35,13 @@ import { releaseAcks, sendAck } from "./life/acks.ts"
 import { type Attach, attach, detach, renew } from "./life/attachment.ts"
 import { onDeadline } from "./life/deadlines.ts"
 import { cleanUp, terminate } from "./life/end.ts"
+import { mayMiss } from "./life/lastValues.ts"
 import { makesRoom } from "./life/mailboxLimit.ts"
 import { sessionRowOf } from "./life/restore.ts"
 import type { MovedMessages } from "./move/MovedMessages.ts"
 import { type MovingSession, SessionMove } from "./move/SessionMove.ts"
 import { Outgoing } from "./outgoing/Outgoing.ts"
+import type { MissCause } from "./outgoing/OwedStates.ts"
 import type { SessionServices } from "./SessionServices.ts"
 import type { SessionUsage } from "./SessionTallies.ts"
 import { subscribe, subscribed, type SubscribingSession, unsubscribe } from "./subscriptions/subscriptionRequests.ts"
@@ -55,6 +57,9 @@ export interface SessionRegistry {
 }
 
 const crashesAllowed = 3
+
+/** The sessions whose next turn records their row. */
+const savesDue = new WeakSet<Session>()
 
 /** A session has 38 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
 export class Session extends Actor implements CheckedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
@@ -233,7 +238,9 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (route.group === undefined && this.movedMessages?.isElsewhere(message, route) === true) return
     const { durable, inbox } = this
     const waiting = inbox.messageCount
-    if (waiting >= this.services.settings.session.mailboxCapacity && !makesRoom(this, message, route, waiting)) return
+    if (waiting >= this.services.settings.session.mailboxCapacity && !makesRoom(this, message, route, waiting)) {
+      return this.outgoing.noteDrop(message, route)
+    }
     // The publisher's acknowledgement waits for this record, so the journal gets it now.
     const record = durable === null
       ? undefined
@@ -409,6 +416,22 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   /** The retained messages for a new subscription. */
   retained(topicFilter: string): RetainedReading {
     return withoutHidden(this.clientId, topicFilter, this.services.retainer.cursor(topicFilter))
+  }
+
+  mayMiss(message: Message, qos: number, cause: MissCause): void {
+    mayMiss(this, message, qos, cause)
+  }
+
+  get expectsMessages(): boolean {
+    const { inbox, movedMessages: moved } = this
+    return inbox.messageCount > 0 || (moved !== null && (moved.isHolding || moved.staging !== null))
+  }
+
+  saveSoon(): void {
+    const { durable } = this
+    if (durable === null || savesDue.has(this)) return
+    savesDue.add(this)
+    this.command({ _tag: "Step", run: () => savesDue.delete(this) && durable.saveLazily(sessionRowOf(this)) })
   }
 
   /** Records the session as it is now, for the next start of the node. */

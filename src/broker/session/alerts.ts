@@ -226,7 +226,7 @@ export const expiryAskedFor: NoAlert = {
 
 export const qos0ForAbsent: NoAlert = {
   because: "MQTT promises an absent client no message with QoS 0.",
-  counters: ["deliveries_dropped_offline_qos0_total"]
+  counters: ["deliveries_dropped_offline_qos0_total", "retained_deletions_forgotten_total"]
 }
 
 export const neverAcknowledged: NoAlert = {

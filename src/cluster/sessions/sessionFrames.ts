@@ -11,7 +11,7 @@ import {
   writeRemainders,
   writeTaken
 } from "../../broker/session/move/TakenDeliveries.ts"
-import type { StoredDelivery } from "../../store/Engine.ts"
+import type { OwedRow, StoredDelivery } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import {
@@ -195,8 +195,15 @@ const readHead = (from: RecordReader, ahead: number, rows: RowReaders): Omit<Ses
   const seen = readIds(from)
   const taken = readTaken(from)
   const will = row.will === null ? null : { ...row.will, dueAt: row.will.dueAt + ahead }
-  return { row: { ...row, will, expiresAt: row.expiresAt + ahead }, awaitingPubrel, restored, seen, taken }
+  const owed = row.owed && { owed: shifted(row.owed, ahead) }
+  return { row: { ...row, ...owed, will, expiresAt: row.expiresAt + ahead }, awaitingPubrel, restored, seen, taken }
 }
+
+const shifted = ({ droppedSince, since, ...rest }: OwedRow, ahead: number): OwedRow => ({
+  ...rest,
+  ...since !== undefined && { since: since + ahead },
+  ...droppedSince !== undefined && { droppedSince: droppedSince + ahead }
+})
 
 /** No session may exceed this number, so these bytes cannot come from emqttd. */
 const bounded = (count: number): number => {

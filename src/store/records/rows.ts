@@ -6,6 +6,7 @@ import type {
   DeliveryRow,
   DeliveryState,
   MessageFields,
+  OwedRow,
   RecordRow,
   SessionRow,
   StoredContent,
@@ -39,7 +40,8 @@ const sessionFields = new Fields<Omit<SessionRow, "clientId" | "connected" | "ex
     reachesTenants: [7, boolean],
     userEpoch: [8, number],
     expirySetting: [9, orNull(number)],
-    leftAt: [10, number]
+    leftAt: [10, number],
+    owed: [14, new Fields<OwedRow>({ since: [1, number], droppedSince: [2, number], deletions: [3, text] })]
   }
 )
 
@@ -67,7 +69,10 @@ const readSession = (from: RecordReader, session: number): SessionRow => {
 /** Where the topic filter stands in the row of a subscription. */
 export const filterAt = 5
 
-const subscriptionFields = new Fields<Pick<SubscriptionRow, "bookmark">>({ bookmark: [1, text] })
+const subscriptionFields = new Fields<Pick<SubscriptionRow, "bookmark" | "owedQos">>({
+  bookmark: [1, text],
+  owedQos: [4, number]
+})
 
 export const writeSubscriptionHead = (to: RecordWriter, row: SubscriptionRow, moreFlags = 0): void => {
   const { isAutomatic, noLocal, qos, retainAsPublished, retainHandling } = row

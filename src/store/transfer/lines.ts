@@ -69,6 +69,11 @@ const Line = Schema.Union([
       reaches_tenants: Schema.optionalKey(Schema.Boolean),
       user_epoch: Schema.optionalKey(Number0),
       left_at: Schema.optionalKey(Number0),
+      owed: Schema.optionalKey(Schema.Struct({
+        since: Schema.optionalKey(Number0),
+        dropped_since: Schema.optionalKey(Number0),
+        deletions: Schema.optionalKey(Schema.Array(Schema.String))
+      })),
       owner: Schema.optionalKey(Schema.String)
     })
   }),
@@ -81,6 +86,7 @@ const Line = Schema.Union([
       retain_as_published: Schema.Boolean,
       retain_handling: Schema.Literals([0, 1, 2]),
       subscription_identifier: Number0,
+      owed_qos: Schema.optionalKey(Number0),
       stream_place: Schema.optionalKey(Schema.String),
       automatic: Schema.optionalKey(Schema.Literal(true))
     })
@@ -128,6 +134,7 @@ export const sessionLine = (
     expirySetting,
     leftAt,
     outdated,
+    owed,
     owner,
     reachesTenants,
     session,
@@ -159,6 +166,13 @@ export const sessionLine = (
     ...(reachesTenants === undefined ? {} : { reaches_tenants: reachesTenants }),
     ...(userEpoch === undefined ? {} : { user_epoch: userEpoch }),
     ...(leftAt === undefined ? {} : { left_at: leftAt }),
+    ...owed && {
+      owed: {
+        ...(owed.since === undefined ? {} : { since: owed.since }),
+        ...(owed.droppedSince === undefined ? {} : { dropped_since: owed.droppedSince }),
+        ...(owed.deletions === undefined ? {} : { deletions: owed.deletions.split("\0") })
+      }
+    },
     ...(owner === undefined ? {} : { owner })
   }
 })
@@ -185,6 +199,13 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
   ...(row.reaches_tenants === undefined ? {} : { reachesTenants: row.reaches_tenants }),
   ...(row.user_epoch === undefined ? {} : { userEpoch: row.user_epoch }),
   ...(row.left_at === undefined ? {} : { leftAt: row.left_at }),
+  ...row.owed && {
+    owed: {
+      ...(row.owed.since === undefined ? {} : { since: row.owed.since }),
+      ...(row.owed.dropped_since === undefined ? {} : { droppedSince: row.owed.dropped_since }),
+      ...(row.owed.deletions === undefined ? {} : { deletions: row.owed.deletions.join("\0") })
+    }
+  },
   ...(row.owner === undefined ? {} : { owner: row.owner })
 })
 
@@ -198,6 +219,7 @@ export const subscriptionLine = (row: SubscriptionRow): Line => ({
     retain_handling: row.retainHandling,
     subscription_identifier: row.subscriptionIdentifier,
     ...(row.bookmark === undefined ? {} : { stream_place: row.bookmark }),
+    ...(row.owedQos === undefined ? {} : { owed_qos: row.owedQos }),
     ...(row.isAutomatic && { automatic: true })
   }
 })
@@ -211,6 +233,7 @@ export const subscriptionOf = ({ subscription: row }: Extract<Line, { subscripti
   retainHandling: row.retain_handling,
   subscriptionIdentifier: row.subscription_identifier,
   ...(row.stream_place === undefined ? {} : { bookmark: row.stream_place }),
+  ...(row.owed_qos === undefined ? {} : { owedQos: row.owed_qos }),
   ...(row.automatic && { isAutomatic: true })
 })
 

@@ -145,7 +145,7 @@ describe("Outgoing: the window", () => {
     const client = receivingClient({ receiveMaximum: 1 })
     client.deliver("a", 1)
     client.deliver("b", 1)
-    client.deliver("c", 0)
+    client.deliver("c", 0, { topic: "other" })
     assert.deepStrictEqual(described(client.turn()), ["a qos1 #1", "c qos0"])
   })
 })

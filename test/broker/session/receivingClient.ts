@@ -102,9 +102,13 @@ export const receivingClient = (options: ClientOptions = {}) => {
       if (outlet !== undefined) outlet.congested = congested
     },
     /** The payload is a text, so that the test finds the message again. */
-    deliver: (payload: string, qos: QoS, { expirySeconds, now = 0 }: { expirySeconds?: number; now?: number } = {}) => {
+    deliver: (
+      payload: string,
+      qos: QoS,
+      { expirySeconds, now = 0, topic = "t" }: { expirySeconds?: number; now?: number; topic?: string } = {}
+    ) => {
       const message = Message.make({
-        topic: "t",
+        topic,
         payload: Buffer.from(payload),
         qos,
         retain: false,

@@ -1,18 +1,16 @@
 // Sends the CONNACK, SUBACK and UNSUBACK of a session when the store has what they confirm, and begins the replays that
 // follow a SUBACK. HeldAcks.ts keeps the acks that wait.
 import { whenCommittedOrStalled } from "../../../store/whenCommitted.ts"
-import type { RetainedReading } from "../../retain/RetainedTree.ts"
-import { Route } from "../../router/Route.ts"
 import { AdministratorRequest, type ConnectionEvent } from "../ClientConnection.ts"
 import { type HeldAck, HeldAcks } from "../HeldAcks.ts"
+import { beginReplay, type StateSession } from "./lastValues.ts"
 import { awaitsStoredWill, type SessionWithWill } from "./wills.ts"
 
-export interface AckingSession extends SessionWithWill {
+export interface AckingSession extends SessionWithWill, Omit<StateSession, "inCluster"> {
   /** Null: no ack waits. */
   heldAcks: HeldAcks | null
   /** Retained messages go in the next turn, after the connection has written SUBACK. */
   awaitsSuback: boolean
-  retained(topicFilter: string): RetainedReading
 }
 
 /** Sends an ack to the connection as soon as the store has committed the changes that it confirms. */
@@ -46,9 +44,7 @@ const give = (session: AckingSession, { event, connection, replays, undo }: Held
       }
       continue
     }
-    const cursor = session.retained(subscription.filter)
-    // A session that has nothing to send needs no `Outgoing`.
-    if (!cursor.done) session.outgoing.replay(cursor, Route.of(session, subscription, undefined))
+    beginReplay(session, subscription)
   }
   session.awaitsSuback = session.lazyOutgoing !== null
 }

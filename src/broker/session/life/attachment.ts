@@ -16,6 +16,7 @@ import { noReplays } from "../HeldAcks.ts"
 import { readStreams } from "../subscriptions/subscriptionRequests.ts"
 import { type AckingSession, sendAck } from "./acks.ts"
 import { onDeadline, setTimer, type TimedSession } from "./deadlines.ts"
+import { noteLeaving, sendOwed } from "./lastValues.ts"
 import { armWill, keepWill, renewWill, replaceWill } from "./wills.ts"
 
 export type Attach = Extract<SessionCommand, { readonly _tag: "Attach" }>
@@ -94,6 +95,7 @@ export const attach = (session: AttachedSession, command: Attach): void => {
   if (session.stored > 0) session.outgoing.attach(connection)
   else session.lazyOutgoing?.attach(connection)
   readStreams(session)
+  sendOwed(session)
   setTimer(session)
   // [MQTT5-3.1.3-9] The new connection cancels the will of the old one if the will delay has not ended. A will
   // without a delay is published.
@@ -132,7 +134,7 @@ export const detach = (
 }
 
 const goOffline = (session: AttachedSession, publishWill: boolean, expiryMillis?: number): void => {
-  loseConnection(session)
+  loseConnection(session, !publishWill && session.isOfClient && session.client?.isEndedByBroker !== true)
   if (expiryMillis !== undefined) session.expiryMillis = expiryMillis
   const { now } = session.services.scheduler
   const isDeferred = armWill(session, publishWill, now)
@@ -145,8 +147,10 @@ const goOffline = (session: AttachedSession, publishWill: boolean, expiryMillis?
   else setTimer(session)
 }
 
-export const loseConnection = (session: AttachedSession): void => {
+/** `hasSaidSo`: the client has sent DISCONNECT. */
+export const loseConnection = (session: AttachedSession, hasSaidSo = false): void => {
   const { client, services: { groups, scheduler } } = session
+  if (client !== null) noteLeaving(session, client, hasSaidSo)
   client?.detached?.()
   session.client = null
   session.connected = false

@@ -13,6 +13,7 @@ import type { SubscribingSession } from "../subscriptions/subscriptionRequests.t
 import { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import type { AttachedSession } from "./attachment.ts"
 import { onDeadline, setTimer } from "./deadlines.ts"
+import { owedColumn, restoreOwed } from "./lastValues.ts"
 import { awaitClient, restoreWill } from "./wills.ts"
 
 type RestoredSession = AttachedSession & SubscribingSession & {
@@ -27,7 +28,8 @@ export const sessionRowOf = (session: RestoredSession): Omit<SessionRow, "sessio
   const columns = {
     ...userColumns(session),
     ...session.isOfClient && expiryColumns(session),
-    ...session.lazyMove?.columns
+    ...session.lazyMove?.columns,
+    ...owedColumn(session)
   }
   const login = { ...reachColumn(session), ...epochColumn(session) }
   return { clientId, expiryMillis, expiresAt, connected, will, zone, ...columns, ...login }
@@ -60,6 +62,7 @@ export const restoreSession = (
   setStored(session, stored.pending)
   if (stored.awaitingPubrel.length > 0) session.awaitingPubrel.restore(stored.awaitingPubrel)
   for (const subscription of subscriptions) (session.subscriptions ??= new Subscriptions(session)).set(subscription)
+  restoreOwed(session, row, stored.subscriptions, false)
   restoreWill(session, row, committedAt)
 }
 

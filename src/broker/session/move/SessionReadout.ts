@@ -290,7 +290,10 @@ const headOf = (session: Session): SessionHead => {
   const { durable, lazyAwaitingPubrel, move: { messages }, subscriptions } = session
   return {
     row: sessionRowOf(session),
-    subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),
+    subscriptions: Array.from(
+      subscriptions?.values() ?? [],
+      (one) => subscriptionRow(one, subscriptions?.owedQosOf(one.topicFilter))
+    ),
     awaitingPubrel: lazyAwaitingPubrel?.toArray() ?? [],
     restored: durable?.storedSequence ?? 0,
     seen: messages.lastIds,

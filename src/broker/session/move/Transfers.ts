@@ -461,7 +461,7 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   move.messages.install(state)
   setTimer(session)
   const { batch } = journal
-  takeSubscriptions(session, subscriptions, () => done(batch))
+  takeSubscriptions(session, row, subscriptions, () => done(batch))
 }
 
 /** A node with a new store counts from 1 again, but the session may still know a number of its former store. */
@@ -519,7 +519,7 @@ const mergeInto = (session: Session, state: SessionState, done: (batch: number) 
   const partDone = () => {
     if (--open === 0) done(journal.barrier())
   }
-  takeSubscriptions(session, allowed(session, state.subscriptions), partDone)
+  takeSubscriptions(session, state.row, allowed(session, state.subscriptions), partDone)
   move.messages.merge(state, partDone)
 }
 

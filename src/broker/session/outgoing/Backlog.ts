@@ -88,13 +88,14 @@ export class Backlog {
    */
   private last: number
   /** The highest sequence that the backlog has seen. */
-  private youngest: number
+  youngest: number
   /**
    * Deliveries in these ranges are finished, or the session has them elsewhere. In ascending order. Gaps are rare,
    * except while sessions of a cluster are merged.
    */
   private gaps: Array<Range> = []
-  private after = 0
+  /** The deliveries up to this sequence have left the backlog. */
+  after = 0
   private pageSize = smallPage
   private reading = false
   private arrived: DeliveryPage | null = null

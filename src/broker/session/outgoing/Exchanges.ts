@@ -138,6 +138,17 @@ export class Exchanges {
     return this.outstanding < this.window && this.connection?.outlet.congested === false
   }
 
+  /** True if an exchange has begun, but its PUBLISH waits for the store or for its repetition. */
+  get hasUnsent(): boolean {
+    return this.resend.length > 0 || (this.held !== null && this.held.publishes.length > 0)
+  }
+
+  hasUnsentOn(topic: string): boolean {
+    if (!this.hasUnsent) return false
+    const isOnTopic = ({ message }: InflightEntry) => message?.topic === topic
+    return this.resend.some(isOnTopic) || this.held?.publishes.some(isOnTopic) === true
+  }
+
   /** Sends a message with a new identifier. The caller must first check `canBegin`. */
   begin(message: Message, route: Route, retain: boolean, record: DurableDelivery | null): void {
     const { connection } = this
@@ -394,7 +405,7 @@ const none: Array<InflightEntry> = []
 class HeldExchanges {
   private readonly journal: Journal
   private readonly owner: Waiter
-  private publishes = none
+  publishes = none
   private releases = none
 
   /** `owner` is woken when something may go. */

@@ -2,11 +2,13 @@
 // Plain code, owned by one Session and called in its turn. `deliver` takes messages and `pump` sends them. Exchanges.ts
 // handles the acknowledgements of QoS 1 and 2, and eviction.ts frees memory and disk.
 // Messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
-// [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
+// [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. One with QoS 0 may pass those of other topics (TopicOrder.ts). Each message that is
+// dropped is counted.
 import { baseCapacity } from "../../../config/sections/queue.ts"
 import { isOfClient } from "../../../config/sessionIds.ts"
 import { noOwner, type Owner } from "../../../metrics/ledger/Owner.ts"
 import { expiryGraceMillis, type Message } from "../../../mqtt/Message.ts"
+import { Shape } from "../../../mqtt/publishLayout.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
@@ -30,10 +32,12 @@ import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { OutgoingQueue, type QueuedDelivery } from "./OutgoingQueue.ts"
+import type { MissCause } from "./OwedStates.ts"
 import { PacketWriter, wouldCutOff } from "./PacketWriter.ts"
 import { isPresent, mayGrow, type QueueClient, type QueueLoad, storedCapacityOf } from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
-import { RetainedDeliveries } from "./RetainedDeliveries.ts"
+import { type DrawingParts, RetainedDeliveries } from "./RetainedDeliveries.ts"
+import { nextInOrder, orderOf, positionFor } from "./TopicOrder.ts"
 
 /** Size in bytes of the objects of a sub-queue in the queue of a shared group. */
 const subQueueOverhead = 3 * 1024
@@ -47,14 +51,16 @@ interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
   /** True for a sub-queue in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isSubQueue?: true
   readonly audience?: Audience
+  /** The client may not get this message with RETAIN, or not as the last of its topic (life/lastValues.ts). */
+  mayMiss?(message: Message, qos: number, cause: MissCause): void
 }
 
 /** It has 18 fields. With a 19th, Bun needs more memory for each client. */
 export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   readonly queue: OutgoingQueue
   readonly exchanges: Exchanges
-  /** Null while no new subscription waits for retained messages. */
-  private retained: RetainedDeliveries | null = null
+  /** Null while the session has to send no retained messages. */
+  retained: RetainedDeliveries | null = null
   /** Null while no client is connected that reads a stream. */
   private streams: StreamReaders | null = null
   /** Messages that are on disk and not in memory. Null: there are none. */
@@ -157,6 +163,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.streams = null
     this.connection = null
     this.queue.dropsQos0First = false
+    this.queue.order = null
     this.memory.backpressure.remove(this)
     if (this.inflight.bytes > 0) this.watchMemory()
     this.exchanges.detach()
@@ -172,6 +179,10 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     const { connection } = this
     const qos = message.qos < route.qos ? message.qos : route.qos
     if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
+    if (qos === 0 && message.retain && (connection === null || message.payloadLength === 0)) {
+      this.session.mayMiss?.(message, qos, "unconfirmed")
+    }
+    let followsTopic = false
     if (connection === null) {
       if (qos === 0 && !this.services.settings.queue.storeQoS0) return this.drops.offline(message, route)
     } else if (this.awaitsLease) {
@@ -179,15 +190,23 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     } else if (message.expiresAt !== 0 && message.isExpired(this.services.scheduler.now - expiryGraceMillis)) {
       // A move of the session can hold a message in the inbox for many seconds.
       return void this.dropsExpired(message, route, record)
+    } else if (this.retained !== null && this.retained.before(message, route) !== undefined) {
+      // The retained message of its topic goes first.
     } else if (qos > 0) {
       if (this.queue.size === 0 && this.backlog === null && this.exchanges.canBegin && !this.postpones(message)) {
+        this.retained?.sent(message)
         return this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
       }
-    } else if (this.queue.qos0Size === 0) {
+    } else if (this.isLineEmpty || !orderOf(this).hasQos0Ahead) {
       const { outlet } = connection
       if (outlet.congested && !(outlet.dropsQos0 && outlet.hasRoomBehind(this.replayed))) {
-        if (outlet.dropsQos0) return this.drops.congested(message, route)
-      } else if (!this.postpones(message)) {
+        if (outlet.dropsQos0) {
+          this.noteDrop(message, route)
+          return this.drops.congested(message, route)
+        }
+      } else if (!this.isLineEmpty && orderOf(this).awaits(message.topic)) followsTopic = true
+      else if (!this.postpones(message)) {
+        this.retained?.sent(message)
         return this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
       }
     }
@@ -196,19 +215,40 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       // Messages come faster than the eviction drops them.
       this.drops.evicted(1)
       this.drops.nameEvicted(message, route)
+      this.noteDrop(message, route)
       return this.backlog?.refuse(record)
     }
-    const delivery = { message, route, record }
+    const delivery = { message, route, record, position: positionFor(this, qos, record) }
     const { queue } = this
     if (this.session.isSubQueue === true) return this.offer(delivery)
     if (isNew) {
       if (connection === null && queue.qos0Size > baseCapacity) this.shedQos0()
       queue.followSettings(this)
+      if (followsTopic) return this.offerBehindTopic(delivery)
       return this.offer(delivery, this.kindCapacity(record))
     }
     queue.liftLimits()
     this.offer(delivery)
     queue.followSettings(this)
+  }
+
+  /** True if no message waits for its first packet on this connection. */
+  private get isLineEmpty(): boolean {
+    return this.queue.size === 0 && this.backlog === null && !this.exchanges.hasUnsent
+  }
+
+  /** A message with QoS 0 that waits only for the order of its topic pushes no acknowledged message out. */
+  private offerBehindTopic(delivery: QueuedDelivery): void {
+    const { queue, queue: { dropsQos0First } } = this
+    queue.dropsQos0First = true
+    this.offer(delivery, this.kindCapacity(null))
+    queue.dropsQos0First = dropsQos0First
+    orderOf(this).holdQos0()
+  }
+
+  /** If the dropped message is a retained value, the client gets the last value of its topic later. */
+  noteDrop(message: Message, route: Pick<Route, "qos">): void {
+    if (message.retain) this.session.mayMiss?.(message, Math.min(message.qos, route.qos), "dropped")
   }
 
   /** Takes a message that has waited elsewhere. No quota or limit drops it, except the limits of a sub-queue. */
@@ -275,6 +315,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   private refuse({ message, record, route }: QueuedDelivery, setting: string): void {
     this.drops.queueFull(message, Math.min(message.qos, route.qos), setting, this.owner)
     this.drops.track(message, route, "queue_full")
+    this.noteDrop(message, route)
     if (this.backlog !== null && record !== null) this.backlog.refuse(record)
     else this.forget(record)
   }
@@ -289,6 +330,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     else delivery.message.detach()
     if (backlog !== null && isRecorded(delivery)) this.addToBacklog(backlog, delivery, verdict)
     else this.enqueue(delivery, verdict)
+    queue.order?.joined(delivery)
   }
 
   private dropOldestOfKind({ message, record }: QueuedDelivery): void {
@@ -350,6 +392,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.forget(record)
     this.drops.queueFull(message, Math.min(message.qos, route.qos), setting, this.owner)
     this.drops.track(message, route, "queue_full")
+    this.noteDrop(message, route)
   }
 
   forget(record: DurableDelivery | null): void {
@@ -361,8 +404,11 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
    * never drop them.
    */
   replay(cursor: RetainedReading, route: Route): void {
-    this.retained ??= new RetainedDeliveries(this.session.clientId, this.services.retainer)
-    this.retained.add(cursor, route)
+    this.retainedDeliveries.add(cursor, route)
+  }
+
+  get retainedDeliveries(): RetainedDeliveries {
+    return this.retained ??= new RetainedDeliveries(this.session.clientId, this.services.retainer)
   }
 
   /** The messages of a stream are sent like retained ones. Without a client, they wait in the stream. */
@@ -428,42 +474,60 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (!connection.outlet.congested) this.drops.drained()
     if (!exchanges.sendWaiting(this.acl)) return false
     while (queue.size > 0) {
-      const next = queue.peek()
+      if (connection.outlet.congested) return false
+      const next = queue.qos0Size === 0 ? queue.peek() : nextInOrder(this)
       if (next === undefined) break
       const { message, record, route } = next
-      const isQos0 = message.qos === 0 || route.qos === 0
-      if (connection.outlet.congested || (!isQos0 && !exchanges.canBegin)) return false
+      const first = this.retained?.before(message, route)
+      if (first !== undefined) {
+        if (connection.hasPendingSuback === true) return true
+        if (!this.retained?.sendEarly(first, route, this.drawing(connection))) return false
+        // The message may have to wait for the store behind that one.
+        continue
+      }
+      if (message.qos > 0 && route.qos > 0 && !exchanges.canBegin) return false
       if (this.postpones(message)) return false
-      queue.shift()
+      if (next === queue.held?.first) queue.takeHeld()
+      else queue.shift()
       this.send(message, route, route.retainAsPublished && message.retain, record)
     }
+    if (queue.order !== null && this.isLineEmpty) queue.order = null
     this.readOn()
     if (this.backlog === null && this.acl?.settled === true) this.acl = null
-    if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
+    if (this.retained === null && this.streams === null) return false
+    // The messages that wait, also those on disk, may be earlier ones of the same topics.
+    if (this.backlog !== null || queue.size > 0) return false
     return connection.hasPendingSuback === true || this.sendReplays(connection)
   }
 
   /** These messages are read only when they can be sent at once. So the client gets the current retained one. */
   private sendReplays(connection: ClientConnection): boolean {
-    const { exchanges, memory } = this
-    const mayDraw = (route: Route) =>
-      !connection.outlet.congested && !memory.backpressure.isPaused(this) &&
-      (route.qos === 0 || exchanges.canBegin)
-    const postpones = (message: Message) => this.postpones(message)
-    // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription. An alert names each message that is withheld.
-    const sendRetained = (message: Message, route: Route) => {
-      if (!wouldCutOff(connection, message, route)) this.sendDrawn(message, route, true)
-    }
-    if (this.retained?.pump(mayDraw, postpones, sendRetained) === true) return true
-    // The backlog may have earlier messages of a stream.
-    return this.backlog === null && this.streams !== null && this.streams.pump(
-      mayDraw,
+    const { memory } = this
+    const drawing = this.drawing(connection)
+    if (this.retained?.pump(drawing) === true) return true
+    if (this.retained?.isIdle === true) this.retained = null
+    return this.streams !== null && this.streams.pump(
+      drawing.mayDraw,
       (kept) => !memory.isShort || !memory.pauses(this, kept.bytes, kept.topic),
       (message, route) =>
         wouldCutOff(connection, message, route)
           ? this.drops.withControl(message, route)
           : this.sendDrawn(message, route, route.retainAsPublished && message.retain)
     )
+  }
+
+  private drawing(connection: ClientConnection): DrawingParts {
+    const { exchanges, memory } = this
+    return {
+      mayDraw: (route) =>
+        !connection.outlet.congested && !memory.backpressure.isPaused(this) && (route.qos === 0 || exchanges.canBegin),
+      postpones: (message, route) =>
+        (Math.min(message.qos, route.qos) === 0 && exchanges.hasUnsentOn(message.topic)) || this.postpones(message),
+      // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription. An alert names each message that is withheld.
+      send: (message, route) => {
+        if (!wouldCutOff(connection, message, route)) this.sendDrawn(message, route, true)
+      }
+    }
   }
 
   private sendDrawn(message: Message, route: Route, retain: boolean): void {
@@ -480,6 +544,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (this.dropsExpired(message, route, record)) return
     const qos = message.qos < route.qos ? message.qos : route.qos
     if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
+    this.retained?.sent(message)
     if (qos > 0) this.exchanges.begin(message, route, retain, record)
     else if (this.connection !== null) this.writer.writeQos0(this.connection, message, route, retain)
   }
@@ -494,7 +559,11 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** Resends packets that were sent before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
   retry(sentBefore: number): void {
-    if (!this.awaitsLease) this.exchanges.retry(sentBefore, this.acl)
+    if (this.awaitsLease) return
+    for (const { message, sentAt } of this.inflight.unordered()) {
+      if (message?.retain === true && sentAt <= sentBefore) this.session.mayMiss?.(message, 0, "repeated")
+    }
+    this.exchanges.retry(sentBefore, this.acl)
   }
 
   /** Another node may have this session by now, and deliver the same messages. */
@@ -538,6 +607,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       if (backlog.excess-- > 0) {
         this.forget(delivery.record)
         this.drops.excess(delivery.message, delivery.route, this.owner)
+        this.noteDrop(delivery.message, delivery.route)
       } else this.requeue(delivery)
     }
     if (backlog.isTooLarge) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
@@ -546,8 +616,11 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   private nameExcess(row: StoredDelivery): void {
     const { drops, services, session } = this
-    const message = drops.namesExcess ? storedMessage(row, session.clientId, services) : undefined
-    if (message !== undefined) drops.excess(message, row, this.owner)
+    const isRetained = (row.stored.shape & Shape.Retain) !== 0
+    const message = drops.namesExcess || isRetained ? storedMessage(row, session.clientId, services) : undefined
+    if (message === undefined) return
+    if (drops.namesExcess) drops.excess(message, row, this.owner)
+    this.noteDrop(message, row)
   }
 
   /** Messages with QoS 0 do not count, because a flood of them would keep the backlog on disk for ever. */
@@ -722,6 +795,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (this.isListed) this.memory.charge(-this.overhead)
     this.isListed = false
     this.queue.removeWhere(() => true)
+    this.queue.order = null
     for (const entry of this.inflight.inOrder()) this.inflight.close(entry)
     this.backlog?.release()
     this.backlog = null

@@ -6,6 +6,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import type { Route } from "../../router/Route.ts"
 import { admit, type LimitKey, type QueueState, type Verdict, type WhenFull } from "./admit.ts"
+import { HeldQos0 } from "./HeldQos0.ts"
 import { sizeOf } from "./MemoryHolder.ts"
 import { type CapacityParts, exceedsBurst, mayGrow, type QueueClient, type QueueLoad } from "./queueCapacity.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
@@ -16,6 +17,25 @@ export interface QueuedDelivery {
   readonly route: Route
   /** The record of the message in the store. Null: the store has none. */
   readonly record: DurableDelivery | null
+  /** See `positionOf`. */
+  readonly position?: number
+}
+
+/**
+ * The messages with QoS 1 and 2 of a queue have ascending positions, in memory and on disk. A message with QoS 0 has the
+ * position of the last one before it.
+ */
+export const positionOf = ({ position, record }: QueuedDelivery): number => position ?? record?.sequence ?? 0
+
+/** Knows which topics wait in a queue and on disk. TopicOrder.ts implements it. */
+export interface QueueOrder {
+  /** True if a message with QoS 0 waits for the socket. A new one stays behind it, whatever its topic is. */
+  readonly hasQos0Ahead: boolean
+  /** True if a new message with QoS 0 has to wait behind a message of this topic. */
+  awaits(topic: string): boolean
+  /** All messages with QoS 0 leave the line, and wait only for their topics. */
+  holdQos0(): void
+  joined(delivery: QueuedDelivery): void
 }
 
 /** Shared by queues that were never used. Nothing is ever written to it. */
@@ -55,6 +75,12 @@ export class OutgoingQueue implements QueueState {
   /** Size in bytes of the packets that wait, and of those among them that go out with QoS 0. */
   bytes = 0
   qos0Bytes = 0
+  /** The position of the last message with QoS 1 or 2 that has joined. */
+  newest = 0
+  /** The messages with QoS 0 that have stepped aside to wait for their topic. They count like all others. */
+  held: HeldQos0<QueuedDelivery> | null = null
+  /** Outgoing keeps its TopicOrder here, because it has no room for another field. */
+  order: QueueOrder | null = null
   private readonly memory: QueuedMemory
   private items: Array<QueuedDelivery | undefined> = noItems
   private head = 0
@@ -159,7 +185,7 @@ export class OutgoingQueue implements QueueState {
     this.live++
     this.bytes += sizeOf(message)
     this.memory.hold(message)
-    if (effectiveQos(delivery) > 0) return
+    if (effectiveQos(delivery) > 0) return void (this.newest = positionOf(delivery))
     this.qos0++
     this.qos0Bytes += sizeOf(message)
   }
@@ -197,7 +223,10 @@ export class OutgoingQueue implements QueueState {
 
   /** The oldest message comes first. */
   toArray(): Array<QueuedDelivery> {
-    return this.items.slice(this.head).filter((delivery) => delivery !== undefined)
+    const inLine = this.items.slice(this.head).filter((delivery) => delivery !== undefined)
+    if (this.held === null) return inLine
+    const held = Array.from(this.held.entries(), ([delivery]) => delivery)
+    return [...inLine, ...held].sort((one, other) => positionOf(one) - positionOf(other))
   }
 
   /** Returns the next messages to be sent, at most `count`. */
@@ -220,6 +249,8 @@ export class OutgoingQueue implements QueueState {
     }
     this.items = kept
     this.head = this.qos0From = this.othersFrom = 0
+    this.held?.rearrange((delivery, gate) => gone(delivery) ? void removed.push(delivery) : gate)
+    if (this.held?.size === 0) this.held = null
     for (const delivery of removed) this.left(delivery)
     return removed
   }
@@ -235,7 +266,7 @@ export class OutgoingQueue implements QueueState {
 
   takeOldest(): QueuedDelivery | undefined {
     const prefersQos0 = this.dropsQos0First || this.whenFull === "drop_oldest_qos0_first"
-    return prefersQos0 && this.qos0 > 0 ? this.takeOldestQos0() : this.shift()
+    return prefersQos0 && this.qos0 > 0 ? this.takeOldestQos0() : this.shift() ?? this.takeHeld()
   }
 
   takeNewest(): QueuedDelivery | undefined {
@@ -247,36 +278,73 @@ export class OutgoingQueue implements QueueState {
       this.left(delivery)
       return delivery
     }
-    return undefined
+    return this.leftHeld(this.held?.takeLast())
   }
 
   takeOldestQos0(): QueuedDelivery | undefined {
-    return this.qos0 === 0 ? undefined : this.takeFirst(true)
+    return this.qos0 === 0 ? undefined : this.takeHeld() ?? this.takeFirst(true)
   }
 
   takeOldestAboveQos0(): QueuedDelivery | undefined {
     return this.qos0 === this.live ? undefined : this.takeFirst(false)
   }
 
-  private takeFirst(isQos0: boolean): QueuedDelivery | undefined {
-    for (let i = Math.max(this.head, isQos0 ? this.qos0From : this.othersFrom); i < this.items.length; i++) {
-      const delivery = this.items[i]
-      if (delivery === undefined || (effectiveQos(delivery) === 0) !== isQos0) continue
-      this.items[i] = undefined
-      if (isQos0) this.qos0From = i + 1
-      else this.othersFrom = i + 1
-      this.left(delivery)
-      this.compact()
-      return delivery
+  get oldestAboveQos0(): QueuedDelivery | undefined {
+    return this.qos0 === this.live ? undefined : this.items[this.indexOfFirst(false)]
+  }
+
+  private indexOfFirst(isQos0: boolean): number {
+    let at = Math.max(this.head, isQos0 ? this.qos0From : this.othersFrom)
+    for (; at < this.items.length; at++) {
+      const delivery = this.items[at]
+      if (delivery !== undefined && (effectiveQos(delivery) === 0) === isQos0) break
     }
-    return undefined
+    return isQos0 ? this.qos0From = at : this.othersFrom = at
+  }
+
+  private takeFirst(isQos0: boolean): QueuedDelivery | undefined {
+    const at = this.indexOfFirst(isQos0)
+    const delivery = this.items[at]
+    if (delivery === undefined) return undefined
+    this.items[at] = undefined
+    this.left(delivery)
+    this.compact()
+    return delivery
+  }
+
+  // --- messages with QoS 0 that wait for their topic ---------------------------------------------------------------
+
+  /** True if a message with QoS 0 waits in line with the others. */
+  get hasQos0InLine(): boolean {
+    return this.qos0 > (this.held?.size ?? 0)
+  }
+
+  /** The oldest message with QoS 0 leaves the line, and waits for its gate. */
+  holdQos0(gateOf: (delivery: QueuedDelivery) => number): void {
+    const at = this.indexOfFirst(true)
+    const delivery = this.items[at]
+    if (delivery === undefined) return
+    this.items[at] = undefined
+    this.held ??= new HeldQos0()
+    this.held.add(delivery, gateOf(delivery))
+    this.compact()
+  }
+
+  takeHeld(): QueuedDelivery | undefined {
+    return this.leftHeld(this.held?.takeFirst())
+  }
+
+  private leftHeld(delivery: QueuedDelivery | undefined): QueuedDelivery | undefined {
+    if (delivery !== undefined) this.left(delivery)
+    if (this.held?.size === 0) this.held = null
+    return delivery
   }
 
   /**
    * Closes gaps and removes the used slots at the start in one pass. So a queue that is always half full does not grow.
    */
   private compact(): void {
-    if (this.items.length < 64 || this.live * 2 > this.items.length) return
+    if (this.items.length < 64 || (this.live - (this.held?.size ?? 0)) * 2 > this.items.length) return
     const kept: Array<QueuedDelivery | undefined> = []
     for (let i = this.head; i < this.items.length; i++) if (this.items[i] !== undefined) kept.push(this.items[i])
     this.items = kept

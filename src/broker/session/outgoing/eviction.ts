@@ -35,6 +35,7 @@ interface Holder extends QueueLoad, Sender {
   readonly exchanges: Exchanges
   readonly drops: DropLog
   drop(delivery: QueuedDelivery, setting: string): void
+  noteDrop(message: Message, route: { readonly qos: number }): void
   forget(record: DurableDelivery | null): void
   leaveOnDisk(durable: DurableState, kept: number): void
 }
@@ -50,6 +51,7 @@ export const evictStored = (holder: Holder, count: number): void => {
     if (oldest === undefined) break
     holder.forget(oldest.record)
     drops.nameEvicted(oldest.message, oldest.route)
+    holder.noteDrop(oldest.message, oldest.route)
   }
   if (backlog !== null) backlog.excess += evicted - inMemory
   drops.evicted(evicted)
@@ -99,6 +101,7 @@ export const dropAbove = (holder: Holder, keptBytes: number): void => {
     if (entry.message === null || entry.record !== null || !isAbove()) continue
     drops.queueFull(entry.message, entry.qos, "queue.max_memory", holder.owner)
     exchanges.track(entry, "queue_full")
+    holder.noteDrop(entry.message, entry)
     exchanges.abandon(entry)
   }
 }

@@ -4,6 +4,7 @@ import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import { parseSharedFilter } from "../../../mqtt/Topic.ts"
 import type { SubscriptionRow } from "../../../store/Engine.ts"
 import type { Subscription } from "../../router/Subscription.ts"
+import type { OwedStates } from "../outgoing/OwedStates.ts"
 import { readBookmark, writeBookmark } from "../streams/streamRequests.ts"
 
 /** Up to this number, subscriptions are searched one by one. */
@@ -25,6 +26,8 @@ export class Subscriptions {
   readonly holder: SubscriptionHolder
   /** The sum of `subscriptionCost`. */
   cost = 0
+  /** The retained values that the client may lack. A number stands for `since` alone. Only life/lastValues.ts sets it. */
+  owed: OwedStates | number = Infinity
   private list = none
   private map: Map<string, Subscription> | null = null
   private streams: Map<string, Subscription> | null = null
@@ -41,6 +44,11 @@ export class Subscriptions {
     if (this.map !== null) return this.map.get(topicFilter)
     for (const subscription of this.list) if (subscription.topicFilter === topicFilter) return subscription
     return undefined
+  }
+
+  /** The client may lack the retained messages of a subscription up to this QoS. */
+  owedQosOf(topicFilter: string): number | undefined {
+    return typeof this.owed === "number" ? undefined : this.owed.replays?.get(topicFilter)
   }
 
   /** Replaces the subscription with the same topic filter. */
@@ -73,6 +81,7 @@ export class Subscriptions {
   delete(topicFilter: string): boolean {
     if (this.get(topicFilter) === undefined) return false
     this.charge(-subscriptionCost(topicFilter))
+    if (typeof this.owed !== "number") this.owed.replays?.delete(topicFilter)
     if (this.streams?.delete(topicFilter) === true) this.holder.chargeReaders()
     if (this.map !== null) return this.map.delete(topicFilter)
     this.list = this.list.filter((one) => one.topicFilter !== topicFilter)
@@ -122,10 +131,11 @@ export const storedSubscription = (row: Omit<SubscriptionRow, "session">): Reado
   return [automaticAs(row, row.bookmark === undefined ? plain : { ...plain, ...readBookmark(row.bookmark) })]
 }
 
-export const subscriptionRow = (subscription: Subscription): Omit<SubscriptionRow, "session"> => {
+export const subscriptionRow = (subscription: Subscription, owedQos?: number): Omit<SubscriptionRow, "session"> => {
   const { filter, noLocal, qos, retainAsPublished, retainHandling, stream, subscriptionIdentifier, topicFilter } =
     subscription
   const row = { topicFilter, qos, noLocal, retainAsPublished, retainHandling, subscriptionIdentifier }
+  if (owedQos !== undefined) return automaticAs(subscription, { ...row, owedQos })
   return automaticAs(subscription, stream === undefined ? row : { ...row, bookmark: writeBookmark(stream, filter) })
 }
 

@@ -14,12 +14,13 @@ import {
   parseSharedFilter,
   validateTopicFilter
 } from "../../../mqtt/Topic.ts"
-import type { SubscriptionRow } from "../../../store/Engine.ts"
+import type { SessionRow, SubscriptionRow } from "../../../store/Engine.ts"
 import { isShared, type Subscription } from "../../router/Subscription.ts"
 import { shownStream } from "../../stream/tenantStreamNames.ts"
 import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
 import { type AckingSession, sendAck } from "../life/acks.ts"
+import { expectReplay, restoreOwed } from "../life/lastValues.ts"
 import { isWithinTenant, unmountedFilter } from "../mountpoint.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
@@ -83,8 +84,9 @@ export const subscribed = (
     if (session.subscriptions?.get(subscription.topicFilter) !== subscription) continue
     // The reader of a replaced subscription would store its own row again.
     session.lazyOutgoing?.stopStream(subscription.topicFilter)
-    session.durable?.subscribed(subscription)
+    session.durable?.subscribed(subscription, session.subscriptions.owedQosOf(subscription.topicFilter))
   }
+  for (const subscription of replays) if (subscription.stream === undefined) expectReplay(session, subscription)
   record(session, "subscribed", connection, topicFilters)
   // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
   sendAck(session, { connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays })
@@ -109,14 +111,14 @@ export const readStreams = (session: SessionView): void => {
 /** Adds the subscriptions of another session of this client. Calls `done` when the router has them. */
 export const takeSubscriptions = (
   session: SubscribingSession,
+  row: Omit<SessionRow, "session">,
   rows: ReadonlyArray<Omit<SubscriptionRow, "session">>,
   done: () => void
 ): void => {
   const all = rows.flatMap(storedSubscription)
-  for (const subscription of all) {
-    ;(session.subscriptions ??= new Subscriptions(session)).set(subscription)
-    session.durable?.subscribed(subscription)
-  }
+  for (const subscription of all) (session.subscriptions ??= new Subscriptions(session)).set(subscription)
+  restoreOwed(session, row, rows, true)
+  for (const one of all) session.durable?.subscribed(one, session.subscriptions?.owedQosOf(one.topicFilter))
   readStreams(session)
   if (all.length === 0) done()
   else addRoutes(session, all, done)
