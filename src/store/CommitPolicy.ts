@@ -14,7 +14,7 @@ export type LazyChange =
   | "record"
   /** The state or the end of a stored QoS 1 delivery. A crash before its commit only repeats the message. */
   | "progress"
-  /** A retained message with QoS 0 that adds or deletes a topic. */
+  /** A retained message with QoS 0 that adds or deletes a topic, or changes one that rarely changes. */
   | "topic"
   /** A part of a deferred write (Deferrals.ts). A commit also writes those in flight, so it should be rare. */
   | "deferred"
@@ -25,7 +25,7 @@ type Intervals = Readonly<Record<LazyChange, number>>
 const longestInterval = 10_000
 const autoIntervals: Intervals = { record: 0, progress: longestInterval, topic: 2_000, deferred: 1_000 }
 const autoGatherMillis = 5 * 60_000
-/** With "auto", this many commits need not wait. So a rare change is written at once, and only frequent ones gather. */
+/** With "auto", this many commits need not wait. So a quiet broker writes each change at once. */
 const spareCommits = 10
 
 const intervalsOf = (gather: Gather): Intervals => {
@@ -51,7 +51,7 @@ const pacedAtMost = 512
 export class CommitPolicy {
   /** How long retained messages with QoS 0 stay outside the batches. */
   readonly gatherMillis: number
-  /** If false, only a new value of a known topic gathers. A device may announce itself only once. */
+  /** If false, only the values of topics that change often gather (ChangeRates.ts). */
   readonly gathersTopics: boolean
   /** When the last commit began. */
   beganAt = -Infinity

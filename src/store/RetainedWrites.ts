@@ -1,8 +1,10 @@
 // The part of the Journal that records retained messages. Those with QoS 0 may gather outside the batches until
-// `store.gather` has passed, so that only the last value of each topic is written.
+// `store.gather` has passed, so that only the last value of each topic is written. With "auto", only repeated values and
+// those of topics that change often gather.
 // Invariant: a gathered message joins the open batch before a newer change of its topic does.
 import type { Message } from "../mqtt/Message.ts"
 import type { Batches } from "./Batches.ts"
+import { ChangeRates } from "./ChangeRates.ts"
 import { GatheredRetained } from "./OpenBatch.ts"
 
 interface RetainedOwner {
@@ -16,6 +18,7 @@ export class RetainedWrites {
   private readonly batches: Batches
   private readonly owner: RetainedOwner
   private readonly gathered = new GatheredRetained()
+  private readonly rates = new ChangeRates()
 
   constructor(batches: Batches, owner: RetainedOwner) {
     this.batches = batches
@@ -32,12 +35,11 @@ export class RetainedWrites {
   }
 
   /** Like `put`, but nobody waits for it, so it may gather with others. `known` has the earlier retained messages. */
-  putLazily(topic: string, message: Message | null, known: { get(topic: string): unknown }): void {
+  putLazily(topic: string, message: Message | null, known: { get(topic: string): Message | undefined }): void {
     const { batches, batches: { open, policy }, gathered } = this
     if (policy.gatherMillis === 0 || !this.owner.enabled) return void this.put(topic, message)
     message?.detach()
-    const gathers = policy.gathersTopics ||
-      (message !== null && (gathered.has(topic) || (!open.hasRetained(topic) && known.get(topic) !== undefined)))
+    const gathers = policy.gathersTopics || (message !== null && this.mayWait(message, known.get(topic)))
     if (!gathers) {
       this.release(topic)
       open.retain(topic, message)
@@ -49,6 +51,14 @@ export class RetainedWrites {
     }
     gathered.set(topic, message)
     if (gathered.bytes * 2 >= batches.maxBytes) this.owner.barrier()
+  }
+
+  private mayWait({ payload, topic }: Message, former: Message | undefined): boolean {
+    if (former === undefined) return false
+    const { batches: { open, scheduler }, gathered, rates } = this
+    const isRare = !former.payload.equals(payload) && !rates.isFrequent(topic, former.receivedAt, scheduler.now)
+    // A topic that the open batch has costs no further write.
+    return !isRare && (gathered.has(topic) || !open.hasRetained(topic))
   }
 
   /** Stores a record that must be committed together with the last change of this retained topic. */

@@ -60,15 +60,17 @@ describe('with "auto"', () => {
     const sensor = await start("auto")
     stopClock(broker.broker)
     const commit = () => sensor.publish("other", "x", { qos: 1, retain: true })
-    for (const topic of ["level", "gone", "again", "status"]) await sensor.publish(topic, "old", { retain: true })
-    for (let spare = 0; spare <= 10; spare++) {
+    for (const topic of ["level", "door", "gone", "again", "status"]) {
+      await sensor.publish(topic, "old", { retain: true })
+    }
+    for (let change = 0; change <= 24; change++) {
       await commit()
-      await sensor.publish("level", "old", { retain: true })
+      await sensor.publish("level", `old ${change}`, { retain: true })
     }
     return { commit, sensor }
   }
 
-  it("a crash costs a new value, but no new or deleted topic, and no will", async () => {
+  it("a crash costs the value of a busy topic, but no rare change, no new or deleted topic, and no will", async () => {
     const { commit, sensor } = await startBusy()
     const will = { topic: "status", payload: Buffer.from("offline"), retain: true, qos: 0 } as const
     await sensor.subscribe("status", 0)
@@ -76,14 +78,15 @@ describe('with "auto"', () => {
     const device = await broker.connect(5, { will })
     device.drop()
     await sensor.receive("publish")
-    const changes = [["level", "new"], ["new", "1"], ["new", "2"], ["gone", ""], ["again", ""], [
+    const changes = [["level", "new"], ["door", "open"], ["new", "1"], ["new", "2"], ["gone", ""], ["again", ""], [
       "again",
       "new"
     ]] as const
     for (const [topic, payload] of changes) await sensor.publish(topic, payload, { retain: true })
     await commit()
     await broker.crash()
-    expect(["level", "gone", "again", "status"].map(retained)).toEqual(["old", undefined, "new", "offline"])
+    expect(["door", "gone", "again", "status"].map(retained)).toEqual(["open", undefined, "new", "offline"])
+    expect(retained("level")).toMatch(/^old/)
     expect(retained("new")).toBeDefined()
   })
 

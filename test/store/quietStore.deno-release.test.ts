@@ -70,7 +70,15 @@ it("a home commits once for each acknowledged message, and every five minutes fo
   for (let sent = 0; sent < minutes * 180; sent++) {
     const [topic, qos] = [`home/${sent % 60}`, sent % 10 === 0 ? 1 : 0] as const
     const payload = Buffer.from(String(sent))
-    const message = Message.make({ topic, payload, qos, retain: true, publisher: "p", properties: null, now: 1 })
+    const message = Message.make({
+      topic,
+      payload,
+      qos,
+      retain: true,
+      publisher: "p",
+      properties: null,
+      now: Date.now()
+    })
     if (qos === 0) journal.retained.putLazily(topic, message, known)
     else {
       journal.retained.put(topic, message)

@@ -42,8 +42,8 @@ export const store = section({
       acknowledged before it is safe. "0s" commits each message as soon as possible.`,
     gatherMillis: setting("gather", "Time to gather writes", durationOrAuto("0s", "10m"), "auto")`
       How long the broker delays writes, to spare a memory card. A crash loses the delayed changes, but no acknowledged
-      message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 wait for five minutes,
-      and only the last value of each topic is written. A new or deleted topic waits 2 s at most. With a time, {range},
+      message (docs/concepts/durability.md). With "auto", a retained QoS 0 topic that changes often waits for five
+      minutes, and only its last value is written. All other retained changes wait 2 s at most. With a time, {range},
       all retained messages with QoS 0 wait that long. So do subscribers' PUBACKs, wills and QoS 0 history, up to 10 s.
       "0s" writes each retained message at once.`,
     maxPendingBytes: setting("max_pending", "Maximum pending changes", size("1MiB", "1GiB"), "8MiB")`
