@@ -9,6 +9,7 @@ import { dedupKind, StoredWindows } from "../../broker/session/move/DedupWindow.
 import { RecordReplica, recordTimeKind, splitKey } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
 import { RetainedReplica, retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
+import { UnroutedValues } from "../../cluster/replicas/UnroutedValues.ts"
 import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
 import { connectionRecordKind } from "../../cluster/sessions/reconcile/ConnectionRecords.ts"
 import { recordsBarrier } from "../../manage/cluster/awaitReplicas.ts"
@@ -30,7 +31,7 @@ export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
 export const makeReplicas = (
   { cluster, guard, links, recordTimestamps, tokens }: PreparedNode,
-  { cluster: services, journal, removals, retainer, scheduler, settings, topics }: ConnectionServices,
+  { cluster: services, journal, removals, retainer, router, scheduler, settings, topics }: ConnectionServices,
   replicated: ReplicatedParts,
   bridges: BridgeRegister
 ) => {
@@ -44,11 +45,14 @@ export const makeReplicas = (
     rememberMillis: settings.cluster.forgetAfterMillis,
     keepsTombstones: () => services.reconciler?.keepsTombstones === true
   }
+  const unrouted = new UnroutedValues(router, retainer)
+  router.onForwardedValue = (message) => unrouted.routed(message, true)
   const retained: RetainedReplica = new RetainedReplica({
     ...shared,
     retainer,
     topics,
     isRemoved: removals.covers,
+    unrouted,
     wake: () => cluster.post(() => retained.flush())
   })
   const records: RecordReplica = new RecordReplica({

@@ -23,7 +23,17 @@ export interface Subscriber {
    * subscription identifiers, and may be kept.
    */
   deliver(message: Message, route: Route): void
+  /** The client may not get this message with RETAIN, or not as the last of its topic (session/life/lastValues.ts). */
+  mayMiss?(message: Message, qos: number, cause: MissCause): void
 }
+
+/**
+ * - `dropped`: the session has dropped the message.
+ * - `unconfirmed`: the message has QoS 0, and a restart or a dead link would lose it unnoticed.
+ * - `repeated`: the message is sent again, perhaps after a later one with QoS 0.
+ * - `unrouted`: the message has reached the retainer from another node, but not the session.
+ */
+export type MissCause = "dropped" | "unconfirmed" | "repeated" | "unrouted"
 
 export interface Share {
   readonly name: string

@@ -113,6 +113,8 @@ export class Router extends MailboxActor<Request> {
   readonly marks: Marks
   /** True if a message would go round if this subscriber with No Local got it. Null: no bridge has found a loop. */
   withholds: ((message: Message, subscriber: string) => boolean) | null = null
+  /** Hears of each message with RETAIN that another node has forwarded. Null: there is no cluster. */
+  onForwardedValue: ((message: Message) => void) | null = null
   private table: RouteTable
   private options: RouterOptions
   /**
@@ -243,6 +245,7 @@ export class Router extends MailboxActor<Request> {
    * forwarded skips "$local/" subscriptions.
    */
   publishHere(message: Message, isForwarded = false): number {
+    if (isForwarded && message.retain) this.onForwardedValue?.(message)
     if (message.mark !== undefined && !this.marks.enterFromNode(message)) return 0
     let receivers = 0
     const matches = this.match(message.topicName)

@@ -193,6 +193,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
         names,
         stores,
         observers: this.options.observers,
+        topics: this.options.topics,
         onDropped,
         onLoss,
         onRoom,

@@ -10,11 +10,12 @@ import { Forward, noSlack, RouteLevel } from "../../broker/router/RemoteRoutes.t
 import type { LossReason } from "../../metrics/DeliveryTracker.ts"
 import type { Observers } from "../../metrics/Observers.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import type { BodyWriter } from "../frameBody.ts"
 import type { PeerStores } from "../StoreStates.ts"
-import { type BestEffortCounts, BestEffortRuns } from "./BestEffortRuns.ts"
+import { type BestEffortCounts, BestEffortRuns, maxSearchedEntries } from "./BestEffortRuns.ts"
 import { mergeCopies } from "./EarlyCopies.ts"
 import {
   Entry,
@@ -74,6 +75,7 @@ export interface StreamOwner extends OutboxOwner {
   readonly names: NodeNames
   readonly stores: PeerStores
   readonly observers: Observers
+  readonly topics: TopicTable
 }
 
 const pageBytes = 256 * 1024
@@ -199,7 +201,11 @@ export class PeerStream {
   /** Takes a message that needs only QoS 0 on the peer. It is sent with the next flush or dropped. */
   pushBestEffort(message: Message, target: Target): void {
     if (this.bestEffort.extend(message, target) || this.isTooLong({ message, target }, "too_long_qos0")) return
-    this.bestEffort.push(message, target)
+    this.bestEffort.push(
+      message,
+      target,
+      (this.next < this.entries.length ? this.entries.at(-1) : undefined) ?? nowhere
+    )
   }
 
   /** Returns the Forward to wait for, or null if the message is dropped and counted. */
@@ -418,13 +424,29 @@ export class PeerStream {
           waits = true
           break
         }
-        if (this.isPulled || !this.sendFrom(bus, writer, now, entry)) break
+        if (this.isPulled) break
+        if (this.bestEffort.hasBefore(entry)) this.sendBestEffort(bus, writer, now, entry)
+        if (!this.sendFrom(bus, writer, now, entry)) break
       }
       if (this.isPulled) this.sendPage(writer, now)
       else if (this.barriers.length > 0) this.passBarriers()
     }
-    if (!this.bestEffort.isEmpty) this.sendBestEffort(bus, writer, now)
+    if (!this.bestEffort.isEmpty) this.flushBestEffort(bus, writer, now)
+    if (this.next >= this.entries.length) this.bestEffort.forgetTopics()
     return waits
+  }
+
+  /** A peer that pulls its pages merges them later, so waiting here would not keep the order. */
+  private flushBestEffort(bus: Bus, writer: BodyWriter, now: number): void {
+    const { bestEffort, entries, next } = this
+    const waiting = this.isPulled || entries.length - next > maxSearchedEntries ? undefined : entries[next]
+    if (waiting === undefined) return this.sendBestEffort(bus, writer, now, undefined)
+    this.sendBestEffort(bus, writer, now, waiting)
+    if (!this.ready || bus.isCongested(this.peer)) return bestEffort.drop()
+    const unsentAfter = (position: Position) =>
+      this.entriesAfter(isAfter(position, this.reached) ? position : this.reached, Infinity).filter(isKept)
+    bestEffort.passEntries(unsentAfter, this.owner.topics)
+    this.sendBestEffort(bus, writer, now, waiting)
   }
 
   /** Sends one frame that begins with this entry. QoS 0 messages fill it up. */
@@ -440,6 +462,10 @@ export class PeerStream {
       const entry = this.entries[index]
       if (entry === undefined || entry.epoch !== epoch || this.mustWait(entry)) break
       if (entry.isGone) continue
+      if (index > this.next && this.bestEffort.hasBefore(entry)) {
+        this.bestEffort.write(writer, now, frameBytes, entry)
+        if (writer.length >= frameBytes) break
+      }
       writeRun(writer, entry, entry.sequence - base, now)
       if (isAfter(entry, this.sentTo)) sent += entry.count
       else resent += entry.count
@@ -448,7 +474,7 @@ export class PeerStream {
     }
     if (slackMillis > 0) writeSlack(writer, { slackMillis, delayMillis })
     if (index === this.entries.length && writer.length < frameBytes && !this.bestEffort.isEmpty) {
-      this.bestEffort.write(writer, now, frameBytes)
+      this.bestEffort.write(writer, now, frameBytes, undefined)
     }
     if (!bus.send(this.peer, FrameKind.Messages, writer.written())) return false
     this.counts.forward_sent_total += sent
@@ -490,13 +516,14 @@ export class PeerStream {
     if (isAfter(last, this.sentTo)) this.sentTo = { epoch, sequence }
   }
 
-  private sendBestEffort(bus: Bus, writer: BodyWriter, now: number): void {
+  /** Sends the best-effort messages that came before this entry, or all. */
+  private sendBestEffort(bus: Bus, writer: BodyWriter, now: number, before: Entry | undefined): void {
     const { bestEffort } = this
-    while (!bestEffort.isEmpty) {
+    while (bestEffort.hasBefore(before)) {
       if (!this.ready || bus.isCongested(this.peer)) return bestEffort.drop()
       beginMessages(writer, { epoch: this.epoch, sequence: 0 })
       const { forward_sent_total } = this.counts
-      bestEffort.write(writer, now, frameBytes)
+      bestEffort.write(writer, now, frameBytes, before)
       if (bus.send(this.peer, FrameKind.Messages, writer.written())) continue
       // The frame was not sent.
       const unsent = this.counts.forward_sent_total - forward_sent_total

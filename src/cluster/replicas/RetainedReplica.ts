@@ -7,6 +7,7 @@ import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { contentWithOwner, messageOf } from "../../store/storedMessage.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
+import type { UnroutedValues } from "./UnroutedValues.ts"
 
 /** The kind of the stored timestamps. Each topic has one. */
 export const retainedTimeKind = "cluster_retained"
@@ -19,6 +20,7 @@ export type RetainedReplicaOptions =
   & {
     /** True for the message of a removed tenant. */
     readonly isRemoved?: (message: Message) => boolean
+    readonly unrouted?: UnroutedValues
   }
 
 export class RetainedReplica extends Replica<Message> implements RetainedReplicas {
@@ -32,6 +34,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
   private recent = new Map<string, Message>()
   private earlier = new Map<string, Message>()
   private readonly backdated = new WeakMap<Message, number>()
+  private readonly unrouted: UnroutedValues | undefined
 
   constructor(options: RetainedReplicaOptions) {
     const { retainer, topics } = options
@@ -52,6 +55,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         if (message !== null && options.isRemoved?.(message) === true) return false
         this.incoming = message ?? deletion(topic, options.now())
         const taken = retainer.storeAccepted(this.incoming)
+        if (taken) options.unrouted?.replicated(this.incoming)
         this.incoming = undefined
         return taken
       },
@@ -72,6 +76,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         }
       }
     })
+    this.unrouted = options.unrouted
   }
 
   /**
@@ -89,12 +94,14 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
 
   override tick(now: number): void {
     if (this.recent.size + this.earlier.size > 0) [this.earlier, this.recent] = [this.recent, new Map()]
+    this.unrouted?.tick(now)
     super.tick(now)
   }
 
   taken(message: Message): void {
     this.recent.set(message.topic, message)
     if (message === this.incoming) return
+    this.unrouted?.routed(message, false)
     // Without its timestamp, this node takes the message of a later tenant, whatever its time is.
     if (message === this.purged) return this.forget(message.topic)
     // The message waits for a turn, so it must not keep the received chunk in memory.

@@ -8,7 +8,7 @@ import { kindOf } from "../../../config/sessionIds.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
 import type { OwedRow, SessionRow, SubscriptionRow } from "../../../store/Engine.ts"
-import { Route } from "../../router/Route.ts"
+import { type MissCause, Route } from "../../router/Route.ts"
 import type { Subscription } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { leftAtOf } from "../DurableState.ts"
@@ -22,7 +22,7 @@ import {
   qosFor,
   type ValueSession
 } from "../outgoing/LastValues.ts"
-import { type MissCause, OwedStates } from "../outgoing/OwedStates.ts"
+import { OwedStates } from "../outgoing/OwedStates.ts"
 import type { Replay } from "../outgoing/RetainedDeliveries.ts"
 import type { SessionView } from "../SessionView.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
@@ -129,7 +129,7 @@ export const sendOwed = (session: StateSession): void => {
     else if (session.lazyOutgoing?.retained?.replayOf(topicFilter) === undefined) replay(session, subscription, qos)
     else beginReplay(session, subscription)
   }
-  const missed = { since: owed.since, droppedSince: owed.droppedSince, fromSequence: 0 }
+  const missed = { since: owed.since, droppedSince: owed.droppedSince, fromSequence: 0, toSequence: Infinity }
   if (owed.deletions !== null || mayFind(session, subscriptions, missed)) return search(session, owed).add(missed)
   if (searchOf(session) !== undefined) return
   owed.since = owed.droppedSince = Infinity
@@ -203,7 +203,8 @@ export const mayMiss = (session: StateSession, message: Message, qos: number, ca
   const missed = {
     since: qos === 0 ? at : Infinity,
     droppedSince: qos > 0 ? at : Infinity,
-    fromSequence: current === message || !isLast ? message.sequence : current?.sequence ?? Infinity
+    fromSequence: current === message || !isLast ? message.sequence : current?.sequence ?? Infinity,
+    toSequence: cause === "unrouted" ? message.sequence : Infinity
   }
   if (isDeletion || missed.since < owed.since || missed.droppedSince < owed.droppedSince) session.saveSoon()
   owed.since = Math.min(owed.since, missed.since)

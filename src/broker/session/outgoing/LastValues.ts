@@ -58,12 +58,13 @@ export const isCurrent = (retainer: Retainer, message: Message): boolean => {
 export interface Missed {
   since: number
   droppedSince: number
-  /** Messages that the retainer has taken before this one are left out. Many may share one millisecond. */
+  /** A range of `Message.sequence`, which is more exact, because many messages may share one millisecond. */
   fromSequence: number
+  toSequence: number
 }
 
 export const isMissed = (session: ValueSession, missed: Missed, message: Message, subscription: Subscription) =>
-  message.sequence >= missed.fromSequence && !message.topicName.isSystem &&
+  message.sequence >= missed.fromSequence && message.sequence <= missed.toSequence && !message.topicName.isSystem &&
   message.receivedAt >= (qosFor(session, message, subscription) === 0 ? missed.since : missed.droppedSince)
 
 export class LastValues implements MissedValues {
@@ -86,11 +87,12 @@ export class LastValues implements MissedValues {
   }
 
   /** `topic` is that of a message that the client has not got. */
-  add({ droppedSince, fromSequence, since }: Missed, topic?: string): void {
-    const due = this.due ??= { since, droppedSince, fromSequence }
+  add({ droppedSince, fromSequence, since, toSequence }: Missed, topic?: string): void {
+    const due = this.due ??= { since, droppedSince, fromSequence, toSequence }
     due.since = Math.min(due.since, since)
     due.droppedSince = Math.min(due.droppedSince, droppedSince)
     due.fromSequence = Math.min(due.fromSequence, fromSequence)
+    due.toSequence = Math.max(due.toSequence, toSequence)
     if (topic !== undefined) this.delivered.delete(topic)
   }
 

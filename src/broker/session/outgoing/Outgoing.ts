@@ -32,7 +32,6 @@ import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { OutgoingQueue, type QueuedDelivery } from "./OutgoingQueue.ts"
-import type { MissCause } from "./OwedStates.ts"
 import { PacketWriter, wouldCutOff } from "./PacketWriter.ts"
 import { isPresent, mayGrow, type QueueClient, type QueueLoad, storedCapacityOf } from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
@@ -51,8 +50,6 @@ interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
   /** True for a sub-queue in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isSubQueue?: true
   readonly audience?: Audience
-  /** The client may not get this message with RETAIN, or not as the last of its topic (life/lastValues.ts). */
-  mayMiss?(message: Message, qos: number, cause: MissCause): void
 }
 
 /** It has 18 fields. With a 19th, Bun needs more memory for each client. */

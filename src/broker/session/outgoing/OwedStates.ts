@@ -5,13 +5,6 @@ import type { QoS } from "../../../mqtt/Packet.ts"
 import { validateTopicName } from "../../../mqtt/Topic.ts"
 import type { OwedRow } from "../../../store/Engine.ts"
 
-/**
- * - `dropped`: the session has dropped the message.
- * - `unconfirmed`: the message has QoS 0, and a restart or a dead link would lose it unnoticed.
- * - `repeated`: the message is sent again, perhaps after a later one with QoS 0.
- */
-export type MissCause = "dropped" | "unconfirmed" | "repeated"
-
 /** A topic has no U+0000. */
 const separator = "\0"
 /** A listed topic counts with this many characters more, for its entry. */
