@@ -98,3 +98,26 @@ it("a home commits once for each acknowledged message, and every five minutes fo
   journal.commits.whenIdle(() => isIdle = true)
   expect(isIdle).toBe(true)
 })
+
+it("meters commit every five minutes, and a door among them within 2 s", async () => {
+  const { journal, seen } = await start(true)
+  const known = new Map<string, Message>()
+  const retain = (topic: string, payload: string) => {
+    const now = Date.now()
+    const message = Message.make({ topic, payload, qos: 0, retain: true, publisher: "p", properties: null, now })
+    journal.retained.putLazily(topic, message, known)
+    known.set(topic, message)
+  }
+  retain("door", "closed")
+  for (let sent = 0; sent < 11 * 180; sent++) {
+    retain(`home/${sent % 60}`, String(sent))
+    await vi.advanceTimersByTimeAsync(333)
+    // The meters have shown their rhythm by then.
+    if (sent === 199) seen.commits.length = 0
+  }
+  expect(seen.commits.length).toBeLessThanOrEqual(3)
+  seen.commits.length = 0
+  retain("door", "open")
+  await vi.advanceTimersByTimeAsync(2_000)
+  expect(seen.commits).toHaveLength(1)
+})
