@@ -186,6 +186,9 @@ export const mayMiss = (session: StateSession, message: Message, qos: number, ca
   const isOnItsWay = cause === "unconfirmed" && client !== null
   if (isOnItsWay && session.expiryMillis === 0) return
   const margin = cluster.reconciler === null ? 0 : transitMillis
+  // An absent client lacks the values since it has left anyway, so most messages need no look-up.
+  const isCovered = typeof subscriptions.owed === "number" && subscriptions.owed <= message.receivedAt
+  if (isCovered && client === null && qos === 0 && margin === 0 && message.payloadLength > 0) return
   const current = retainer.get(message.topic)
   const isLast = isCurrent(retainer, message)
   // The later value comes to this session too.
