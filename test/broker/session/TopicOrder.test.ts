@@ -64,10 +64,17 @@ describe("in memory", () => {
         else if (action < 16) turn()
         else if (action < 18) client.setCongested(action === 16)
         else if (action === 18) acknowledge()
-        else if (topics < 100) turn(), client.connect(), turn()
+        else if (topics < 100) {
+          turn()
+          client.connect()
+          turn()
+        }
       }
       client.setCongested(false)
-      while (client.outgoing.pending > 0) turn(), acknowledge()
+      while (client.outgoing.pending > 0) {
+        turn()
+        acknowledge()
+      }
       turn()
       expect([seen.size, client.memory.used], `seed ${seed}`).toEqual([sent, 0])
     }
