@@ -557,10 +557,11 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   /** Resends packets that were sent before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
   retry(sentBefore: number): void {
     if (this.awaitsLease) return
-    for (const { message, sentAt } of this.inflight.unordered()) {
-      if (message?.retain === true && sentAt <= sentBefore) this.session.mayMiss?.(message, 0, "repeated")
-    }
+    const due = [...this.inflight.unordered()].filter((one) => one.message?.retain === true && one.sentAt <= sentBefore)
     this.exchanges.retry(sentBefore, this.acl)
+    for (const { message, sentAt } of due) {
+      if (message !== null && sentAt > sentBefore) this.session.mayMiss?.(message, 0, "repeated")
+    }
   }
 
   /** Another node may have this session by now, and deliver the same messages. */
