@@ -1,5 +1,5 @@
 // Keeps the store within `store.max_size` and within its disk (docs/reference/store.md). Above a high watermark,
-// long queues and history give way first. Then the broker refuses messages that it would have to store. Stored ones can
+// sessions above their share and history give way first. Then the broker refuses messages that it would have to store. Stored ones can
 // still be delivered, acknowledged and deleted. The log gets one line when the store is full, and one when it has space.
 import { increment, sumOf } from "../base/std/collections.ts"
 import type { Counters } from "../metrics/Counters.ts"
@@ -55,8 +55,8 @@ export class SpaceBudget {
     return this.parts.engine?.usedBytes ?? 0
   }
 
-  /** Short queues keep their part of the largest limit. So another program that fills the disk does not erase them. */
-  get protectedBytes(): number {
+  /** What one session may keep. It is a part of the largest limit, so another program that fills the disk erases nothing. */
+  get shareBytes(): number {
     return keptPart * this.largestLimit || Infinity
   }
 
@@ -135,8 +135,8 @@ export class SpaceBudget {
   }
 
   /**
-   * A restart must not end the protection of short queues. So the store has the largest limit while the present one may
-   * not protect them all. The record ends at half of that size, so that a store near it does not write it again and again.
+   * A restart must not lower the share of a session. So the store has the largest limit while the present one may
+   * give a queue too small a share. The record ends at half of that size, so that a store near it does not write it again and again.
    */
   private storeLargestLimit(): void {
     const { largestLimit, limitBytes, parts: { journal }, storedLimit, usedBytes } = this

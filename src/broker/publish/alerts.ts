@@ -15,6 +15,20 @@ export const refusedUntold: AlertKind = {
   describe: describeDrops
 }
 
+export const receiverFull: AlertKind = {
+  name: "receiver_full",
+  severity: "error",
+  title: "A full queue makes the broker refuse publishers",
+  advice: "Start the members of the shared group, or add some. To keep more jobs, raise queue.capacity and " +
+    "queue.max_bytes. If nobody needs them, delete the sessions of the members. See: emqttd ctl queues show GROUP",
+  manual: "docs/reference/limits.md#when-a-shared-group-is-full",
+  ends: fiveMinutes,
+  concern: "queue",
+  subjectField: "receiver",
+  describe: (count) =>
+    `The broker has refused ${counted(count, "message")}, because this receiver has no room. No subscriber got them.`
+}
+
 export const notRetained: AlertKind = {
   name: "not_retained",
   severity: "error",

@@ -21,7 +21,7 @@ import { hasDurableSubscriber } from "../router/Matches.ts"
 import { type Forward, noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import { AckWait, noWait } from "./AckWait.ts"
-import { keepingLimit } from "./alerts.ts"
+import { keepingLimit, receiverFull } from "./alerts.ts"
 import { type HookResult, type Hooks, undecided, whenHookDecides } from "./MessageHooks.ts"
 import type { PublishResult } from "./PublishResult.ts"
 import { AckMode, type Source } from "./Source.ts"
@@ -74,7 +74,7 @@ const soon = (done: () => void): () => void => {
   }
 }
 
-/** A store that the message needs takes no changes. */
+/** A store or a queue that the message needs has no room, or fails. The publisher keeps the message and tries again. */
 export const unstorable: PublishResult = refusedWith(ReasonCode.QuotaExceeded)
 
 const overQuota = refusedWith(ReasonCode.QuotaExceeded)
@@ -93,7 +93,7 @@ export const refusedForOwner = (owner: Owner, limit: string): PublishResult | un
   owner === noOwner || commonLimits.has(limit) ? undefined : { ...overQuota, quota: limit }
 
 export interface PublishParts {
-  readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
+  readonly router: Pick<Router, "fullReceiverOf" | "marks" | "match" | "publish" | "publishHere" | "remote">
   readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
   readonly journal: Pick<
     Journal,
@@ -174,6 +174,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     // 3. Limits: only if the publisher can be told that its message is refused
     if (source.ackMode !== AckMode.None) {
       if (message.qos > 0 && cannotStore(parts, message, source)) return refuse(counters, unstorable)
+      if (message.qos > 0 && keep === undefined && findsReceiverFull(parts, message)) return refuse(counters, unstorable)
       const refusal = source.ackMode === AckMode.ReasonCode ? refusalOf(parts, message) : undefined
       if (refusal !== undefined) return refusal
     }
@@ -313,6 +314,14 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
     owner: shownOwner(owner) || undefined
   }, quotaAlertOr(keepingLimit, owner, limit))
   return refuse(counters, refusedForOwner(owner, limit) ?? overQuota)
+}
+
+const findsReceiverFull = ({ log, router }: PublishParts, message: Message): boolean => {
+  const full = router.fullReceiverOf(message)
+  if (full === undefined) return false
+  const fields = { receiver: full, client_id: message.publisher, topic: message.topic }
+  log.about(full, "warning", "message refused: the queue of a receiver is full", fields, receiverFull)
+  return true
 }
 
 /**

@@ -50,6 +50,8 @@ export interface Queues {
   /** Returns the member that takes a new message. Undefined: it has to wait. */
   memberFor(group: Picker, message: Message): Route | undefined
   get(key: string): Queue | undefined
+  /** True if this node has no room for this job of the group, so that its publisher is refused. */
+  isFull(key: string, message: Message): boolean
   /** Makes the queue if the group has none. Returns undefined if the group has no member on any node. */
   open(key: string): Queue | undefined
   /** Takes a peer's message for a group without a known member. The queue drops it when no node can have one. */
@@ -65,6 +67,7 @@ export interface Queues {
 export const noQueues: Queues = {
   memberFor: (group, message) => group.pickConnected(message),
   get: () => undefined,
+  isFull: () => false,
   open: () => undefined,
   keep: () => {},
   entrance: () => undefined,
@@ -120,6 +123,8 @@ export interface OtherMembers {
   /** True if the link to a node with a member is full. */
   isCongested(key: string): boolean
   announceBusy(key: string, isBusy: boolean): void
+  /** The other nodes refuse the publishers of the group's jobs while its queue here is full. */
+  announceFull(key: string, isFull: boolean): void
   /** `Queue.isBacklog` has changed, or the queue has ended. */
   queueChanged(key: string): void
 }
@@ -135,6 +140,7 @@ export const noOtherMembers: OtherMembers = {
   mayHaveAbsent: () => false,
   isCongested: () => false,
   announceBusy: () => {},
+  announceFull: () => {},
   queueChanged: () => {}
 }
 

@@ -76,6 +76,8 @@ export interface RemoteRoutes {
   concerns(topicName: TopicName): boolean
   /** True if the message is for a durable session on another node, and no store can take it for that session. */
   cannotKeep(message: Message): boolean
+  /** The key of a shared group with members on other nodes that has no room for this job, here or there. */
+  fullGroupOf(message: Message): string | undefined
   /**
    * A subscription with this filter was added, changed or removed. Shared and "$local/" subscriptions are not reported.
    */
@@ -103,6 +105,7 @@ export const noRemoteRoutes: RemoteRoutes = {
   wantsSystem: false,
   concerns: () => false,
   cannotKeep: () => false,
+  fullGroupOf: () => undefined,
   changed: () => {},
   holdsConnect: () => false,
   holdsSubscribe: () => false,

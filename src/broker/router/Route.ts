@@ -18,6 +18,8 @@ export interface Subscriber {
   // A shared group asks these two. Only subscribers other than sessions have them.
   hasRoom?(message?: Message): boolean
   readonly mayRead?: ((topic: string) => boolean) | null
+  /** True if `deliver` would drop the message. Asked only while the subscriber is in `Router.crowded`. */
+  isInboxFull?(message: Message): boolean
   /**
    * Puts the message into the inbox of the session. It never blocks and never throws. `route` has the QoS and the
    * subscription identifiers, and may be kept.

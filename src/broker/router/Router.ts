@@ -122,6 +122,8 @@ export class Router extends MailboxActor<Request> {
    * router can rebuild its table after a crash.
    */
   readonly others = new Map<Subscriber, ReadonlyArray<Subscription>>()
+  /** The sessions whose inboxes have reached `session.mailbox_capacity` since their last turn. */
+  readonly crowded = new Set<Subscriber>()
   /** The subscribers on other nodes. */
   readonly remote: RemoteRoutes
   /** The messages that wait for shared groups. */
@@ -228,6 +230,23 @@ export class Router extends MailboxActor<Request> {
     }
     this.scheduler.spend(receivers * stepsPerDelivery)
     return receivers
+  }
+
+  /**
+   * Names a shared group or a session that has no room for a message with QoS 1 or 2, and wants its publisher refused.
+   * Ask this before any subscriber gets the message, because the publisher will repeat it.
+   */
+  fullReceiverOf(message: Message): string | undefined {
+    const { groups, routes } = this.match(message.topicName)
+    for (const { key } of groups) if (this.queues.isFull(key, message)) return key
+    if (this.crowded.size > 0) {
+      for (const { qos, subscriber } of routes) {
+        if (qos > 0 && this.crowded.has(subscriber) && subscriber.isInboxFull?.(message) === true) {
+          return subscriber.clientId
+        }
+      }
+    }
+    return this.remote.fullGroupOf(message)
   }
 
   /** Counts the subscribers of one filter, for the management API. */

@@ -1,12 +1,15 @@
-// Drops the oldest messages of stored queues when the store is short of space, so that abandoned sessions cause no
-// refusals. It concerns the sessions and shared groups whose `queue.capacity` is automatic. The SpaceBudget calls it,
-// and outgoing/planEviction.ts chooses the queues.
+// Drops the oldest messages of sessions above their share of the disk when the store is short of space, so that one
+// stuck subscriber cannot stop all publishers. It concerns the sessions of clients whose `queue.capacity` is automatic.
+// All other queues keep their messages, and a full store refuses the publishers. The SpaceBudget calls it, and
+// outgoing/planEviction.ts chooses the queues.
 // Invariant: one round runs at a time. It ends when the store has committed its drops, so the next one sees their effect.
 import { sumOf } from "../../base/std/collections.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import type { SpaceUser } from "../../store/StoredState.ts"
-import { type EvictableQueue, type EvictionLimits, planEviction, type QueueSize } from "./outgoing/planEviction.ts"
+import { tiesMessages } from "../router/SharedGroup.ts"
+import { isShared } from "../router/Subscription.ts"
+import { type EvictionLimits, planEviction, type QueueSize } from "./outgoing/planEviction.ts"
 import { storedSizeOf } from "./outgoing/queueCapacity.ts"
 import type { Session } from "./Session.ts"
 import type { Sessions } from "./Sessions.ts"
@@ -15,6 +18,7 @@ import type { SessionServices } from "./SessionServices.ts"
 /** The budget of the queues in a store that cannot see its disk, and the part of it that one round frees. */
 const unmeasuredBudgetBytes = 10 * 1024 ** 3
 const unmeasuredSlack = 1 / 32
+const unmeasuredShareBytes = unmeasuredBudgetBytes / 4
 /** Above this multiple of their guaranteed part, streams can give way too. They delete whole segments. */
 const streamMargin = 1.5
 /** After a search without a result, the next one waits this long, unless the store grows by this part of `keepBytes`. */
@@ -67,7 +71,7 @@ export class QueueEviction implements SpaceUser {
 
   freeSpace(bytes: number, keepBytes: number): number {
     if (this.round !== undefined) return this.round.freedBytes
-    const { pause, services: { budget: { limitBytes, protectedBytes, usedBytes }, scheduler: { now }, streams } } = this
+    const { pause, services: { budget: { limitBytes, shareBytes, usedBytes }, scheduler: { now }, streams } } = this
     if (now < pause.until && bytes < pause.belowBytes) return 0
     const queues = [...this.candidates()]
     const total = sumOf(queues, (queue) => queue.bytes)
@@ -75,7 +79,7 @@ export class QueueEviction implements SpaceUser {
     const sharing = Math.max(1, total / usedBytes)
     const spareBytes = streams.bytes > streamMargin * keepBytes ? total - keepBytes : total
     const wantedBytes = Math.min(bytes * sharing, spareBytes)
-    const limits = { wantedBytes, bytesOfOne: bytes, protectedBytes }
+    const limits = { wantedBytes, bytesOfOne: bytes, shareBytes }
     const freed = this.begin(queues, limits, sharing, usedBytes - limitBytes)
     if (freed === 0) this.pause = { until: now + pauseMillis, belowBytes: bytes + keepBytes * pauseGrowth }
     return freed
@@ -89,7 +93,7 @@ export class QueueEviction implements SpaceUser {
     const excess = sumOf(queues, ({ bytes }) => bytes) - unmeasuredBudgetBytes
     if (excess <= 0) return
     const wantedBytes = excess + unmeasuredSlack * unmeasuredBudgetBytes
-    this.begin(queues, { wantedBytes, bytesOfOne: Infinity, protectedBytes: Infinity }, 1, 0)
+    this.begin(queues, { wantedBytes, bytesOfOne: Infinity, shareBytes: unmeasuredShareBytes }, 1, 0)
   }
 
   /** Returns the bytes that the round frees. No message is dropped if the queues cannot free `neededBytes`. */
@@ -114,10 +118,10 @@ export class QueueEviction implements SpaceUser {
   }
 
   private *candidates(): Iterable<Candidate> {
-    const { groups, scheduler: { now } } = this.services
+    const { now } = this.services.scheduler
     for (const session of this.sessions.ofClients()) {
       const { clientId, connected, durable, isLeaving, leftAt, pending, services: { settings } } = session
-      if (durable === null || pending === 0 || isLeaving || settings.queue.capacity > 0) continue
+      if (durable === null || pending === 0 || isLeaving || settings.queue.capacity > 0 || holdsJobs(session)) continue
       const load = session.storedLoad
       if (load.storedMessages <= 0) continue
       const absentMillis = connected ? undefined : now - leftAt
@@ -125,32 +129,20 @@ export class QueueEviction implements SpaceUser {
       const evict = (count: number) => evictFrom(session, count)
       yield { clientId, messages: load.storedMessages, bytes: storedSizeOf(load), absentMillis, evict, tenant }
     }
-    for (const queue of groups.values()) {
-      const { absentMillis, key: clientId } = queue
-      const tenant = tenantOfOwner(queue.payer.owner)
-      for (const outgoing of queue.evictable) {
-        const evict = (count: number) => evictNow(outgoing, count)
-        yield {
-          clientId,
-          messages: outgoing.storedMessages,
-          bytes: storedSizeOf(outgoing),
-          absentMillis,
-          evict,
-          tenant
-        }
-      }
-    }
   }
 }
 
-const evictNow = (outgoing: EvictableQueue, count: number): () => boolean => {
-  outgoing.evict(count)
-  return () => !outgoing.isDropping
-}
+/** These strategies put the jobs of a shared group into the queue of a connected member. */
+const holdsJobs = ({ connected, services: { settings }, subscriptions }: Session): boolean =>
+  connected && tiesMessages(settings.shared.strategy) && subscriptions?.topicFilters().some(isShared) === true
 
 /** Only the session's turn changes its queue. */
 const evictFrom = (session: Session, count: number): () => boolean => {
-  let isFinished: (() => boolean) | undefined
-  session.command({ _tag: "Step", run: () => void (isFinished = evictNow(session.outgoing, count)) })
-  return () => session.isFinished || isFinished?.() === true
+  let hasBegun = false
+  const run = () => {
+    session.outgoing.evict(count)
+    hasBegun = true
+  }
+  session.command({ _tag: "Step", run })
+  return () => session.isFinished || (hasBegun && !session.outgoing.isDropping)
 }

@@ -36,7 +36,7 @@ import { type Attach, attach, detach, renew } from "./life/attachment.ts"
 import { onDeadline } from "./life/deadlines.ts"
 import { cleanUp, terminate } from "./life/end.ts"
 import { mayMiss } from "./life/lastValues.ts"
-import { makesRoom } from "./life/mailboxLimit.ts"
+import { inboxLimit, makesRoom } from "./life/mailboxLimit.ts"
 import { sessionRowOf } from "./life/restore.ts"
 import type { MovedMessages } from "./move/MovedMessages.ts"
 import { type MovingSession, SessionMove } from "./move/SessionMove.ts"
@@ -253,6 +253,10 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (waiting === 0) this.wake()
   }
 
+  isInboxFull(message: Message): boolean {
+    return this.inbox.messageCount >= inboxLimit(this, message)
+  }
+
   /** The client has sent a PUBACK, PUBREC or PUBCOMP: packet identifier | reason code << 16 | packet type << 24. */
   acknowledge(packed: number): void {
     this.inbox.addAcknowledgement(packed)
@@ -327,7 +331,9 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   private takeMessages(most = Infinity): void {
     if (this.inbox.messageCount === 0 || most === 0 || this.movedMessages?.holdsInbox === true) return
     this.inbox.deliverTo(this.outgoing, most)
+    const { crowded } = this.services.router
     if (this.inbox.messageCount > 0) this.wake()
+    else if (crowded.size > 0) crowded.delete(this)
   }
 
   private handleAll(commands: ReadonlyArray<SessionCommand>): void {

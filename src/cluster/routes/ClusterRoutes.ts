@@ -383,6 +383,15 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
       groups.some((group) => group.nodes.some(({ node }) => this.stream(node).refusesGroups))
   }
 
+  fullGroupOf(message: Message): string | undefined {
+    for (const { key, local, nodes } of this.routes.table.matchName(message.topicName).groups) {
+      // The router asks about the groups that have a member here.
+      if (local === undefined && this.router.queues.isFull(key, message)) return key
+      for (const { node } of nodes) if (this.parts.loads.of(this.nameOf(node), key).isFull && this.isUp(node)) return key
+    }
+    return undefined
+  }
+
   private sendToGroups(message: Message, storeFirst: boolean): void {
     const { pickedKeys, pickedNodes, result } = this
     for (const node of new Set(pickedNodes)) {

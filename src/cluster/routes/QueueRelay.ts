@@ -86,6 +86,10 @@ export class QueueRelay implements BusPart, OtherMembers {
     this.options.loads.set(key, { isBusy })
   }
 
+  announceFull(key: string, isFull: boolean): void {
+    this.options.loads.set(key, { isFull })
+  }
+
   get areKnown(): boolean {
     return this.options.knowsAllRoutes()
   }
@@ -217,13 +221,18 @@ export class QueueRelay implements BusPart, OtherMembers {
 interface Load {
   /** See `Queue.isBusy`. */
   readonly isBusy: boolean
+  /** See `Queues.isFull`. */
+  readonly isFull: boolean
   /** See `SharedGroup.capacityShare`. */
   readonly share: number
 }
 
-const usual: Load = { isBusy: false, share: 1 }
+const usual: Load = { isBusy: false, isFull: false, share: 1 }
 
-const isSame = (one: Load, other: Load): boolean => one.isBusy === other.isBusy && one.share === other.share
+/** The bits of a load in a frame. */
+const [busyBit, fullBit] = [1, 2]
+
+const isSame = (one: Load, other: Load): boolean => one.isBusy === other.isBusy && one.isFull === other.isFull && one.share === other.share
 
 const note = (loads: Map<string, Load>, key: string, load: Load): void => {
   if (isSame(load, usual)) loads.delete(key)
@@ -273,8 +282,8 @@ export class GroupLoads implements BusPart, MembersListener {
   private send(peer: string, keys: Array<string>, isWhole: boolean): boolean {
     const writer = new BodyWriter().uint8(Number(isWhole))
     for (let key = keys.pop(); key !== undefined; key = writer.length < frameBytes / 2 ? keys.pop() : undefined) {
-      const { isBusy, share } = this.own.get(key) ?? usual
-      writer.text(key).uint8(Number(isBusy)).float64(share)
+      const { isBusy, isFull, share } = this.own.get(key) ?? usual
+      writer.text(key).uint8((isBusy ? busyBit : 0) | (isFull ? fullBit : 0)).float64(share)
     }
     if (!this.bus.send(peer, FrameKind.GroupLoad, writer.written())) return false
     return keys.length === 0 || this.send(peer, keys, false)
@@ -302,7 +311,10 @@ export class GroupLoads implements BusPart, MembersListener {
   receive({ name }: Peer, _kind: FrameKind, body: Buffer): void {
     const reader = new BodyReader(body)
     const loads = (reader.uint8() === 1 ? undefined : this.ofPeers.get(name)) ?? new Map<string, Load>()
-    while (!reader.atEnd) note(loads, reader.text(), { isBusy: reader.uint8() === 1, share: reader.float64() })
+    while (!reader.atEnd) {
+      const [key, bits, share] = [reader.text(), reader.uint8(), reader.float64()]
+      note(loads, key, { isBusy: (bits & busyBit) !== 0, isFull: (bits & fullBit) !== 0, share })
+    }
     if (loads.size === 0) this.ofPeers.delete(name)
     else this.ofPeers.set(name, loads)
   }

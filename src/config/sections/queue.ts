@@ -22,7 +22,7 @@ export const sessionQueue = {
 
     Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the
     client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short,
-    the long queues of the clients that have been offline longest lose their oldest messages
+    a session that holds more than a quarter of the store's budget loses its oldest messages
     (docs/reference/limits.md).`,
   maxBytes: setting("max_bytes", "Maximum queue size", size("64KiB", "1TiB"), "1GiB", "uniform")`
     How many bytes of messages may wait for one client, {range}, in memory and on disk together. At the limit, the
@@ -30,7 +30,10 @@ export const sessionQueue = {
   whenFull: setting("when_full", "When the queue is full", whenFull, "drop_oldest_qos0_first", "uniform")`
     Which message is dropped when a queue is full. "drop_oldest_qos0_first" drops the oldest QoS 0 message, or the
     oldest of all if there is none. "drop_oldest" drops the oldest message of any QoS. "drop_newest" drops the new
-    message, for clients that need the start of a history.`,
+    message, for clients that need the start of a history.
+
+    With "drop_oldest_qos0_first", a shared group drops no message with QoS 1 or 2. The broker refuses its publisher
+    instead.`,
   storeQoS0: setting("store_qos0", "Queue QoS 0 messages", trueOrFalse, true, "uniform")`
     Whether the broker queues QoS 0 messages for offline clients. With false, it queues only messages with QoS 1 and 2
     for them.`

@@ -2,7 +2,6 @@
 import { Effect } from "effect"
 import { statfs } from "node:fs/promises"
 import { bytesText, counted } from "../../base/std/text.ts"
-import { abandonedSessions } from "../../broker/session/alerts.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import {
   diskNearlyFull,
@@ -16,12 +15,6 @@ import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 
-/** Abandoned sessions fill the disk on purpose, and give way when the space is needed. */
-const spareBytes = ({ services: { budget, ledger, log, settings } }: Parts<"services">): number =>
-  settings.queue.capacity === 0 && log.alerts.active.some(({ kind }) => kind === abandonedSessions)
-    ? Math.min(budget.usedBytes, ledger.held.queued_bytes.total)
-    : 0
-
 const ofWrites: AlertCheck<Parts<"clusteredNode" | "services">> = {
   kinds: [storeFailing, storeFull, storeNearlyFull],
   *find(node) {
@@ -32,9 +25,7 @@ const ofWrites: AlertCheck<Parts<"clusteredNode" | "services">> = {
     const message = failing === null ? budget.concern : `The store cannot write: ${failing.message}`
     // On a full disk some commits fail too. That must not turn one alert into two.
     const kind = isOverQuota ? storeFull : failing === null ? storeNearlyFull : storeFailing
-    // A burst can come near the limit before abandoned sessions have given way.
-    if (message === undefined || (kind === storeNearlyFull && spareBytes(node) > budget.limitBytes / 4)) return
-    yield { kind, subject: thisNode, message }
+    if (message !== undefined) yield { kind, subject: thisNode, message }
   }
 }
 
@@ -53,7 +44,7 @@ const ofDisk: AlertCheck<Parts<"currentSettings" | "services">> = {
     const disk = yield* Effect.option(Effect.tryPromise(() => statfs(settings.node.dataDir)))
     if (disk._tag === "None") return []
     const [free, size] = [disk.value.bavail * disk.value.bsize, disk.value.blocks * disk.value.bsize]
-    if (free + spareBytes(node) >= Math.min(lowBytes, lowPart * size)) return []
+    if (free >= Math.min(lowBytes, lowPart * size)) return []
     const message = `${bytesText(free)} of ${bytesText(size)} are free.`
     return [{ kind: diskNearlyFull, subject: `disk of ${nodeName(node)}`, message }]
   })

@@ -65,7 +65,7 @@ export class Incoming implements PublishHandler, RateOwner {
   farewell: Uint8Array | null = null
   /** The client has repeated a refused QoS 2 message, and has not sent PUBREL for it. */
   repeatsRefused = false
-  /** Like `refused`, if a plugin had no result. Later messages must not overtake the one that the client repeats. */
+  /** True if the message in `refused` got no result from a plugin. */
   isUndecided = false
   /** Refused QoS 2 messages without PUBREL. */
   private refusals = 0
@@ -76,10 +76,10 @@ export class Incoming implements PublishHandler, RateOwner {
   private readonly owner: Publisher
   private readonly journal: Journal
   /**
-   * True if the store has refused a message of an MQTT 3 client. PUBACK cannot report that, so the client is
-   * disconnected.
+   * The message of an MQTT 3 client that a store or a full queue has refused. PUBACK cannot report that, so the client
+   * is disconnected. Its later messages must not overtake this one.
    */
-  private refused = false
+  private refused: Message | null = null
   private awaitsRoom = false
   /** The gate was full when the last ack was put into it. */
   private heldUp = false
@@ -281,13 +281,19 @@ export class Incoming implements PublishHandler, RateOwner {
     hookResult: HookResult | undefined
   ): boolean {
     const qos = message.qos
-    if (qos > 0 && this.isUndecided) return true
+    if (qos > 0 && this.refused !== null) return true
     // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no ack, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
     if (qos === 2 && !this.beginsExchange(packetIdentifier)) return true
     const slack = qos === 1 ? this.measureSlack() : noSlack
     // [MQTT-4.3.2-2] [MQTT5-4.3.2-4] [MQTT5-4.3.2-5] With QoS 1, each PUBLISH is a new message, even with the DUP flag.
     const result = tooFast ? aboveRate : this.publish(message, hookResult)
     if (result === later) return false
+    if (qos > 0 && (result === unstorable || result.isUndecided) && (this.version !== 5 || this.isOfBridge)) {
+      this.refused = message
+      this.isUndecided = result !== unstorable
+      this.owner.wake()
+      return true
+    }
     const { journal } = this
     const { wait } = result
     if (qos === 0) {
@@ -428,7 +434,7 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Acknowledges a message without delivering it, for example because it is a copy of an earlier one. */
   private skip(qos: number, packetIdentifier: number): void {
     this.count(qos)
-    if (qos === 0 || this.isUndecided) return
+    if (qos === 0 || this.refused !== null) return
     if (qos === 2) this.session.awaitingPubrel.forgetRefusal(packetIdentifier)
     this.confirm(qos === 1 ? PacketType.Puback : PacketType.Pubrec, packetIdentifier, this.journal.barrier())
   }
@@ -526,7 +532,7 @@ export class Incoming implements PublishHandler, RateOwner {
    */
   release(): boolean {
     const { gate } = this
-    if (this.refused) return false
+    if (this.refused !== null) return false
     if (this.awaitsRoom) this.awaitRoom()
     if (gate === null) return true
     if (this.journal.failing !== null && !this.refuseHeld(gate)) return false
@@ -575,14 +581,7 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Sends PUBACK or PUBREC, at once or when the wait of its message is over and `batch` is committed. */
   private acknowledge(type: AckType, packetIdentifier: number, result: PublishResult, batch: number): void {
     const { reasonCode, wait } = result
-    if (reasonCode >= 0x80 && (this.version !== 5 || this.isOfBridge)) {
-      if (result === unstorable || result.isUndecided) {
-        this.refused = true
-        this.isUndecided = result !== unstorable
-        return this.owner.wake()
-      }
-      this.reportUntold(result)
-    }
+    if (reasonCode >= 0x80 && (this.version !== 5 || this.isOfBridge)) this.reportUntold(result)
     const { arrivedAt } = this
     if (this.isFree(wait, batch)) {
       if (arrivedAt !== 0) this.times.onAck(arrivedAt)
@@ -633,8 +632,10 @@ export class Incoming implements PublishHandler, RateOwner {
     return this.journal.lease.hasLapsed && this.isDurable
   }
 
+  /** True while the store takes no messages, or the queue that has refused one is still full. */
   get isStoreClosed(): boolean {
-    return !this.journal.admission.takesMessages
+    const { journal, refused, services: { router } } = this
+    return !journal.admission.takesMessages || (refused !== null && router.fullReceiverOf(refused) !== undefined)
   }
 
   private hold(ack: WaitingAck): void {

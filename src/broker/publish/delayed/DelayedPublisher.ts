@@ -32,7 +32,7 @@ export interface DelayedPublisherParts
   readonly rules: InForce
   readonly removals: Pick<Removals, "covers" | "endsClient">
   readonly isStillSuperuser: (subject: Subject) => boolean
-  readonly router: Pick<Router, "match" | "remote">
+  readonly router: Pick<Router, "fullReceiverOf" | "match" | "remote">
   readonly wheel: TimerWheel<Timed>
   /** True while subscribers would miss the messages, because the node stops or has left its cluster. */
   readonly isClosed: () => boolean
@@ -210,6 +210,8 @@ export class DelayedPublisher extends Actor implements Timed {
     if (message.qos > 0 && router.remote.cannotKeep(message)) {
       return this.postpone(delayed, "the store of another node fails")
     }
+    const full = message.qos > 0 ? router.fullReceiverOf(message) : undefined
+    if (full !== undefined) return this.postpone(delayed, `the queue of ${full} is full`)
     if (journal.admission.isReserveLow && (message.retain || hasDurableSubscriber(router.match(message.topicName)))) {
       return this.postpone(delayed, "the disk is full")
     }

@@ -27,7 +27,6 @@ import type { SharedGroup } from "../../router/SharedGroup.ts"
 import { sessionLost } from "../alerts.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
-import type { EvictableQueue } from "../outgoing/planEviction.ts"
 import { capacityOf } from "../outgoing/queueCapacity.ts"
 import { type Audience, reportDrops, unwantedEnd } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -36,7 +35,7 @@ import type { QueueStatus } from "./Groups.ts"
 import {
   accepts,
   type Connected,
-  hasRoom,
+  isIdle,
   isSession,
   type Keeper,
   Keepers,
@@ -45,7 +44,8 @@ import {
   memberForWaiting,
   Members,
   Payer,
-  qosFor
+  qosFor,
+  refusesWhenFull
 } from "./Members.ts"
 import { routeTo, type SubQueue } from "./SubQueue.ts"
 import { type Return, SubQueues } from "./SubQueues.ts"
@@ -163,13 +163,6 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return this.lastAudience
   }
 
-  get evictable(): ReadonlyArray<EvictableQueue> {
-    if (!this.members.areAutomatic) return []
-    return this.subQueues.all.flatMap(({ hasStored, outgoing }) =>
-      hasStored && outgoing.storedMessages > 0 ? outgoing : []
-    )
-  }
-
   /** A group of sessions that end with their connections needs no store. */
   get isStored(): boolean {
     return this.members.hadDurable || this.subQueues.main.hasStored || this.members.isEmpty
@@ -219,13 +212,24 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return member !== undefined && this.giveTo(member, main, first)
   }
 
+  /** True while the publishers of new jobs are refused. A job that a member can take at once needs no room. */
+  get isFull(): boolean {
+    const { key, services: { router }, subQueues: { main } } = this
+    return main.isFullOfJobs() && this.keepsJobs && router.share(key)?.routes.some(isIdle) !== true
+  }
+
+  private get keepsJobs(): boolean {
+    return refusesWhenFull(this.subQueues.main.outgoing.services) && this.audience.isBestEffort !== true
+  }
+
   private add(message: Message): void {
     // Another member may have quota left.
     if (this.services.ledger.exceededQuota("queued_bytes", this.payer.owner, sizeOf(message))) this.settle()
     // A sub-queue may be set to keep no messages with QoS 0.
     if (message.qos === 0 && this.isRefused(message)) return this.refusals.add(message, "new")
-    this.subQueues.main.reserve(message)
-    this.subQueues.main.add(message, this.isStored, true)
+    const { main } = this.subQueues
+    if (!main.reserve(message) && this.keepsJobs) main.protectJobs(message)
+    main.add(message, this.isStored, true)
   }
 
   private isRefused(message: Message): boolean {
@@ -301,9 +305,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     if (isWanted) this.giveOut(present)
     this.settle()
     this.noteLoad(present, hadMessages)
+    const isFull = this.others !== noOtherMembers && this.subQueues.size > 0 && this.isFull
+    this.others.announceFull(this.key, isFull)
     this.respondToOffers(present)
     if (this.subQueues.isEmpty) this.releaseSuccessor()
-    const isAsleep = !isWanted && others.connected === 0 && !this.subQueues.isUntidy &&
+    const isAsleep = !isWanted && !isFull && others.connected === 0 && !this.subQueues.isUntidy &&
       (!this.subQueues.isEmpty || (this.keepers.size > 0 && !this.isBacklog))
     if (!isAsleep) this.timer ??= this.services.wheel.schedule(this.services.scheduler.now + lookMillis, this)
   }
@@ -545,11 +551,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.releaseSuccessor()
     this.list.ended(this)
     this.others.announceBusy(this.key, false)
+    this.others.announceFull(this.key, false)
     this.others.queueChanged(this.key)
   }
 }
-
-const isIdle = (member: Route): boolean => hasRoom(member, 1)
 
 /** The members stop covering the message in this sub-queue, so that they can cover it in another one. */
 const takeFirst = (subQueue: SubQueue, { message }: QueuedDelivery): Message => {

@@ -17,7 +17,7 @@ import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueList } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
 import { JobPolicies } from "./JobPolicies.ts"
-import { isMember, isSession, limitOf, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Members.ts"
+import { isIdle, isMember, isSession, isTiedToFull, limitOf, memberForNew, type MemberSession, ownerOfMember, refusesWhenFull, servicesOf } from "./Members.ts"
 import { hasCapacityLeft, routeTo } from "./SubQueue.ts"
 
 export class GroupQueues implements Groups, QueueList, Queues {
@@ -75,22 +75,36 @@ export class GroupQueues implements Groups, QueueList, Queues {
     queue.takeOver(message)
   }
 
-  /** A group whose members have no capacity left gets no queue. So a client cannot make one for each of its groups. */
-  entrance(key: string): Route | undefined {
+  isFull(key: string, message: Message): boolean {
+    const { router } = this.services()
+    const queue = this.get(key)
+    if (queue?.isFull === true) return true
+    const group = router.share(key)
+    if (group === undefined) return false
+    if (isTiedToFull(group, message)) return true
+    // Only the queues of other groups can have used up the capacity of the members.
+    if (queue !== undefined || this.byKey.size === 0 || group.routes.some(isIdle)) return false
+    const keepsJobs = ({ qos, subscriber }: Route) => qos > 0 && refusesWhenFull(servicesOf(subscriber, this.services()))
+    return !this.hasCapacity(key, group.routes) && group.routes.some(keepsJobs)
+  }
+
+  private hasCapacity(key: string, routes: ReadonlyArray<Route>): boolean {
     const services = this.services()
-    const { router, settings } = services
-    const routes = this.byKey.has(key) ? [] : router.share(key)?.routes ?? []
-    const first = routes[0]?.subscriber
     const hasRoom = (route: Route) => {
       const { subscriber } = route
       const member = { route, subscriber, services: servicesOf(subscriber, services) }
       return hasCapacityLeft(subscriber, limitOf(member, "capacity", noLoad))
     }
-    if (
-      first === undefined ||
-      routes.some(hasRoom) ||
-      router.remote.otherMembers.shares(key) * leastCapacity(settings.queue) >= 1
-    ) return this.open(key)?.route
+    return routes.some(hasRoom) ||
+      services.router.remote.otherMembers.shares(key) * leastCapacity(services.settings.queue) >= 1
+  }
+
+  /** A group whose members have no capacity left gets no queue. So a client cannot make one for each of its groups. */
+  entrance(key: string): Route | undefined {
+    const services = this.services()
+    const routes = this.byKey.has(key) ? [] : services.router.share(key)?.routes ?? []
+    const first = routes[0]?.subscriber
+    if (first === undefined || this.hasCapacity(key, routes)) return this.open(key)?.route
     const drops = new DropLog(services, first)
     const qos = routes.some((route) => route.qos > 0) ? 2 : 0
     const deliver = (message: Message) =>

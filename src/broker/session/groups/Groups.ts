@@ -6,7 +6,6 @@ import type { StoredSession } from "../../../store/Engine.ts"
 import type { StoredQueue } from "../../../store/StoredState.ts"
 import type { MemberCounts } from "../../router/Queues.ts"
 import type { Subscriber } from "../../router/Route.ts"
-import type { EvictableQueue } from "../outgoing/planEviction.ts"
 
 export interface QueueStatus {
   readonly key: string
@@ -17,8 +16,6 @@ export interface QueueStatus {
   readonly payer: { readonly owner: Owner }
   /** Undefined while a member is connected. */
   readonly absentMillis: number | undefined
-  /** The stored sub-queues that may give way when the store is short of space. */
-  readonly evictable: ReadonlyArray<EvictableQueue>
   /** The members on this node. */
   readonly members: { readonly all: Iterable<Subscriber> }
   /** Ends the queue with its messages. It raises no alert. */

@@ -9,6 +9,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
 import type { Picker } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
+import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { capacityOf, type CapacityParts, mayGrow, type QueueClient, type QueueLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
@@ -92,6 +93,8 @@ export const hasRoom = ({ subscriber, topicFilter }: Route, qos: number, message
   return subscriber.inbox.messageCount < Math.min(most, windowOf(subscriber, topicFilter))
 }
 
+export const isIdle = (member: Route): boolean => hasRoom(member, 1)
+
 const admits = (route: Route, message: Message): boolean =>
   !isSession(route.subscriber) || route.subscriber.services.groups.jobs?.admits(route, message) !== false
 
@@ -146,6 +149,22 @@ const isDurable = ({ qos, subscriber }: Route): boolean => qos > 0 && (subscribe
 /** How much the member may cover of a sub-queue with this load. */
 export const limitOf = ({ route, services, subscriber }: Member, limit: keyof Limits, load: QueueLoad): number =>
   limit === "capacity" ? capacityOf(services, subscriber, load, isDurable(route)) : services.settings.queue.maxBytes
+
+/** By default a full group refuses publishers. With another `queue.when_full`, the operator has chosen a loss. */
+export const refusesWhenFull = ({ settings }: Pick<CapacityParts, "settings">): boolean =>
+  settings.queue.whenFull === "drop_oldest_qos0_first"
+
+/** True if a strategy ties the job to a member whose own queue would drop a message for it. */
+export const isTiedToFull = (group: Picker, message: Message): boolean => {
+  const route = group.tiesMessages ? group.pickConnected(message, accepts) : undefined
+  if (route === undefined || route.qos === 0 || !isSession(route.subscriber)) return false
+  const { subscriber, subscriber: { inbox, outgoing, services } } = route
+  const messages = outgoing.queuedMessages - outgoing.queue.qos0Size + inbox.messageCount
+  const bytes = outgoing.queuedBytes - outgoing.queue.qos0Bytes
+  if (inbox.messageCount < outgoing.room || !refusesWhenFull(services)) return false
+  return messages >= capacityOf(services, subscriber, outgoing, isDurable(route)) ||
+    (bytes > 0 && bytes + (inbox.messageCount + 1) * sizeOf(message) > services.settings.queue.maxBytes)
+}
 
 const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscriber, route.topicFilter)
 

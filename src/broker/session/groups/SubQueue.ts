@@ -124,12 +124,41 @@ export class SubQueue implements Subscriber, Waiter {
 
   /** Asks the members to cover one more message. Returns true if it fits. Without this call there are no limits. */
   reserve(message: Message, isSponsor?: (member: Member) => boolean): boolean {
+    return this.reserveBytes(sizeOf(message), isSponsor)
+  }
+
+  private reserveBytes(added: number, isSponsor?: (member: Member) => boolean): boolean {
     const { outgoing, outgoing: { queue }, size } = this
-    const wanted = this.bytes + sizeOf(message)
+    const wanted = this.bytes + added
     const bytes = this.allowedBytes.request(wanted, isSponsor)
     queue.followAllowance(outgoing, this.allowedMessages.request(size + 1, isSponsor), bytes)
     if (this.fittedUnder !== this.services.settings.queue) this.keepSurplus()
     return size < queue.capacity && wanted <= queue.maxBytes
+  }
+
+  /** True if the limits are reached, and no message with QoS 0 could give way. */
+  isFullOfJobs(): boolean {
+    return !this.hasQos0 && !this.reserveBytes(1)
+  }
+
+  /**
+   * The message does not fit, and must not push out a job. A job is here because its publisher could not be refused: it
+   * is a will, or was on its way from another node. So it may exceed the limits by as much as an outbox holds.
+   */
+  protectJobs(message: Message): void {
+    const { load, outgoing, outgoing: { queue }, queue: { members }, services: { settings: { cluster } } } = this
+    if (message.qos === 0) {
+      queue.dropsQos0First = true
+      return
+    }
+    while (!this.reserve(message)) {
+      const oldest = queue.takeOldestQos0()
+      if (oldest === undefined) break
+      outgoing.drop(oldest, "queue.capacity")
+    }
+    const isBeyond = this.size >= 2 * members.sum("capacity", load) + cluster.outboxMessages ||
+      this.bytes >= 2 * members.sum("maxBytes", load) + cluster.outboxBytes
+    if (!isBeyond) queue.liftLimits()
   }
 
   private keepSurplus(): void {

@@ -63,6 +63,7 @@ export const cleanUp = (session: EndingSession, leaveRegistry: () => void): void
   leaveRegistry()
   session.movedMessages?.runDeferred()
   session.lazyAwaitingPubrel?.close()
+  session.services.router.crowded.delete(session)
   session.services.groups.sessionEnded(session)
   session.services.groups.takeBack(session, () => dropMessages(session))
   if (session.subscriptions !== null) {

@@ -15,18 +15,26 @@ interface CrowdedSession extends MovingSession {
   wakeNext(): void
 }
 
+const isHolding = ({ awaitsConnack, movedMessages }: CrowdedSession): boolean =>
+  movedMessages?.holdsInbox === true || awaitsConnack
+
+export const inboxLimit = (session: CrowdedSession, message: Message): number => {
+  const { memory, settings: { queue, session: { mailboxCapacity } } } = session.services
+  // The ledger does not see the inbox. So it gets as many messages of this size as would fit into the ledger.
+  const held = queue.capacity || Math.min(burstCapacity, memory.limit / costOf(sizeOf(message), 1))
+  return Math.max(mailboxCapacity * 2, isHolding(session) ? held : burstCapacity)
+}
+
 /**
  * The inbox has reached `session.mailbox_capacity`. The session runs next, before any other sender gets a turn.
  * A sender cannot stop within its batch, such as the frames of a link. So the inbox takes a whole burst, and leaves
  * the decision to the queue. During a move and before CONNACK it serves as the queue, and holds as many messages.
- * Returns false if the message is dropped.
+ * Returns false if the message is dropped. That concerns only messages whose publishers could not be refused.
  */
 export const makesRoom = (session: CrowdedSession, message: Message, route: Route, waiting: number): boolean => {
-  const { counters, log, memory, observers, settings: { queue, session: { mailboxCapacity } } } = session.services
-  const isHolding = session.movedMessages?.holdsInbox === true || session.awaitsConnack
-  // The ledger does not see the inbox. So it gets as many messages of this size as would fit into the ledger.
-  const held = queue.capacity || Math.min(burstCapacity, memory.limit / costOf(sizeOf(message), 1))
-  if (waiting < Math.max(mailboxCapacity * 2, isHolding ? held : burstCapacity)) {
+  const { counters, log, observers, router, settings: { session: { mailboxCapacity } } } = session.services
+  router.crowded.add(session)
+  if (waiting < inboxLimit(session, message)) {
     if (waiting === mailboxCapacity) session.wakeNext()
     return true
   }
@@ -37,7 +45,7 @@ export const makesRoom = (session: CrowdedSession, message: Message, route: Rout
   }
   countDrop(session.services.drops, "mailbox_full")
   trackRefusal(observers, session, message, route, "mailbox_full")
-  const limit = isHolding ? "queue.capacity" : "session.mailbox_capacity"
+  const limit = isHolding(session) ? "queue.capacity" : "session.mailbox_capacity"
   log.warning("mailbox of a session full: message dropped", {
     client_id: session.clientId,
     topic: message.topic,

@@ -1,6 +1,6 @@
 // Decides how many messages a queue may hold if `queue.capacity` is 0, which is the default. Pure.
-// Each queue has a base capacity. Stored messages need no memory, so a million of them fit. QueueEviction.ts keeps all
-// these queues within the disk. Other messages exceed the base capacity only for a burst, while their client is there.
+// Each queue has a base capacity. Stored messages need no memory, so a million of them fit. QueueEviction.ts shortens a
+// queue that fills the disk. Other messages exceed the base capacity only for a burst, while their client is there.
 // QueuedMemory.ts bounds their memory. A queue that may not grow keeps what it holds.
 import { baseCapacity, storedCapacity } from "../../../config/sections/queue.ts"
 import type { Settings } from "../../../config/Settings.ts"
@@ -25,7 +25,7 @@ const storedOverhead = 32
 export interface CapacityParts {
   readonly settings: Pick<Settings, "queue">
   readonly scheduler: { readonly now: number }
-  readonly budget: Pick<SpaceBudget, "limitBytes" | "usedBytes">
+  readonly budget: Pick<SpaceBudget, "limitBytes" | "shareBytes" | "usedBytes">
   readonly ledger: Ledger
 }
 
@@ -61,9 +61,10 @@ export const mayGrow = ({ scheduler }: CapacityParts, client: QueueClient, messa
 export const storedSizeOf = (load: Pick<QueueLoad, "storedBytes" | "storedMessages">): number =>
   load.storedBytes + load.storedMessages * storedOverhead
 
-/** An eviction drops the oldest messages. A queue that has to keep just those stops growing long before. */
-const hasDiskRoom = ({ budget: { limitBytes, usedBytes } }: CapacityParts, client: QueueClient, load: QueueLoad) => {
-  if (limitBytes === Infinity) return true
+/** An eviction drops the oldest messages. A queue that has to keep just those stops growing above its share. */
+const hasDiskRoom = ({ budget }: CapacityParts, client: QueueClient, load: QueueLoad) => {
+  const { limitBytes, shareBytes, usedBytes } = budget
+  if (limitBytes === Infinity || storedSizeOf(load) <= shareBytes) return true
   const reserveBytes = client.connected ? headroomOf(limitBytes) / 2 : limitBytes / 2
   return storedSizeOf(load) <= Math.max(0, limitBytes - reserveBytes - usedBytes) * partOfFreeSpace
 }
