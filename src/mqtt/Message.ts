@@ -208,6 +208,11 @@ export class Message implements Frame, PublishBytes {
     return this.extras === undefined ? 0 : this.extras.expiresAt
   }
 
+  /** Only for a message that expires. */
+  postponeExpiry(millis: number): void {
+    this.ownExtras.expiresAt += millis
+  }
+
   /** Set by the retainer. */
   get sequence(): number {
     return this.extras === undefined ? 0 : this.extras.sequence

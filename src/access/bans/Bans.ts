@@ -1,6 +1,7 @@
 // The bans of this node. They are checked when a socket is accepted and at CONNECT. The administrator and the detection
 // of flapping change them, and the store keeps them. Invariants: each change of the active bans is also given to the
 // store. Their number is bounded. `onBanned` disconnects the clients that a new ban covers, and no others.
+import type { Downtimes } from "../../base/otp/Downtimes.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { Signal } from "../../base/std/hooks.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
@@ -35,6 +36,7 @@ export interface BansParts {
   readonly log: EventLog
   /** Milliseconds since 1970, by the system clock. */
   readonly now: () => number
+  readonly downtimes?: Pick<Downtimes, "inDoubt">
 }
 
 /** The time between two removals of ended bans, in ms. A ban ends on time even if it is removed later. */
@@ -142,7 +144,8 @@ export class Bans extends ReplicatedRecords<Ban> {
   tick(now: number): void {
     if (now - this.sweptAt < sweepMillis && now >= this.sweptAt) return
     this.sweptAt = now
-    if (this.list.size > 0) this.sweep()
+    // A ban that a wrong date has ended is in force again when the clock is corrected.
+    if (this.list.size > 0) this.sweep(this.parts.downtimes?.inDoubt)
   }
 
   protected override restore(_key: string, ban: Ban): void {
@@ -182,8 +185,8 @@ export class Bans extends ReplicatedRecords<Ban> {
     else this.parts.log.always("warning", "banned", fields)
   }
 
-  private sweep(): void {
-    for (const ban of this.list.expire(this.parts.now())) {
+  private sweep(sparedMillis = 0): void {
+    for (const ban of this.list.expire(this.parts.now() - sparedMillis)) {
       this.changedIn = this.erase(banKey(ban))
       this.parts.log.info("ban ended", { kind: ban.kind, ...shownBan(ban), by: ban.by })
     }

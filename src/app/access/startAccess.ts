@@ -60,7 +60,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
 ) {
   const { clock: { now }, counters, log, onOverload, settings } = foundation
   const { journal, losses } = store
-  const bans = new Bans(settings.bans, { journal, counters, log, now: Date.now })
+  const bans = new Bans(settings.bans, { journal, counters, log, now: Date.now, downtimes: foundation.clock.downtimes })
   const builtIn = yield* loadBuiltInAccess(foundation, store, rules.inForce, bans)
   const locking = recordKinds.flatMap(({ damage, name }) => damage === "lock" ? name : [])
   if ((yield* damageIn("record", locking)(losses.all)).size > 0) {

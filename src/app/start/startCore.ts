@@ -303,7 +303,7 @@ const startStreams = Effect.fnUntraced(function* (
     return () => fiber.interruptUnsafe()
   }
   // oxlint-disable-next-line no-restricted-properties -- The timestamps of streams are calendar time.
-  const clocks = { now: () => Date.now(), steadyNow: () => clock.now() }
+  const clocks = { now: () => Date.now(), steadyNow: () => clock.now(), downtimes: clock.downtimes }
   const onExpired = (bytes: number) => budget.willFree(bytes)
   const limits = { ledger, memoryLimit: queueMemory(settings), onExpired, removals, tenants }
   const streams = new Streams({ ...clocks, ...limits, node: settings.node.name, router, journal, engine, log, fork })

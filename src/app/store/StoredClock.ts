@@ -1,8 +1,9 @@
 // Continues the broker's clock across restarts, and notices steps of the system clock (docs/reference/clock.md). Every
 // deadline in the store is a time of the broker's clock. A start adds the downtime only as far as no known step can
-// explain it.
+// explain it. It also stores the downtimes that are in doubt, and refunds them when the system clock is set back.
 // Invariant: the time of a commit minus the stored `behind` is the broker's time. Both change in the same commit.
 import { Context, Effect } from "effect"
+import type { Downtime } from "../../base/otp/Downtimes.ts"
 import { isCalendarSet, sameMillis, type SteadyClock } from "../../base/otp/SteadyClock.ts"
 import { clockNotSet, clockStepped } from "../../manage/node/alerts.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -37,9 +38,16 @@ interface Offsets {
   readonly isAdopted: boolean
 }
 
+interface Doubts {
+  readonly downtimes: ReadonlyArray<Downtime>
+  /** How far the system clock was ahead when it last changed the downtimes. */
+  readonly behind: number
+}
+
 /** The state of the clock that a start reads from the store. */
 interface Start {
   readonly stored: Offsets
+  readonly doubts: Doubts
   /** The broker's time at the last commit. 0 if there was none. */
   readonly stoppedAt: number
   /** In ms. Undefined if the system clock cannot tell. */
@@ -56,11 +64,13 @@ export class StoredClock {
   private committed: Offsets | undefined
   private ticked: Offsets
   private reportedBehind: number
+  private doubtedBehind: number
+  private committedDowntimes: ReadonlyArray<Downtime> | undefined
   /** When this run last tried to commit, or when it began. */
   private committedAt: number
 
   constructor(clock: SteadyClock, journal: Journal, start: Start) {
-    const { downtime, isAdopted, stored } = start
+    const { doubts, downtime, isAdopted, stored } = start
     this.clock = clock
     this.journal = journal
     this.start = start
@@ -71,6 +81,11 @@ export class StoredClock {
       : stored
     // Downtime that does not count moves the system clock ahead too, and is no step.
     this.reportedBehind = start.stoppedAt === 0 ? clock.behind : Math.max(stored.behind, clock.behind)
+    this.committedDowntimes = doubts.downtimes
+    clock.downtimes.begin(doubts.downtimes, isAdopted ? 0 : downtime ?? 0)
+    const isNew = clock.downtimes.all[0]?.endedAt !== doubts.downtimes[0]?.endedAt
+    this.doubtedBehind = isNew ? Date.now() - clock.now() : doubts.behind
+    this.reviewDowntimes()
   }
 
   /** The former process has run at least until then. */
@@ -93,14 +108,22 @@ export class StoredClock {
     const offsets = this.measure()
     this.committedAt = this.clock.now()
     const at = this.committedAt + offsets.behind
-    if (offsets === this.committed) return engine.commit(changes, at)
-    this.committed = undefined
-    const records = [...changes.records, ...recordsOf(offsets)]
-    return Effect.map(engine.commit({ ...changes, records }, at), () => void (this.committed = offsets))
+    const { all: downtimes } = this.clock.downtimes
+    const own = [
+      ...offsets === this.committed ? [] : recordsOf(offsets),
+      ...downtimes === this.committedDowntimes ? [] : [recordOfDoubts({ downtimes, behind: this.doubtedBehind })]
+    ]
+    if (own.length === 0) return engine.commit(changes, at)
+    this.committed = this.committedDowntimes = undefined
+    return Effect.map(engine.commit({ ...changes, records: [...changes.records, ...own] }, at), () => {
+      this.committed = offsets
+      this.committedDowntimes = downtimes
+    })
   }
 
   /** Starts a commit if the system clock has stepped, and logs the step. */
   tick(log: Pick<EventLog, "warning">): void {
+    this.reviewDowntimes()
     const offsets = this.measure()
     if (offsets === this.ticked || offsets.isAdopted) return
     this.ticked = offsets
@@ -110,6 +133,19 @@ export class StoredClock {
     if (Math.abs(millis) < reportedFromMillis) return
     this.clock.lastStep = { at: this.clock.now(), millis }
     log.warning("the system clock was set", { seconds: Math.round(millis / 1000) }, clockStepped)
+  }
+
+  /** The clock of another machine, and one that is not set, correct nothing. */
+  private reviewDowntimes(): void {
+    const { clock, clock: { downtimes, downtimes: { all } } } = this
+    if (downtimes.inDoubt === 0) return
+    const setBack = this.doubtedBehind - (Date.now() - clock.now())
+    if (setBack >= reportedFromMillis && clock.isSystemSet && !this.start.isAdopted) {
+      this.doubtedBehind -= setBack
+      downtimes.refund(setBack)
+    }
+    downtimes.tick()
+    if (downtimes.all !== all) this.journal.commits.force()
   }
 
   /** Logs what the system clock meant for this start. `expired` counts what has passed its deadline, by kind. */
@@ -154,20 +190,42 @@ const recordsOf = ({ behind, isAdopted, isAnchored, mostBehind }: Offsets): Read
   }
 ]
 
-/** Each record stands in for the other if that is damaged. A store without both has never seen a step. */
-const readOffsets = Effect.fnUntraced(function* (engine: Engine | undefined): Effect.fn.Return<Offsets, StoreFailure> {
-  const records = new Map<string, ReadonlyArray<number>>()
-  if (engine !== undefined) {
-    yield* eachRecord(engine, clockKind, ({ key, value }) => {
-      const numbers = Buffer.from(value).toString().split(" ").map(Number)
-      if (numbers.every(Number.isFinite)) records.set(key, numbers)
-    })
+const recordOfDoubts = ({ behind, downtimes }: Doubts): Changes["records"][number] => {
+  const numbers = downtimes.flatMap((
+    { doubtEndsAt, endedAt, inDoubt, refunded }
+  ) => [endedAt, inDoubt, refunded, doubtEndsAt])
+  return {
+    kind: clockKind,
+    key: "downtimes",
+    value: numbers.length === 0 ? null : Buffer.from([behind, ...numbers].join(" "))
   }
-  const [copy, most = 0, anchored, adopted] = records.get("offsets") ?? []
-  const [behind = copy ?? 0] = records.get("behind") ?? []
-  const isAnchored = copy === behind ? anchored === 1 : behind >= most
-  return { behind, mostBehind: Math.max(behind, most), isAnchored, isAdopted: adopted === 1 }
+}
+
+const doubtsOf = ([behind = 0, ...numbers]: ReadonlyArray<number> = []): Doubts => ({
+  behind,
+  downtimes: Array.from({ length: numbers.length >> 2 }, (_, index) => {
+    const [endedAt = 0, inDoubt = 0, refunded = 0, doubtEndsAt = 0] = numbers.slice(4 * index)
+    return { endedAt, inDoubt, refunded, doubtEndsAt }
+  })
 })
+
+/** Each record of the offsets stands in for the other if that is damaged. A store without both has never seen a step. */
+const readRecords = Effect.fnUntraced(
+  function* (engine: Engine | undefined): Effect.fn.Return<Pick<Start, "doubts" | "stored">, StoreFailure> {
+    const records = new Map<string, ReadonlyArray<number>>()
+    if (engine !== undefined) {
+      yield* eachRecord(engine, clockKind, ({ key, value }) => {
+        const numbers = Buffer.from(value).toString().split(" ").map(Number)
+        if (numbers.every(Number.isFinite)) records.set(key, numbers)
+      })
+    }
+    const [copy, most = 0, anchored, adopted] = records.get("offsets") ?? []
+    const [behind = copy ?? 0] = records.get("behind") ?? []
+    const isAnchored = copy === behind ? anchored === 1 : behind >= most
+    const stored = { behind, mostBehind: Math.max(behind, most), isAnchored, isAdopted: adopted === 1 }
+    return { stored, doubts: doubtsOf(records.get("downtimes")) }
+  }
+)
 
 const downtimeOf = ({ behind, isAnchored, mostBehind }: Offsets, committedAt: number, aliveAt: number) => {
   const now = Date.now()
@@ -185,7 +243,7 @@ export const restoreClock = Effect.fnUntraced(function* (
   engine: Engine | undefined,
   aliveAt: number = 0
 ): Effect.fn.Return<StoredClock, StoreFailure> {
-  const stored = yield* readOffsets(engine)
+  const { doubts, stored } = yield* readRecords(engine)
   const committedAt = engine?.highest.committedAt ?? 0
   const stoppedAt = committedAt === 0 ? 0 : committedAt - stored.behind
   clock.stoppedAt = stoppedAt
@@ -197,5 +255,5 @@ export const restoreClock = Effect.fnUntraced(function* (
   if (committedAt !== 0) clock.start(stoppedAt + (downtime ?? 0))
   // Damage has taken the time of the last commit, or the store is new.
   else if (downtime !== undefined) clock.start(Date.now() - stored.mostBehind)
-  return new StoredClock(clock, journal, { stored, stoppedAt, downtime, isAdopted })
+  return new StoredClock(clock, journal, { stored, doubts, stoppedAt, downtime, isAdopted })
 })

@@ -7,6 +7,7 @@ import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import { until } from "../../base/otp/until.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { delayedKind } from "../../broker/publish/delayed/DelayedMessage.ts"
+import { refundExpiry } from "../../broker/refundExpiry.ts"
 import { bridgeKind } from "../../broker/session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../broker/session/groups/SubQueue.ts"
 import { beginRestored } from "../../broker/session/life/restore.ts"
@@ -26,6 +27,7 @@ import type { Loss } from "../../store/Loss.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
 import { damageIn, type NodeState, type StoredQueue, type StoredState } from "../../store/StoredState.ts"
 import type { Core } from "../start/startCore.ts"
+import { followDowntimes } from "./followDowntimes.ts"
 import type { DurableStore } from "./openStore.ts"
 
 const sessionsPerPage = 1_000
@@ -51,9 +53,10 @@ interface Recovery extends Pick<Core, "services" | "sessions"> {
 
 /** `beginSessions` starts their deadlines. It can publish wills, so it has to run after the node has joined its cluster. */
 export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
-  { live, services, sessions }: Core,
+  core: Core,
   store: DurableStore
 ) {
+  const { live, services, sessions } = core
   const { now } = services.scheduler.clock
   const started = now()
   let saidAt = started
@@ -70,16 +73,19 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const state = stateOf(recovery)
   for (const kind of order) yield* state[kind].restore
   store.clock.reportStart(services.log, { ...expired, delayed: services.delayed.countDue(now()) })
+  services.delayed.reschedule(services.scheduler.clock.downtimes)
   if (read.sessions + read.retained + read.messages > 0) {
     yield* Effect.logInfo("the store has been read", { ...read, milliseconds: now() - started })
   }
   const applyExpiry = inSlices(services.scheduler, () => applyPersistentExpiry(sessions))
   // A zone may have its own value, so each change of settings asks the sessions.
   live.afterChange(() => applyExpiry)
-  const beginSessions = store.engine === undefined ? Effect.void : Effect.suspend(() => {
+  const { engine } = store
+  const beginSessions = engine === undefined ? Effect.void : Effect.suspend(() => {
     for (const { crashed, session } of recovery.found.splice(0)) beginRestored(session, crashed)
     sessions.transfers.mergeRestored()
     services.groups.begin()
+    followDowntimes(core, store, engine)
     return Effect.andThen(applyExpiry, services.cluster.reconciler === null ? idle(services) : Effect.void)
   })
   return { state, beginSessions }
@@ -194,8 +200,10 @@ const restoreRetained = Effect.fnUntraced(function* ({ expired, progress, read, 
           )
       )
       if (message === undefined) continue
-      if (message.isExpired(services.scheduler.now)) {
-        expired.retained++
+      const { clock: { downtimes }, now } = services.scheduler
+      const isExpired = refundExpiry(downtimes, message).isExpired(now)
+      if (isExpired) expired.retained++
+      if (isExpired && downtimes.keptUntil(message.receivedAt, message.expiresAt) <= now) {
         services.journal.retained.put(topic, null)
         services.budget.willFree(content.packet.length)
       } else services.retainer.restore(message)

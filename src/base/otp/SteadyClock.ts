@@ -2,6 +2,7 @@
 // the system clock do not affect it. It continues from the last run of the broker (app/store/StoredClock.ts), so stored
 // times stay valid after a change of the system clock.
 // It never goes back while the broker runs. On Linux, it stands still while the machine is suspended.
+import { Downtimes } from "./Downtimes.ts"
 
 /** Smaller differences between the two clocks count as none, in ms. */
 export const sameMillis = 1_000
@@ -15,6 +16,8 @@ export class SteadyClock {
   private lastBehind = 0
 
   readonly now = (): number => Math.floor(this.base + performance.now())
+
+  readonly downtimes = new Downtimes(this.now)
 
   /** Sets the clock. Call this before the broker uses it. */
   start(at: number): void {

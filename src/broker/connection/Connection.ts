@@ -305,7 +305,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     // While the broker reads nothing from a client, the client does not count as silent.
     if (this.isHeld) this.idle.lastReceivedAt = this.scheduler.now
     if (this.incoming?.release() === false) {
-      const reason = this.incoming.isUndecided ? "a plugin has no result for a message" : this.services.journal.admission.takesMessages ? "a queue or the store of another node has no room for a message" : "the store takes no changes"
+      const reason = this.incoming.isUndecided
+        ? "a plugin has no result for a message"
+        : this.services.journal.admission.takesMessages
+        ? "a queue or the store of another node has no room for a message"
+        : "the store takes no changes"
       return this.disconnect(ReasonCode.QuotaExceeded, reason)
     }
     let isAllRead: boolean

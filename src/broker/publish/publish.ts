@@ -174,7 +174,9 @@ export const makePublish = (parts: PublishParts): Publish => {
     // 3. Limits: only if the publisher can be told that its message is refused
     if (source.ackMode !== AckMode.None) {
       if (message.qos > 0 && cannotStore(parts, message, source)) return refuse(counters, unstorable)
-      if (message.qos > 0 && keep === undefined && findsReceiverFull(parts, message)) return refuse(counters, unstorable)
+      if (message.qos > 0 && keep === undefined && findsReceiverFull(parts, message)) {
+        return refuse(counters, unstorable)
+      }
       const refusal = source.ackMode === AckMode.ReasonCode ? refusalOf(parts, message) : undefined
       if (refusal !== undefined) return refusal
     }

@@ -96,7 +96,7 @@ export class RetainedTree {
    * Checks up to `steps` nodes after the last sweep's position, and deletes expired messages. Returns true at the end
    * of the tree.
    */
-  sweep(steps: number, onExpired: (message: Message) => void): boolean {
+  sweep(steps: number, onExpired: (message: Message) => void, isKept?: (message: Message) => boolean): boolean {
     const walk = this.sweepWalk ??= new RetainedWalk(this.root, undefined)
     for (let step = 0; step < steps; step++) {
       const node = walk.step()
@@ -106,11 +106,20 @@ export class RetainedTree {
         return true
       }
       const message = node.message
-      if (message === undefined || !this.isDue(node)) continue
+      if (message === undefined || !this.isDue(node) || isKept?.(message) === true) continue
       this.delete(message.topic)
       onExpired(message)
     }
     return false
+  }
+
+  /** Asks again when each message expires that has an expiry. */
+  postpone(expiryOf: (message: Message) => number): void {
+    for (const walk = new RetainedWalk(this.root, undefined); this.expiring > 0 && !walk.done;) {
+      const node = walk.step()
+      if (node?.message === undefined || node.expiresAt === 0) continue
+      node.expiresAt = Math.max(node.expiresAt, expiryOf(node.message))
+    }
   }
 
   /**

@@ -13,6 +13,7 @@ import type { Tally } from "../../metrics/ledger/Tally.ts"
 import { Message, wholeSize } from "../../mqtt/Message.ts"
 import { isSystemTopic } from "../../mqtt/Topic.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { refundExpiry } from "../refundExpiry.ts"
 import { retainedMemory, RetainedTallies } from "./RetainedTallies.ts"
 import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"
 
@@ -295,8 +296,15 @@ export class Retainer extends MailboxActor<Message> {
 
   /** When a retained message expires, in ms. 0: never. */
   expiryOf(message: Message): number {
-    if (message.expiresAt !== 0 || this.settings.expiryMillis === Infinity) return message.expiresAt
-    return message.receivedAt + this.settings.expiryMillis
+    const { downtimes } = this.scheduler.clock
+    if (message.expiresAt !== 0) return refundExpiry(downtimes, message).expiresAt
+    if (this.settings.expiryMillis === Infinity) return 0
+    return message.receivedAt + this.settings.expiryMillis + downtimes.refundOf(message.receivedAt)
+  }
+
+  /** The system clock was corrected. */
+  refundExpiries(): void {
+    this.tree.postpone((message) => this.expiryOf(message))
   }
 
   /** Loads a stored message before the broker listens. */
@@ -318,13 +326,16 @@ export class Retainer extends MailboxActor<Message> {
   }
 
   private sweep(): void {
+    const { clock: { downtimes }, now } = this.scheduler
+    const isInDoubt = (message: Message) =>
+      downtimes.inDoubt > 0 && downtimes.keptUntil(message.receivedAt, this.expiryOf(message)) > now
     this.sweepDue = false
     this.changing = true
     const ended = this.tree.sweep(sweepSteps, (message) => {
       this.topicsWithControl.delete(message.topic)
       this.options.journal?.retained.put(message.topic, null)
       this.replicas.value?.expired(message.topic)
-    })
+    }, isInDoubt)
     this.changing = false
     if (this.tree.expiring > 0) this.scheduleSweep(ended ? sweepRestMillis : sweepPauseMillis)
   }

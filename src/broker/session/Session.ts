@@ -27,6 +27,7 @@ import {
   type SessionCommand,
   type SessionHandle
 } from "./ClientConnection.ts"
+import { expiryOf } from "./doubt/sessionEnd.ts"
 import type { DurableState } from "./DurableState.ts"
 import { type HeldAcks, noReplays } from "./HeldAcks.ts"
 import { Inbox } from "./Inbox.ts"
@@ -195,8 +196,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   /** For the management API, which only reads. `stored` messages are on disk, and `outgoing` has all others. */
   get details() {
-    const { expiresAt, lastWill: will, lazyOutgoing: outgoing, stored } = this
-    return { expiresAt, outgoing, stored, will }
+    const { lastWill: will, lazyOutgoing: outgoing, stored } = this
+    return { expiresAt: expiryOf(this), outgoing, stored, will }
   }
 
   /** True while the client that is attached has not got its CONNACK. */

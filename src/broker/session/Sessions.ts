@@ -216,6 +216,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   open(request: OpenRequest, owner: Owner): Session {
     const { clientId, connect, expiryMillis, connection } = request
     const { counters } = this.services
+    if (!connect.cleanStart) this.transfers.setAsideIfHeld(clientId)
     const present = this.byClientId.get(clientId)
     let session = present?.isFinished === true ? undefined : present
     // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. Any CONNECT

@@ -21,8 +21,8 @@ export const queueEvicted: AlertKind = {
   name: "queue_evicted",
   severity: "error",
   title: "A queue has lost messages for lack of disk space",
-  advice: "Free up space on the disk or raise store.max_size, or delete the abandoned sessions that `emqttd ctl " +
-    "sessions list` shows. Then acknowledge this alert.",
+  advice: "This session holds more than a quarter of the store. Start its client, or delete the session. For " +
+    "more room, free up space on the disk or raise store.max_size. Then acknowledge this alert.",
   manual: "docs/reference/limits.md#when-the-disk-is-short",
   ends: "acknowledgement",
   concern: "dropped",
@@ -124,16 +124,28 @@ export const moveIncomplete: AlertKind = {
 
 export const abandonedSessions: AlertKind = {
   name: "abandoned_sessions",
-  severity: "info",
-  title: "Abandoned sessions lose messages",
-  advice: "No action is needed. If their clients are gone for good, you can delete these sessions. See: emqttd ctl " +
-    "sessions list",
+  severity: "warning",
+  title: "Abandoned sessions have lost messages",
+  advice: "If their clients should have got them, find out why they stay away, and raise their Session Expiry " +
+    "Interval (MQTT 5) or session.persistent_expiry (MQTT 3). If they are gone for good, delete their sessions. See: " +
+    "emqttd ctl sessions list",
   manual: "docs/concepts/sessions.md#delete-abandoned-sessions",
   ends: 7 * 86_400_000,
   concern: "dropped",
   describe: (count, reason) =>
-    `The broker has dropped ${counted(count, "message")} for sessions that have been away for over a week. ` +
-    `The last cause: ${reason}.`
+    `The broker has dropped ${counted(count, "message")} for clients that have stayed away. The last cause: ${reason}.`
+}
+
+export const sessionExpiring: AlertKind = {
+  name: "session_expiring",
+  severity: "warning",
+  title: "A session will expire with undelivered messages",
+  advice:
+    "Let the receiver connect in time. For a client of MQTT 3, you can raise session.persistent_expiry instead. " +
+    "If the client is gone for good, delete its session: emqttd ctl sessions delete CLIENT_ID",
+  manual: "docs/concepts/sessions.md#session-and-message-expiry",
+  ends: "check",
+  concern: "queue"
 }
 
 export const longQueue: AlertKind = {

@@ -3,12 +3,13 @@
 //   the receiver               QoS 1 and 2                  QoS 0
 //   is connected               an alert that stays          an alert that ends by itself
 //   is away                    an alert that stays          none
-//   is away for over a week    one informational alert      none
+//   is away for over a week    one warning for all          none
 import { kindOf } from "../../config/sessionIds.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import { qos0Dropped } from "../../metrics/generalAlerts.ts"
 import { abandonedSessions } from "./alerts.ts"
+import { expiryOf } from "./doubt/sessionEnd.ts"
 import type { SessionServices } from "./SessionServices.ts"
 
 const abandonedMillis = 7 * 86_400_000
@@ -43,12 +44,14 @@ export interface Drops {
   readonly count?: number
   /** When they were lost, if that was earlier. */
   readonly at?: number
+  /** The client has chosen how long it may stay away, and has not come back. */
+  readonly isAbandoned?: true
 }
 
 export const reportDrops = (
   { log: { alerts }, scheduler, zone }: DropServices,
   receiver: Receiver,
-  { at = scheduler.now, count = 1, kind, qos = 1, reason }: Drops
+  { at = scheduler.now, count = 1, isAbandoned, kind, qos = 1, reason }: Drops
 ): void => {
   const { audience, clientId } = receiver
   const { connected, isBestEffort, leftAt = at } = audience ?? receiver
@@ -57,8 +60,9 @@ export const reportDrops = (
   const raised = isOwed ? kind : qos0Dropped
   // Nobody abandons a bridge or a message rule. Its zone names it, whatever number of sessions it has.
   if (kindOf(clientId) !== "client") alerts.report(raised, zone, reason, count)
-  else if (!connected && at - leftAt >= abandonedMillis) alerts.report(abandonedSessions, thisNode, reason, count)
-  else if (audience !== undefined) alerts.report(raised, clientId, reason, count)
+  else if (isAbandoned === true || (!connected && at - leftAt >= abandonedMillis)) {
+    alerts.report(abandonedSessions, thisNode, reason, count)
+  } else if (audience !== undefined) alerts.report(raised, clientId, reason, count)
   else alerts.reportOfClient(raised, clientId, reason, count)
 }
 
@@ -76,8 +80,9 @@ export interface EndedSession {
 }
 
 /** Returns why the broker has ended the session. Undefined: its client or an operator wanted the end. */
-export const unwantedEnd = (session: EndedSession): Pick<Drops, "at" | "reason"> | undefined => {
-  const { clientId, expiresAt: at, expiryMillis, expirySetting, services: { scheduler, settings, startedAt } } = session
+export const unwantedEnd = (session: EndedSession): Pick<Drops, "at" | "isAbandoned" | "reason"> | undefined => {
+  const { clientId, expiryMillis, expirySetting, services: { scheduler, settings, startedAt } } = session
+  const at = expiryOf(session)
   if (session.hasCrashedOut) return { reason: "the session crashed" }
   if (expiryMillis === 0 || at > scheduler.now) return undefined
   const kind = kindOf(clientId)
@@ -89,5 +94,6 @@ export const unwantedEnd = (session: EndedSession): Pick<Drops, "at" | "reason">
   if (expiryMillis >= settings.session.maxExpiryMillis) {
     return { at, reason: "the session expired (session.max_expiry)" }
   }
-  return expirySetting === null ? undefined : { at, reason: "the session expired (session.persistent_expiry)" }
+  if (expirySetting !== null) return { at, reason: "the session expired (session.persistent_expiry)" }
+  return { at, isAbandoned: true, reason: "the session expired (the client's Session Expiry Interval)" }
 }

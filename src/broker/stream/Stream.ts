@@ -4,6 +4,7 @@
 // Invariant: the acknowledgement of a message with QoS 1 or 2 waits for the batch that has it.
 import { randomBytes } from "node:crypto"
 import type { Published } from "../../access/removal/Removals.ts"
+import type { Downtimes } from "../../base/otp/Downtimes.ts"
 import { sum, sumOf } from "../../base/std/collections.ts"
 import type { StreamSettings } from "../../config/Settings.ts"
 import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
@@ -15,7 +16,7 @@ import type { Subscriber } from "../router/Route.ts"
 import { TopicTrie } from "../router/TopicTrie.ts"
 import { historyShortened, historyTrimmed } from "./alerts.ts"
 import { newLogRow, tombstoneOf } from "./log/records.ts"
-import { keptAt, type LogParts, StreamLog } from "./log/StreamLog.ts"
+import { keptAt, type LogParts, type Span, StreamLog } from "./log/StreamLog.ts"
 import { shownStream, tenantOfStream } from "./tenantStreamNames.ts"
 
 /** The head stays within a buffer of 4 MiB. */
@@ -36,6 +37,7 @@ const maxTombstones = 64
 
 export interface StreamParts extends LogParts {
   readonly log: EventLog
+  readonly downtimes: Downtimes
   /** True for a message of a removed tenant. No reader gets it. */
   readonly isRemoved: (message: Published) => boolean
   /** The journal has the deletion of an expired segment. */
@@ -124,7 +126,12 @@ export class Stream implements Subscriber {
 
   /** Readers that begin get no message from before this time of the broker's clock. */
   get oldestAllowed(): number {
-    return this.parts.steadyNow() - this.limits.maxAgeMillis
+    return this.parts.downtimes.ago(this.limits.maxAgeMillis)
+  }
+
+  /** True if the messages are too old, and no downtime in doubt has made them so. */
+  private mayDelete(span: Span): boolean {
+    return this.parts.downtimes.endOf(keptAt(span), this.limits.maxAgeMillis) < this.parts.steadyNow()
   }
 
   /** True if the stream gets new messages of some of these topics. */
@@ -273,26 +280,26 @@ export class Stream implements Subscriber {
   // --- old messages ------------------------------------------------------------------------------------------------
 
   get hasExpired(): boolean {
-    for (const log of this.logs.values()) if (log.bytes > 0 && keptAt(log.oldest) < this.oldestAllowed) return true
+    for (const log of this.logs.values()) if (log.bytes > 0 && this.mayDelete(log.oldest)) return true
     return false
   }
 
   /** Called every second, and when the store is short of space. */
   expire(): void {
     if (this.moving !== undefined) return
-    const { oldestAllowed, own } = this
+    const { own } = this
     if (own !== undefined) {
       own.extendGap()
       own.rest(this.parts.now())
       const isOld =
         own.head.firstTime - own.row.behind < this.parts.steadyNow() - this.limits.maxAgeMillis / segmentsAtLeast
       // A new segment needs space, unless the same batch deletes it.
-      if (this.isStoreFull ? keptAt(own.headSpan) < oldestAllowed : isOld) own.seal()
+      if (this.isStoreFull ? this.mayDelete(own.headSpan) : isOld) own.seal()
     }
     for (const log of this.logs.values()) {
       for (
         let left = deletionsAtOnce;
-        left > 0 && log.segments.length > 0 && keptAt(log.oldest) < oldestAllowed;
+        left > 0 && log.segments.length > 0 && this.mayDelete(log.oldest);
         left--
       ) {
         const { bytes } = log.oldest

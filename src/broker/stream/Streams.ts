@@ -39,7 +39,7 @@ import { forever, type Start } from "./streamFilter.ts"
 import { tenantOfStream } from "./tenantStreamNames.ts"
 import { TenantStreams } from "./TenantStreams.ts"
 
-export interface StreamsOptions extends Pick<StreamParts, "now" | "onExpired" | "steadyNow"> {
+export interface StreamsOptions extends Pick<StreamParts, "downtimes" | "now" | "onExpired" | "steadyNow"> {
   readonly node: string
   readonly router: Pick<Router, "others" | "subscribe" | "unsubscribe">
   readonly journal: Journal
@@ -73,12 +73,12 @@ export class Streams extends StreamDirectory {
 
   constructor(options: StreamsOptions) {
     super(options.tenants)
-    const { engine, fork, journal, log, node, now, onExpired, steadyNow } = options
+    const { downtimes, engine, fork, journal, log, node, now, onExpired, steadyNow } = options
     const blocks = new BlockStore(journal, engine)
     this.options = options
     const isRemoved = options.removals.hides
     const onHurry = (one: StreamLog) => this.ofTenants.hurry(one)
-    this.parts = { journal, blocks, log, now, steadyNow, isRemoved, onExpired, onHurry }
+    this.parts = { journal, blocks, log, now, steadyNow, downtimes, isRemoved, onExpired, onHurry }
     this.ofTenants = new TenantStreams(this.parts, options.tenants, (name) => this.streamOf(name))
     const segments = new SegmentReader(journal, blocks)
     this.local = new LocalSource({

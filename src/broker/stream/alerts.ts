@@ -17,13 +17,14 @@ export const historyTrimmed: AlertKind = {
   isNamedByOperator: true
 }
 
-/** On a small disk, the default limits of a stream do not fit. That alone must not keep health degraded. */
+/** On a small disk, the default limits of a stream do not fit. Only its older messages are lost then. */
 export const historyShortened: AlertKind = {
   ...historyTrimmed,
   name: "history_shortened",
-  severity: "info",
+  severity: "warning",
   title: "A stream keeps its messages for less than max_age",
-  advice: "If you need the older messages, free up space on the disk or raise store.max_size.",
+  advice: "If you need the older messages, free up space on the disk or raise store.max_size. Otherwise lower " +
+    "max_age or max_bytes of the stream until it fits.",
   ends: 7 * 86_400_000,
   isNamedByOperator: true
 }

@@ -387,7 +387,9 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
     for (const { key, local, nodes } of this.routes.table.matchName(message.topicName).groups) {
       // The router asks about the groups that have a member here.
       if (local === undefined && this.router.queues.isFull(key, message)) return key
-      for (const { node } of nodes) if (this.parts.loads.of(this.nameOf(node), key).isFull && this.isUp(node)) return key
+      for (const { node } of nodes) {
+        if (this.parts.loads.of(this.nameOf(node), key).isFull && this.isUp(node)) return key
+      }
     }
     return undefined
   }

@@ -232,7 +232,8 @@ const usual: Load = { isBusy: false, isFull: false, share: 1 }
 /** The bits of a load in a frame. */
 const [busyBit, fullBit] = [1, 2]
 
-const isSame = (one: Load, other: Load): boolean => one.isBusy === other.isBusy && one.isFull === other.isFull && one.share === other.share
+const isSame = (one: Load, other: Load): boolean =>
+  one.isBusy === other.isBusy && one.isFull === other.isFull && one.share === other.share
 
 const note = (loads: Map<string, Load>, key: string, load: Load): void => {
   if (isSame(load, usual)) loads.delete(key)

@@ -411,7 +411,8 @@ export class Devices {
       if (left-- <= 0) break
       const device = new Device(clientId, packed, undefined)
       const keptMillis = isEstablished(packed) ? forgetAfterMillis : Math.min(forgetAfterMillis, newcomerMillis)
-      const isOver = this.now - device.lastSeenAt > keptMillis && this.mayGo(device)
+      const isOver = this.node.scheduler.clock.downtimes.endOf(device.lastSeenAt, keptMillis) < this.now &&
+        this.mayGo(device)
       if (isOver || this.isOrphan(clientId, packed)) this.drop(clientId)
       yield 1
     }

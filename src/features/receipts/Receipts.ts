@@ -362,7 +362,7 @@ export class Receipts implements Task, Timed {
     const { retentionMillis } = this.node.currentSettings.receipts
     let left = expiredAtOnce
     for (const receipt of this.all.values()) {
-      const endsAt = receipt.publishedAt + retentionMillis
+      const endsAt = this.node.scheduler.clock.downtimes.endOf(receipt.publishedAt, retentionMillis)
       if (endsAt > this.now || left-- === 0) return this.lookAgain(endsAt)
       this.remove(receipt)
       // Its publisher learns that no further outcome follows.

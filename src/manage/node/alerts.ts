@@ -34,6 +34,18 @@ export const clockStepped: AlertKind = {
   concern: "settings"
 }
 
+export const clockInDoubt: AlertKind = {
+  name: "clock_in_doubt",
+  severity: "warning",
+  title: "Stored data has expired in a long downtime, or the date is wrong",
+  advice:
+    "Check the date of this machine. If it is in the future, correct it in time, and the broker brings the data " +
+    "back. If it is right, this alert ends by itself.",
+  manual: "docs/reference/clock.md#starting-with-a-date-in-the-future",
+  ends: "check",
+  concern: "settings"
+}
+
 export const telemetryFailing: AlertKind = {
   name: "telemetry_failing",
   severity: "warning",

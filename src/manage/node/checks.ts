@@ -2,9 +2,10 @@
 import { counted } from "../../base/std/text.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
-import { clockNotSet, clockStepped, partDown } from "./alerts.ts"
+import { clockInDoubt, clockNotSet, clockStepped, partDown } from "./alerts.ts"
 
-const dayMillis = 86_400_000
+const hourMillis = 3_600_000
+const dayMillis = 24 * hourMillis
 
 /** Says which of the parts that should always run do not. */
 export const partsDown = (node: Parts<"catchUp" | "tree">): ReadonlyArray<string> => [
@@ -28,10 +29,17 @@ const ofParts: AlertCheck<Parts<"catchUp" | "currentSettings" | "services" | "tr
 }
 
 const ofClock: AlertCheck<Parts<"currentSettings" | "services">> = {
-  kinds: [clockNotSet, clockStepped],
+  kinds: [clockInDoubt, clockNotSet, clockStepped],
   *find(node) {
-    const { isSystemSet, lastStep, now } = node.services.scheduler.clock
+    const { downtimes, isSystemSet, lastStep, now } = node.services.scheduler.clock
     const subject = `system clock of ${nodeName(node)}`
+    if (downtimes.isSuspicious) {
+      const days = counted(Math.floor(downtimes.inDoubt / dayMillis), "day")
+      const hours = counted(Math.ceil((downtimes.doubtEndsAt - now()) / hourMillis), "hour")
+      const message = `By this clock, the broker was stopped for ${days}. It does not serve what has expired or ` +
+        `fallen due in that time, but keeps it for ${hours} more.`
+      yield { kind: clockInDoubt, subject, message }
+    }
     if (!isSystemSet) {
       yield { kind: clockNotSet, subject, message: "It is not set. Timestamps are wrong, and downtime does not count." }
     } else if (lastStep !== undefined && now() - lastStep.at < dayMillis) {

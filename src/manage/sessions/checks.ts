@@ -1,7 +1,11 @@
-// Finds the longest queues of sessions and shared groups, and those that removed bridges and message rules have left.
+// Finds the longest queues of sessions and shared groups, those that will expire soon, and those that removed bridges
+// and message rules have left.
 import { sumOf } from "../../base/std/collections.ts"
 import { counted } from "../../base/std/text.ts"
-import { abandonedQueue, jobStuck, keptQueue, longQueue } from "../../broker/session/alerts.ts"
+import { abandonedQueue, jobStuck, keptQueue, longQueue, sessionExpiring } from "../../broker/session/alerts.ts"
+import { deletionOf, type ExpiringSession, expiryOf } from "../../broker/session/doubt/sessionEnd.ts"
+import type { QueueStatus } from "../../broker/session/groups/Groups.ts"
+import { isSession } from "../../broker/session/groups/Members.ts"
 import { queueNameOf } from "../../broker/session/KeptQueues.ts"
 import type { Session } from "../../broker/session/Session.ts"
 import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
@@ -11,7 +15,8 @@ import type { AlertCheck } from "../health/AlertCheck.ts"
 import type { Parts } from "../server/NodeParts.ts"
 
 const dayMillis = 86_400_000
-const abandonedMillis = 7 * dayMillis
+const weekMillis = 7 * dayMillis
+const abandonedMillis = weekMillis
 const longMessages = 500
 const maxLongest = 5
 
@@ -50,6 +55,40 @@ function* ofKept({ sessions }: Parts<"sessions">): Iterable<Finding> {
   }
 }
 
+/** The warning comes a week before the expiry. A session that has less than two weeks gets it after half of its time. */
+const expiresSoon = (session: ExpiringSession): boolean =>
+  session.expiresAt < Infinity &&
+  expiryOf(session) - session.services.scheduler.now < Math.min(weekMillis, session.expiryMillis / 2)
+
+const timeLeft = (session: ExpiringSession): string => {
+  const minutes = Math.max(1, Math.round((deletionOf(session) - session.services.scheduler.now) / 60_000))
+  if (minutes < 120) return counted(minutes, "minute")
+  return minutes < 2_880 ? counted(Math.round(minutes / 60), "hour") : counted(Math.round(minutes / 1_440), "day")
+}
+
+const noteExpiring = (expiring: LongestQueues, session: Session): void => {
+  if (session.pending === 0 || !expiresSoon(session)) return
+  const count = session.pending - (session.lazyOutgoing?.queue.qos0Size ?? 0)
+  if (count === 0) return
+  const clientId = session.isOfClient ? clientKeyOf(session.clientId) : undefined
+  expiring.add(clientId === undefined ? session.clientId : shownClient(clientId), count, () => ({
+    ...clientId !== undefined && { clientId },
+    message: `The broker will delete this session with its ${counted(count, "message")} in ${timeLeft(session)}.`
+  }))
+}
+
+/** The queue of a group ends with its last member. Members on other nodes may stay. */
+const noteExpiringGroup = (expiring: LongestQueues, { counts, key, members, subQueues }: QueueStatus): void => {
+  const all = [...members.all]
+  const ending = all.filter(isSession).filter(expiresSoon)
+  const [last] = ending.sort((one, other) => deletionOf(other) - deletionOf(one))
+  if (last === undefined || subQueues.size === 0 || ending.length < Math.max(all.length, counts.all)) return
+  expiring.add(key, subQueues.size, () => ({
+    message: `The last member of this group will expire in ${timeLeft(last)}. ` +
+      `The broker will then delete the group's ${counted(subQueues.size, "message")}.`
+  }))
+}
+
 const isHalfFull = ({ details, durable, pending, services: { settings: { queue } } }: Session): boolean =>
   2 * pending >= (queue.capacity || Infinity) ||
   2 * (details.outgoing?.queuedBytes ?? durable?.storedBytes ?? 0) >= queue.maxBytes
@@ -75,15 +114,18 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
   kinds: [keptQueue],
   find: ofKept
 }, {
-  kinds: [longQueue, abandonedQueue],
+  kinds: [longQueue, abandonedQueue, sessionExpiring],
   *scan(node) {
     const { services: { groups, scheduler: { now } }, sessions } = node
     const [used, abandoned] = [new LongestQueues(node, longQueue), new LongestQueues(node, abandonedQueue)]
+    const expiring = new LongestQueues(node, sessionExpiring)
+    for (const session of sessions.ofBridgesAndRules()) noteExpiring(expiring, session)
     // The iterator also returns sessions that begin during the scan, so it might never end.
     let left = sessions.clientCount
     for (const session of sessions.ofClients()) {
       if (left-- === 0) break
       yield 1
+      noteExpiring(expiring, session)
       const { pending } = session
       if (pending < longMessages) continue
       const [clientId, isAway] = [clientKeyOf(session.clientId), session.client === null]
@@ -96,6 +138,7 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
     }
     for (const queue of [...groups.values()]) {
       yield 1
+      if (queue.absentMillis !== undefined) noteExpiringGroup(expiring, queue)
       const { size } = queue.subQueues
       if (size < longMessages) continue
       const reason = queue.counts.reachable === 0
@@ -104,6 +147,6 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
       const queues = (queue.absentMillis ?? 0) > abandonedMillis ? abandoned : used
       queues.add(queue.key, size, () => ({ message: `${size} messages wait for this group, because ${reason}.` }))
     }
-    return [...used.all, ...abandoned.all]
+    return [...used.all, ...abandoned.all, ...expiring.all]
   }
 }]

@@ -11,7 +11,7 @@ const queue = (messages: number, absentMillis?: number, size = 100): QueueSize =
 })
 
 const countsOf = (queues: ReadonlyArray<QueueSize>, wantedBytes: number, limits?: Partial<EvictionLimits>) => {
-  const { counts } = planEviction(queues, { wantedBytes, bytesOfOne: Infinity, protectedBytes: Infinity, ...limits })
+  const { counts } = planEviction(queues, { wantedBytes, bytesOfOne: Infinity, shareBytes: 100_000, ...limits })
   return queues.map((one) => counts.get(one) ?? 0)
 }
 
@@ -23,16 +23,18 @@ it("among clients that left together, the longest queues are cut to the same len
   expect(countsOf([queue(9_000, day), queue(7_000, day), queue(3_000, day)], 400_000)).toEqual([3_000, 1_000, 0])
 })
 
-it("a connected client comes last, and keeps 1,000 messages of any size", () => {
-  const queues = [queue(5_000, undefined, 333), queue(5_000, 0)]
-  expect(countsOf(queues, 300_000)).toEqual([0, 3_000])
-  expect(countsOf(queues, Infinity, { protectedBytes: 0 })).toEqual([4_000, 5_000])
+it("a connected client comes last", () => {
+  expect(countsOf([queue(5_000, undefined, 333), queue(5_000, 0)], 300_000)).toEqual([0, 3_000])
 })
 
-it("short queues stay, however long their clients are away, unless they exceed their allowance together", () => {
-  const queues = [queue(10, Infinity), queue(500, 80 * day, 100_000), queue(50_000, 60_000)]
-  expect(countsOf(queues, Infinity)).toEqual([0, 0, 49_000])
-  expect(countsOf(queues, Infinity, { protectedBytes: 10_101_000 })).toEqual([0, 400, 49_000])
+it("no queue is cut below its share, however long its client is away", () => {
+  const queues = [queue(10, Infinity), queue(900, 80 * day), queue(50_000, 60_000), queue(3_000)]
+  expect(countsOf(queues, Infinity)).toEqual([0, 0, 49_000, 2_000])
+})
+
+it("the sessions of a tenant divide one share", () => {
+  const of = (tenant: string, messages: number) => ({ ...queue(messages, day), tenant })
+  expect(countsOf([of("a", 100), of("a", 900), of("a", 900), of("b", 900)], Infinity)).toEqual([0, 450, 450, 0])
 })
 
 it("one queue loses no more than its limit, and the others do not make up for it", () => {

@@ -27,15 +27,6 @@ const ended = ({ broker: { counters } }: Node, messages: number) =>
 const forMinute = { properties: { sessionExpiryInterval: 60 } }
 
 describe.each(["t", "$share/g/t"])("messages for %s raise no alert", (filter) => {
-  it("at the expiry that their client has chosen", async () => {
-    const node = await start()
-    await leave(node, filter, 5, forMinute)
-    await publish(node, 2)
-    pass(node, 60_000)
-    await ended(node, 2)
-    expect(raised(node)).toEqual([])
-  })
-
   it("at a clean start", async () => {
     const node = await start()
     await leave(node, filter)
@@ -85,15 +76,24 @@ describe.each(["t", "$share/g/t"])("messages for %s raise no alert", (filter) =>
 })
 
 describe("the alerts about drops", () => {
-  it("are one informational alert for all abandoned sessions and groups, up to their expiry", async () => {
-    const node = await start("queue.capacity = 10")
+  it.each(["t", "$share/g/t"])("report an expiry that the client of %s has chosen", async (filter) => {
+    const node = await start()
+    await leave(node, filter, 5, forMinute)
+    await publish(node, 2)
+    pass(node, 60_000)
+    await ended(node, 2)
+    expect(raised(node)).toEqual(["abandoned_sessions  2"])
+  })
+
+  it("are one warning for all abandoned sessions and groups, up to their expiry", async () => {
+    const node = await start(`queue = { capacity = 10, when_full = "drop_oldest" }`)
     for (const [clientId, filter] of Object.entries({ a: "t", b: "t", c: "$share/g/t" })) {
       await leave(node, filter, 4, { clientId })
     }
     pass(node, 8 * dayMillis)
     await publish(node, 12)
     expect(raised(node)).toEqual(["abandoned_sessions  6"])
-    expect((await adminCall(node, "GET", "/api/v1/alerts")).body.health).toBe("ok")
+    expect((await adminCall(node, "GET", "/api/v1/alerts")).body.health).toBe("degraded")
     pass(node, 82 * dayMillis)
     await ended(node, 30)
     expect(raised(node).map((one) => one.split(" ")[0])).toEqual(["abandoned_sessions"])

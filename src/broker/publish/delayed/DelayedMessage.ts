@@ -48,7 +48,8 @@ const sharedLogin = (by: string, publisher: string): Login => {
 export class DelayedMessage {
   /** Unique in the cluster. Of two messages that are due at the same time, the one with the lower id came first. */
   readonly id: string
-  readonly dueAt: number
+  /** Only `DelayedMessages.reschedule` changes it. */
+  dueAt: number
   readonly receivedAt: number
   readonly topic: string
   readonly qos: Message["qos"]

@@ -7,6 +7,7 @@ import { Cause, Effect } from "effect"
 import { randomInt } from "node:crypto"
 import { stolenMessagesDropped } from "../../../access/alerts.ts"
 import type { Leaks } from "../../../access/leaks/Leaks.ts"
+import type { Downtimes } from "../../../base/otp/Downtimes.ts"
 import { BinaryHeap, type HeapIndexes } from "../../../base/std/BinaryHeap.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
@@ -91,6 +92,7 @@ export class DelayedMessages {
   private readonly byId = new Map<string, DelayedMessage>()
   private readonly order = new BinaryHeap<DelayedMessage>(isDueBefore, indexes)
   private readonly byPublisher = { delayed_messages: new Tally<string>(), delayed_bytes: new Tally<string>() }
+  private readonly storedDueAt = new WeakMap<DelayedMessage, number>()
   private uncommitted: Array<Uncommitted> = []
   /** Makes the ids of this process differ from those of other nodes. */
   private readonly idEnding = digits(randomInt(36 ** 6), 6)
@@ -166,6 +168,19 @@ export class DelayedMessages {
         onUnreadable(row)
       }
     })
+  }
+
+  /** Applies the downtimes that are in doubt or refunded. Call it after `restore`, and when they change. */
+  reschedule(downtimes: Downtimes): void {
+    for (const delayed of downtimes.all.length === 0 ? [] : this.byId.values()) {
+      const stored = this.storedDueAt.get(delayed) ?? delayed.dueAt
+      const dueAt = downtimes.actionAt(delayed.receivedAt, stored)
+      if (dueAt === delayed.dueAt || delayed.heapIndex === undefined) continue
+      this.storedDueAt.set(delayed, stored)
+      delayed.dueAt = dueAt
+      this.order.update(delayed)
+    }
+    this.onAdded.emit()
   }
 
   /** Takes a message of a node that leaves. */

@@ -17,7 +17,18 @@ import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueList } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
 import { JobPolicies } from "./JobPolicies.ts"
-import { isIdle, isMember, isSession, isTiedToFull, limitOf, memberForNew, type MemberSession, ownerOfMember, refusesWhenFull, servicesOf } from "./Members.ts"
+import {
+  isIdle,
+  isMember,
+  isSession,
+  isTiedToFull,
+  limitOf,
+  memberForNew,
+  type MemberSession,
+  ownerOfMember,
+  refusesWhenFull,
+  servicesOf
+} from "./Members.ts"
 import { hasCapacityLeft, routeTo } from "./SubQueue.ts"
 
 export class GroupQueues implements Groups, QueueList, Queues {
@@ -84,7 +95,8 @@ export class GroupQueues implements Groups, QueueList, Queues {
     if (isTiedToFull(group, message)) return true
     // Only the queues of other groups can have used up the capacity of the members.
     if (queue !== undefined || this.byKey.size === 0 || group.routes.some(isIdle)) return false
-    const keepsJobs = ({ qos, subscriber }: Route) => qos > 0 && refusesWhenFull(servicesOf(subscriber, this.services()))
+    const keepsJobs = ({ qos, subscriber }: Route) =>
+      qos > 0 && refusesWhenFull(servicesOf(subscriber, this.services()))
     return !this.hasCapacity(key, group.routes) && group.routes.some(keepsJobs)
   }
 

@@ -13,6 +13,7 @@ import { DeliveryState, type SessionRow, type StoredSession } from "../../../sto
 import type { Waiter } from "../../../store/Journal.ts"
 import { tenantOfGroup } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
+import { hasExpired, holdExpired } from "../doubt/heldMessages.ts"
 import { DurableState } from "../DurableState.ts"
 import { spillAbsent } from "../outgoing/eviction.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
@@ -253,19 +254,20 @@ export class SubQueue implements Subscriber, Waiter {
 
   /** Drops the first message if no member may get it any more. Returns true if it did. */
   dropObsolete({ message, record }: QueuedDelivery): boolean {
-    const { counters, removals, scheduler } = this.services
+    const { counters, removals } = this.services
     const state = record?.state
     // [MQTT5-4.8.2-5] Before a crash, the message was sent with QoS 2 to a session that has ended with the broker.
     const wasSent = state === DeliveryState.AwaitingPubrec || state === DeliveryState.AwaitingPubcomp
     let reason: "expired" | "session_ended" | "withdrawn"
     if (wasSent) reason = "session_ended"
     else if (record?.recorded.withdrawn === true) reason = "withdrawn"
-    else if (message.isExpired(scheduler.now)) reason = "expired" // [MQTT5-3.3.2-5]
+    else if (hasExpired(this.services, message)) reason = "expired" // [MQTT5-3.3.2-5]
     else if (removals.covers(message) && tenantOfGroup(this.clientId) !== undefined) reason = "session_ended"
     else return false
+    this.removeFirst(false)
+    if (reason === "expired" && holdExpired(this.services, this, message, record)) return true
     counters[reason === "withdrawn" ? "deliveries_withdrawn_total" : `deliveries_dropped_${reason}_total` as const]++
     this.outgoing.drops.track(message, this.route, reason)
-    this.removeFirst(false)
     return true
   }
 

@@ -1,6 +1,7 @@
 // The one timer of a session. It fires for the will, for the expiry, or for the next retry of unacknowledged messages.
 import type { Timed, Timer } from "../../../base/otp/TimerWheel.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { deletionOf } from "../doubt/sessionEnd.ts"
 import { publishWill, type SessionWithWill } from "./wills.ts"
 
 export interface TimedSession extends SessionWithWill, Timed {
@@ -17,7 +18,7 @@ export const onDeadline = (session: TimedSession): void => {
     publishWill(session)
     session.save()
   }
-  if (session.expiresAt <= now) return session.terminate(ReasonCode.Success, "")
+  if (deletionOf(session) <= now) return session.terminate(ReasonCode.Success, "")
   const retry = session.services.settings.session.retryIntervalMillis
   if (retries(session)) session.outgoing.retry(now - retry)
   setTimer(session)
@@ -33,7 +34,7 @@ const retries = ({ client, services }: TimedSession): boolean =>
 export const setTimer = (session: TimedSession): void => {
   const { scheduler, settings, wheel } = session.services
   const retryAt = retries(session) ? scheduler.now + settings.session.retryIntervalMillis : Infinity
-  const next = Math.min(session.expiresAt, session.lastWill?.dueAt ?? Infinity, retryAt)
+  const next = Math.min(deletionOf(session), session.lastWill?.dueAt ?? Infinity, retryAt)
   cancelTimer(session)
   if (next !== Infinity && !session.isLeaving) session.timer = wheel.schedule(next, session)
 }

@@ -6,6 +6,7 @@ import type { Subscription } from "../../router/Subscription.ts"
 import { epochColumn, restoreEpoch } from "../access/sessionHolder.ts"
 import { reachColumn, restoreReach } from "../access/tenantReach.ts"
 import { changeOwner, setStored } from "../charges.ts"
+import { deletionOf } from "../doubt/sessionEnd.ts"
 import { DurableState, expiryColumns, leftAtOf, userColumns } from "../DurableState.ts"
 import { hasClusterColumns, type SessionMove } from "../move/SessionMove.ts"
 import { graceMillis } from "../outgoing/queueCapacity.ts"
@@ -73,7 +74,7 @@ export const beginRestored = (session: RestoredSession, hadClient: boolean): voi
   if (session.isFinished) return
   if (hadClient) session.expiresAt = Math.max(session.expiresAt, awaitClient(session))
   // The session ends before a client can resume it.
-  if (session.expiresAt <= session.services.scheduler.now) {
+  if (deletionOf(session) <= session.services.scheduler.now) {
     return session.command({ _tag: "Step", run: () => onDeadline(session) })
   }
   if (hadClient) session.save()

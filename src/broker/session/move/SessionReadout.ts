@@ -11,6 +11,7 @@ import { whenCommitted } from "../../../store/whenCommitted.ts"
 import type { Route } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
 import type { DurableState } from "../DurableState.ts"
+import { expiryOf } from "../doubt/sessionEnd.ts"
 import { loseConnection } from "../life/attachment.ts"
 import { setTimer } from "../life/deadlines.ts"
 import { discard } from "../life/end.ts"
@@ -289,7 +290,7 @@ export class SessionReadout {
 const headOf = (session: Session): SessionHead => {
   const { durable, lazyAwaitingPubrel, move: { messages }, subscriptions } = session
   return {
-    row: sessionRowOf(session),
+    row: { ...sessionRowOf(session), expiresAt: expiryOf(session) },
     subscriptions: Array.from(
       subscriptions?.values() ?? [],
       (one) => subscriptionRow(one, subscriptions?.owedQosOf(one.topicFilter))

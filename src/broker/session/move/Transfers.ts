@@ -16,6 +16,7 @@ import { reachColumn, restoreReach } from "../access/tenantReach.ts"
 import { sessionLost } from "../alerts.ts"
 import { changeOwner } from "../charges.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
+import { expiryOf, isHeld } from "../doubt/sessionEnd.ts"
 import { DurableState, leftAtOf } from "../DurableState.ts"
 import { LastWill } from "../LastWill.ts"
 import { setTimer } from "../life/deadlines.ts"
@@ -69,6 +70,8 @@ export class Transfers {
   private readonly registry: TransferringRegistry
   /** The sessions that have left the registry, for another node or for a merge on this one. */
   private readonly departing = new Map<string, ReadonlyArray<Session>>()
+  /** Held sessions (doubt/sessionEnd.ts) whose clients have got new ones. The router does not know them. */
+  private readonly held = new Set<Session>()
   private lazyBudget: PageBudget | undefined
   private readonly stagingHost: StagingHost = {
     inTurn: (run) => this.registry.inTurn(run),
@@ -266,6 +269,7 @@ export class Transfers {
   /** Returns false if the session was not departing. */
   delete(session: Session): boolean {
     const { clientId } = session
+    if (this.held.delete(session)) return true
     const before = this.of(clientId)
     if (!before.includes(session)) return false
     if (before.length === 1) this.departing.delete(clientId)
@@ -291,6 +295,41 @@ export class Transfers {
     if (session?.move.isOutdated !== true) return undefined
     this.registry.remove(clientId)
     return session
+  }
+
+  /** The client of a held session gets a new one, which takes the old messages if the clock is corrected. */
+  setAsideIfHeld(clientId: string): void {
+    const session = this.living(clientId)
+    if (session === undefined || !session.isOfClient || !isHeld(session)) return
+    this.registry.remove(clientId)
+    clientReturned(session)
+    session.lastWill = null
+    session.move.isOutdated = true
+    session.save()
+    this.setAside(session)
+  }
+
+  private setAside(session: Session): void {
+    this.delete(session)
+    this.held.add(session)
+    this.registry.services.router.removeSubscriber(session, session.subscriptions?.topicFilters() ?? [])
+  }
+
+  /** The downtimes have changed. A session whose expiry has become certain ends by its own timer. */
+  releaseHeld(): void {
+    const { remote, services: { router, scheduler } } = this.registry
+    for (const session of [...this.held]) {
+      if (session.isFinished || expiryOf(session) <= scheduler.now) continue
+      this.held.delete(session)
+      if (this.living(session.clientId) === undefined && remote === null) {
+        session.move.isOutdated = false
+        session.save()
+        router.subscribe(session, [...session.subscriptions?.values() ?? []], () => {})
+      }
+      this.add(session)
+      this.stayed(session)
+      if (this.registry.get(session.clientId) === session) remote?.stayed(session.clientId)
+    }
   }
 
   /** The store has two sessions of one client, and the registry has the later one. */
@@ -344,6 +383,7 @@ export class Transfers {
    * older one goes back to the registry.
    */
   mergeAtHome(older: Session): void {
+    if (isHeld(older)) return this.setAside(older)
     const newer = this.registry.get(older.clientId)
     if (newer !== undefined && hasLongQueue(older)) this.stage(newer)
     this.mergeDonor(older, () => {})

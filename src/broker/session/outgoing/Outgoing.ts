@@ -19,6 +19,7 @@ import type { Subscription } from "../../router/Subscription.ts"
 import type { ReadingSession } from "../../stream/ReaderCounts.ts"
 import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
+import { hasExpired, holdExpired } from "../doubt/heldMessages.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { Audience } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -548,9 +549,9 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** [MQTT5-3.3.2-5] */
   private dropsExpired(message: Message, route: Route, record: DurableDelivery | null): boolean {
-    if (!message.isExpired(this.services.scheduler.now)) return false
+    if (!hasExpired(this.services, message)) return false
     this.forget(record)
-    this.drops.expired(message, route)
+    if (!holdExpired(this.services, this.session, message, record)) this.drops.expired(message, route)
     return true
   }
 

@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import { isOfTenant } from "../../../config/sessionIds.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import type { Waiter } from "../../../store/Journal.ts"
+import { refundExpiry } from "../../refundExpiry.ts"
 import { isHiddenFrom } from "../../router/hiddenTopics.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { StreamBookmark, Subscription } from "../../router/Subscription.ts"
@@ -85,7 +86,9 @@ export class StreamReaders {
     const { connection: { maximumPacketSize, version }, services: { scheduler } } = this
     const message = this.messageOf(kept)
     const { end, start } = message.frame(version)
-    return !this.isOwn(message, route) && !message.isExpired(scheduler.refresh()) && end - start <= maximumPacketSize &&
+    return !this.isOwn(message, route) &&
+      !refundExpiry(scheduler.clock.downtimes, message).isExpired(scheduler.refresh()) &&
+      end - start <= maximumPacketSize &&
       access?.allows(message, Math.min(message.qos, route.qos)) !== false
   }
 

@@ -47,7 +47,7 @@ const ofQueues: ReadonlyArray<Cause> = ["t", group].flatMap((filter): ReadonlyAr
     kind: queueFull,
     name: subject,
     cause: async ({ start }) => {
-      const node = await start(withToml("queue.capacity = 10"))
+      const node = await start(withToml(`queue = { capacity = 10, when_full = "drop_oldest" }`))
       await leave(node, filter)
       await publish(node, 25)
       return { subject, count: await countMissing(await resume(node), 25), message: /15 messages.*queue\.capacity/ }

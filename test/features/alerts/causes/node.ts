@@ -1,13 +1,15 @@
 import { assert } from "@effect/vitest"
 import { Effect } from "effect"
 import { limitReached } from "../../../../src/broker/listener/alerts.ts"
-import { clockNotSet, clockStepped, partDown } from "../../../../src/manage/node/alerts.ts"
+import { clockInDoubt, clockNotSet, clockStepped, partDown } from "../../../../src/manage/node/alerts.ts"
 import { defect } from "../../../../src/metrics/generalAlerts.ts"
-import { abandonedQueue, keptQueue, longQueue } from "../../../../src/broker/session/alerts.ts"
+import { abandonedQueue, keptQueue, longQueue, sessionExpiring } from "../../../../src/broker/session/alerts.ts"
+import { receiverFull } from "../../../../src/broker/publish/alerts.ts"
 import { adminCall } from "../../../support/adminCall.ts"
 import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
 import { eventually } from "../../../support/eventually.ts"
 import type { Cause, Scene } from "../Cause.ts"
+import { leave, publish, resume, withToml } from "../losing.ts"
 
 const day = 86_400_000
 
@@ -23,6 +25,14 @@ const fillQueue = async ({ start }: Scene, capacity = 1_000, isAway = true) => {
   }
   const end = () => adminCall(inner, "DELETE", "/api/v1/sessions/sleeper")
   return { subject: "sleeper", count: 500, message: /^500 messages wait, because the client is away/, end }
+}
+
+const stayAway = (filter: string) => async ({ pass, start }: Scene) => {
+  const node = await start()
+  await leave(node, filter)
+  await publish(node, 2)
+  await pass(84 * day)
+  return { subject: filter === "t" ? "reader" : filter, count: 2, message: /in 6 days/, end: () => resume(node) }
 }
 
 export const causes: ReadonlyArray<Cause> = [{
@@ -60,6 +70,43 @@ export const causes: ReadonlyArray<Cause> = [{
     const { lastStep } = clock
     Object.defineProperty(clock, "lastStep", { get: () => lastStep, set: () => {} })
     return { message: /^It was set back by 60 seconds/, end: () => pass(day) }
+  }
+}, {
+  // test/broker/futureDate.test.ts starts a broker with a wrong date.
+  kind: clockInDoubt,
+  cause: async ({ pass, start }) => {
+    const node = await start()
+    await leave(node)
+    await publish(node, 2)
+    node.session("reader").expiresAt -= 100 * day
+    node.broker.services.scheduler.clock.downtimes.begin([], 100 * day)
+    return { message: /stopped for 100 days.* 12 hours more/, end: () => pass(day) }
+  }
+}, {
+  kind: sessionExpiring,
+  cause: stayAway("t")
+}, {
+  kind: sessionExpiring,
+  name: "a group",
+  cause: stayAway("$share/g/t")
+}, {
+  kind: sessionExpiring,
+  name: "a session of one day",
+  cause: async ({ pass, start }) => {
+    const node = await start()
+    await leave(node, "t", 5, { properties: { sessionExpiryInterval: 86_400 } })
+    await publish(node, 2)
+    await pass(day * 13 / 24)
+    return { subject: "reader", count: 2, message: /in 11 hours/, end: () => resume(node) }
+  }
+}, {
+  kind: receiverFull,
+  cause: async ({ start }) => {
+    const node = await start(withToml("queue.capacity = 10"))
+    await leave(node, "$share/g/t")
+    const publisher = await node.connect(5)
+    for (let sent = 0; sent < 12; sent++) await publisher.publish("t", "job", { qos: 1 })
+    return { subject: "$share/g/t", count: 2 }
   }
 }, {
   kind: limitReached,
