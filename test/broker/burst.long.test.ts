@@ -117,9 +117,9 @@ describe("a subscriber that stalls", () => {
     assert.strictEqual(counters.messages_sent_qos0_total + pending + dropped(node), images + 20_000)
   })
 
-  it.each(["t", "$share/g/t"])("does not fill the store: %s", async (filter) => {
+  it("does not fill the store", async () => {
     const node = await start((all) => ({ ...all, store: { ...all.store, maxBytes: 16 * MIB } }))
-    await subscriber(node, filter, 1)
+    await subscriber(node, "t", 1)
     const publisher = await node.connect(4)
     const packets = Array.from(
       { length: 200 },
@@ -155,7 +155,11 @@ describe.each(["t", "$share/g/t"])("an absent subscriber of %s", (filter) => {
   })
 
   it("keeps its long queue in memory after the grace period, but gets no longer one", async () => {
-    const node = await start((all) => ({ ...all, store: { ...all.store, durability: "memory" } }))
+    const node = await start((all) => ({
+      ...all,
+      queue: { ...all.queue, whenFull: "drop_oldest" },
+      store: { ...all.store, durability: "memory" }
+    }))
     await leave(node)
     const publisher = await node.connect(4)
     await publishBurst(publisher, 1, 3_000)

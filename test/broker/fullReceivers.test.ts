@@ -2,6 +2,7 @@
 import { describe, expect, it, onTestFinished } from "vitest"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { leave, type Node, resume, withToml } from "../features/alerts/losing.ts"
+import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
@@ -86,6 +87,17 @@ describe("a full shared group", () => {
     expect(await payloads(await resume(node), 10)).toEqual(accepted)
   })
 
+  it("refuses a job although QoS 0 has passed the jobs on disk", async () => {
+    const node = await new DurableBroker(withToml("queue.capacity = 10")).start()
+    onTestFinished(() => node.stop())
+    await leave(node, group)
+    await fill(node)
+    await node.restart()
+    const publisher = await node.connect(5)
+    await publisher.publish("t", "best effort")
+    expect(await send(publisher, "a job")).toBe(0x97)
+  })
+
   it("refuses a job that its strategy ties to a member with a full queue", async () => {
     const node = await start(`queue.capacity = 10\nshared.strategy = "hash_topic"`)
     const member = await resume(node, 5, { properties: { receiveMaximum: 1, sessionExpiryInterval: 60 } })
@@ -106,6 +118,14 @@ describe("a full shared group", () => {
     const publisher = await b.connect(5)
     await eventually("the group has room", async () => await send(publisher, "again") === 0)
   })
+})
+
+it("a full inbox refuses the publisher", async () => {
+  const node = await start("session.mailbox_capacity = 512\nqueue.capacity = 1")
+  await leave(node)
+  node.session("reader").move.messages.isHolding = true
+  expect((await fill(node)).length).toBe(1_024)
+  expect(node.broker.counters.deliveries_dropped_mailbox_full_total).toBe(0)
 })
 
 describe("a short disk", () => {

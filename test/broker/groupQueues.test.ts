@@ -89,8 +89,8 @@ describe("while all members are away", () => {
     expect(services().counters.deliveries_dropped_expired_total).toBe(1)
   })
 
-  it("the queue holds as much as the queues of all members, and drops the oldest messages above that", async () => {
-    await start({ queue: { capacity: 10 } })
+  it("the queue holds as much as the queues of all members, and with drop_oldest drops the rest", async () => {
+    await start({ queue: { capacity: 10, whenFull: "drop_oldest" } })
     await away("one", "two", "three")
     await publish(range(1, 35))
     expect(services().counters.deliveries_dropped_queue_full_total).toBe(5)
@@ -178,7 +178,7 @@ describe("a member of many groups", () => {
 
   // A tenth of the limit is a reserve for the shorter queues.
   it.each([{ capacity: 20 }, { maxBytes: 240 }])("brings %o once, and the others bring theirs", async (queue) => {
-    await start({ queue })
+    await start({ queue: { ...queue, whenFull: "drop_oldest" } })
     await away("modest")
     await greedy()
     await flood()
@@ -208,7 +208,7 @@ describe("a member of many groups", () => {
   })
 
   it("gets its capacity back when it reads, and not by a restart", async () => {
-    await start({ queue: { capacity: 20 } })
+    await start({ queue: { capacity: 20, whenFull: "drop_oldest" } })
     await greedy()
     await flood()
     await crash()
@@ -273,7 +273,7 @@ describe("a member that goes away", () => {
   })
 
   it("cannot make the queue grow without end by taking messages and leaving", async () => {
-    await start({ shared, queue: { capacity: 10 } })
+    await start({ shared, queue: { capacity: 10, whenFull: "drop_oldest" } })
     await away("one")
     for (let round = 0; round < 8; round++) {
       const stuck = await member("one", 1)

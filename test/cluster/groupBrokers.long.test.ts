@@ -78,7 +78,7 @@ describe("the queue of a shared group in a cluster", () => {
   })
 
   it("gets a part of the capacity of a member of several groups on another node", async () => {
-    cluster = new BrokerCluster((all) => ({ ...all, queue: { ...all.queue, capacity: 10 } }))
+    cluster = new BrokerCluster((all) => ({ ...all, queue: { ...all.queue, capacity: 10, whenFull: "drop_oldest" } }))
     const [a, b] = await cluster.start("a", "b")
     await away(a, "one")
     await away(b, "two")

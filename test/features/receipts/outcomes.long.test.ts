@@ -133,6 +133,8 @@ const cases: Record<LossReason, Record<string, () => Promise<ReadonlyArray<strin
       node.session("gate").move.messages.isHolding = true
       await adminCall(node, "POST", "/api/v1/publish", Array(1_000).fill({ topic: "t", payload: "" }))
       await adminCall(node, "POST", "/api/v1/publish", Array(24).fill({ topic: "t", payload: "" }))
+      // A publisher on another node does not see that the inbox is full.
+      node.broker.services.router.crowded.clear()
       return finalRows(node, await send(node))
     }
   },

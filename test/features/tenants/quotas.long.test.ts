@@ -162,7 +162,7 @@ describe("the quotas of a tenant", () => {
       bytes: 1e6
     })
     const queues = [queue("zeta", 1e9), queue(undefined, 1e9), ...Array.from({ length: 10 }, () => queue("acme", 1))]
-    const { counts } = planEviction(queues, { wantedBytes: 5e6, bytesOfOne: Infinity, protectedBytes: Infinity })
+    const { counts } = planEviction(queues, { wantedBytes: 5e6, bytesOfOne: Infinity, shareBytes: 1e6 })
     expect([...counts].map(([{ tenant }, count]) => [tenant, count])).toEqual(Array(10).fill(["acme", 5_000]))
   })
 })

@@ -137,9 +137,11 @@ export class SubQueue implements Subscriber, Waiter {
     return size < queue.capacity && wanted <= queue.maxBytes
   }
 
-  /** True if the limits are reached, and no message with QoS 0 could give way. */
+  /** True if the limits are reached without the messages with QoS 0, which give way to jobs. */
   isFullOfJobs(): boolean {
-    return !this.hasQos0 && !this.reserveBytes(1)
+    if (this.reserveBytes(1)) return false
+    const { capacity, maxBytes, qos0Bytes, qos0Size } = this.outgoing.queue
+    return this.size - qos0Size >= capacity || this.bytes - qos0Bytes >= maxBytes
   }
 
   /**
