@@ -8,6 +8,8 @@ export interface Translation {
   readonly maximumQoS: QoS
   /** The client has sent PUBACK for a message with QoS 2. Only a client with this method may do so. */
   lowerQoS?(): void
+  /** `toClient` drops the message if it is older than this many ms. */
+  maxAgeOf?(message: Message): number
   /** False: the client does not take RETAIN. */
   readonly sendsRetain: boolean
   /** Returns the message as the client gets it. It is only used for one packet. Undefined: the client does not get it. */

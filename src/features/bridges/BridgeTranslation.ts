@@ -20,7 +20,7 @@ export interface TranslationParts {
   readonly mappings: TopicMappings
   readonly tally: BridgeTally
   readonly topics: TopicTable
-  readonly scheduler: Pick<Scheduler, "now">
+  readonly scheduler: Pick<Scheduler, "clock" | "now">
   readonly limits: RemoteLimits
   /** False: messages go to the remote broker without RETAIN. */
   readonly sendsRetain: boolean
@@ -77,6 +77,10 @@ export class BridgeTranslation implements Translation {
     }
   }
 
+  maxAgeOf({ topic }: Message): number {
+    return this.parts.mappings.toRemote(topic)?.maxAgeMillis ?? Infinity
+  }
+
   toClient(message: Message): Message | undefined {
     const { limits, loops, mappings, scheduler, tally, topics, version } = this.parts
     const { receivedAt, topic } = message
@@ -85,7 +89,7 @@ export class BridgeTranslation implements Translation {
       tally.drop("no_mapping", message, "no topic of the bridge's settings matches it any more")
       return undefined
     }
-    if (scheduler.now - receivedAt > mapped.maxAgeMillis) {
+    if (scheduler.now - receivedAt - scheduler.clock.downtimes.refundOf(receivedAt) > mapped.maxAgeMillis) {
       tally.drop("too_old", { topic }, "it has waited longer than max_age allows")
       return undefined
     }
