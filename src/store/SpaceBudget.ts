@@ -1,6 +1,7 @@
 // Keeps the store within `store.max_size` and within its disk (docs/reference/store.md). Above a high watermark,
-// sessions above their share and history give way first. Then the broker refuses messages that it would have to store. Stored ones can
-// still be delivered, acknowledged and deleted. The log gets one line when the store is full, and one when it has space.
+// sessions above their share and history give way first. Then the broker refuses messages that it would have to store.
+// Stored ones can still be delivered, acknowledged and deleted. The log gets one line when the store is full, and one
+// when it has space.
 import { increment, sumOf } from "../base/std/collections.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
@@ -55,7 +56,7 @@ export class SpaceBudget {
     return this.parts.engine?.usedBytes ?? 0
   }
 
-  /** What one session may keep. It is a part of the largest limit, so another program that fills the disk erases nothing. */
+  /** What one session may keep. It follows the largest limit, so a program that fills the disk erases nothing. */
   get shareBytes(): number {
     return keptPart * this.largestLimit || Infinity
   }
@@ -136,7 +137,8 @@ export class SpaceBudget {
 
   /**
    * A restart must not lower the share of a session. So the store has the largest limit while the present one may
-   * give a queue too small a share. The record ends at half of that size, so that a store near it does not write it again and again.
+   * give a queue too small a share. The record ends at half of that size, so that a store near it does not write it
+   * again and again.
    */
   private storeLargestLimit(): void {
     const { largestLimit, limitBytes, parts: { journal }, storedLimit, usedBytes } = this

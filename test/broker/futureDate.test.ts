@@ -1,8 +1,10 @@
 // One start with a date in the future destroys nothing, and a real downtime still ends what has expired.
 import { Effect } from "effect"
-import { afterEach, describe, expect, it } from "vitest"
+import { afterEach, describe, expect, it, onTestFinished } from "vitest"
+import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
+import { startInnerBroker } from "../support/innerBroker.ts"
 import { jumpClock } from "../support/jumpClock.ts"
 import { payloads, readAll, withStream } from "./stream/reading.ts"
 
@@ -128,6 +130,28 @@ describe("after a start with a date in the future", () => {
     run(24 * hour)
     await eventually("the delayed message is due", () => services().counters.delayed_published_total === 1)
     expect(services().retainer.get("t/e")).toBeUndefined()
+  })
+
+  it("a bridge keeps what only seems older than its max_age", async () => {
+    setClock(0)
+    const far = await startInnerBroker()
+    onTestFinished(far.stop)
+    const reader = await far.connect(5, { keepalive: 0 })
+    await reader.subscribe("t", 1)
+    const [address, topics] = [`mqtt://127.0.0.1:${far.broker.addresses[0]?.port}`, [{
+      filter: "t",
+      maxAgeMillis: 24 * hour
+    }]]
+    let bridge = bridgeSettings("far", address, topics, { start: "manual" })
+    node = await new DurableBroker((all) => ({ ...all, bridges: [bridge] })).start()
+    const publish = async (payload: string) => (await node.connect(5)).publish("t", payload, { qos: 1 })
+    await publish("before")
+    bridge = bridgeSettings("far", address, topics)
+    await restartAt(year)
+    await publish("after")
+    expect(await payloads(reader, 1)).toEqual(["after"])
+    setClock(0)
+    expect(await payloads(reader, 1)).toEqual(["before"])
   })
 
   it("the data ends after twelve hours of running time, to which a further downtime does not count", async () => {

@@ -63,8 +63,8 @@ export const session = section({
       one takes all (docs/reference/limits.md).`,
     mailboxCapacity: setting("mailbox_capacity", "Mailbox capacity", integer(512, 1_048_576), 4_096)`
       Messages on their way from publishers to one session's queue, {range}. At this number the session runs before
-      any other publisher. If over 500,000 arrive at once, and over twice this number, further ones are dropped and
-      counted.`
+      any other publisher. If over 500,000 arrive at once, and over twice this number, the broker refuses the
+      publishers of further ones. It drops and counts those that it cannot refuse, such as messages with QoS 0.`
   }
 })
 

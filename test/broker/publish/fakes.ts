@@ -128,6 +128,7 @@ export const fakePublish = (
     return options.receivers ?? 1
   }
   const router = {
+    fullReceiverOf: () => undefined,
     match: () => ({ groups: [], routes: [] }),
     publish: deliver("router"),
     publishHere: deliver("here"),

@@ -60,10 +60,25 @@ class History {
     else if (action < 16) client.send({ cmd: "publish", messageId, ...this.message() })
     else if (acks.length > 0) client.send(...acks.splice(0, 1 + random.below(6)))
     client.send({ cmd: "pingreq" })
-    for (let packet = await client.next(); packet.cmd !== "pingresp"; packet = await client.next()) {
-      const ack = ackFor(packet)
-      if (ack !== undefined) acks.push(ack)
+    // A client of MQTT 3 learns only by the end of its connection that a full group has refused its message.
+    const { refusals } = this
+    const isCutOff = () => client.version !== 5 && this.refusals > refusals
+    try {
+      for (let packet = await client.next(); packet.cmd !== "pingresp"; packet = await client.next()) {
+        const ack = ackFor(packet)
+        if (ack !== undefined) acks.push(ack)
+      }
+    } catch (error) {
+      if (!isCutOff()) throw error
     }
+    if (!isCutOff()) return
+    online.delete(clientId)
+    client.drop()
+  }
+
+  get refusals() {
+    return this.node.broker.services.log.alerts.active.filter(({ kind }) => kind.name === "receiver_full")
+      .reduce((sum, { count }) => sum + count, 0)
   }
 
   message() {

@@ -97,15 +97,15 @@ describe("a small disk", onlyIf(canMount), () => {
     disk.fill()
     const after = await publishUntilRefused(await node.connect(5), "q")
     disk.free(1.75 * mebibyte)
-    const { protectedBytes } = node.broker.services.budget
+    const { shareBytes } = node.broker.services.budget
     await node.restart()
     const later = await publishUntilRefused(await node.connect(5), "q")
     expect(later.length).toBeGreaterThan(0)
-    expect(node.broker.services.budget.protectedBytes).toBe(protectedBytes)
+    expect(node.broker.services.budget.shareBytes).toBe(shareBytes)
     await receiveAll(await node.durable(5, "sleeper"), [...before, ...after, ...later])
     await eventually("the store has shrunk", () => node.broker.services.budget.usedBytes < 200_000)
     await node.restart()
-    expect(node.broker.services.budget.protectedBytes).toBeLessThan(protectedBytes / 2)
+    expect(node.broker.services.budget.shareBytes).toBeLessThan(shareBytes / 2)
   })
 
   it("a lower store.max_size ends that protection", async () => {
@@ -115,7 +115,7 @@ describe("a small disk", onlyIf(canMount), () => {
     await publishMany(await node.connect(5), "q", Array.from({ length: 600 }, () => "x".repeat(10_000)))
     store.maxBytes = 8 * mebibyte
     await node.restart()
-    expect(node.broker.services.budget.protectedBytes).toBe(2 * mebibyte)
+    expect(node.broker.services.budget.shareBytes).toBe(2 * mebibyte)
   })
 
   it("a flood of new sessions leaves half of the reserve to the existing ones", async () => {

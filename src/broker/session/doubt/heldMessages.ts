@@ -14,6 +14,7 @@ import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { refundExpiry } from "../../refundExpiry.ts"
 import { Route } from "../../router/Route.ts"
 import { sessionLost } from "../alerts.ts"
+import type { ClientConnection } from "../ClientConnection.ts"
 import { reportDrops } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
@@ -24,6 +25,7 @@ interface Holder {
   /** The id of the session, or the key of the group. */
   readonly clientId: string
   readonly isSubQueue?: true
+  readonly client?: Pick<ClientConnection, "translation"> | null
 }
 
 interface Registry {
@@ -31,29 +33,42 @@ interface Registry {
   get(clientId: string): SessionView | undefined
 }
 
-const isInDoubt = ({ scheduler: { clock, now } }: SessionServices, { expiresAt, receivedAt }: Message): boolean =>
-  clock.downtimes.keptUntil(receivedAt, expiresAt) > now
+/** True if only a downtime in doubt has ended the life of the message. `maxAgeMillis` is that of its receiver. */
+const isInDoubt = (
+  { scheduler: { clock: { downtimes }, now } }: SessionServices,
+  message: Message,
+  maxAgeMillis: number
+) => {
+  const { expiresAt, receivedAt } = refundExpiry(downtimes, message)
+  const deadline = Math.min(expiresAt || Infinity, receivedAt + maxAgeMillis + downtimes.refundOf(receivedAt))
+  return deadline <= now && now < downtimes.keptUntil(receivedAt, deadline)
+}
 
 export const hasExpired = ({ scheduler }: Pick<SessionServices, "scheduler">, message: Message): boolean =>
   message.isExpired(scheduler.now) && refundExpiry(scheduler.clock.downtimes, message).isExpired(scheduler.now)
 
-/** Returns true if the expired message is kept. The caller ends its delivery in either case. */
+/** Returns true if the message is kept. The caller then has to end its delivery. */
 export const holdExpired = (
   services: SessionServices,
   holder: Holder,
   message: Message,
   record: DurableDelivery | null
 ): boolean => {
-  if (record === null || !isInDoubt(services, message)) return false
+  const downtime = services.scheduler.clock.downtimes.all[0]
+  if (record === null || downtime === undefined) return false
+  const maxAgeMillis = holder.client?.translation?.maxAgeOf?.(message) ?? Infinity
+  if (!isInDoubt(services, message, maxAgeMillis)) return false
   const { qos, retain, sequence, session, subscriptionIdentifiers = [], topicFilter } = record
   const content = contentOf(message)
   const writer = new RecordWriter(content.packet.length + 512)
   writer.text(holder.clientId)
   writer.text(topicFilter)
   for (const value of [holder.isSubQueue === true ? 0 : session, qos, Number(retain)]) writer.varint(value)
+  writer.varint(maxAgeMillis === Infinity ? 0 : maxAgeMillis)
   for (const value of [subscriptionIdentifiers.length, ...subscriptionIdentifiers]) writer.varint(value)
   writeMessage(writer, content)
-  const key = [session, sequence].map((part) => String(part).padStart(16, "0")).join(" ")
+  // A queue that is empty at a start may use its sequence numbers again.
+  const key = [Math.floor(downtime.endedAt), session, sequence].map((part) => String(part).padStart(16, "0")).join(" ")
   services.journal.putRecordLazily(heldKind, key, writer.finish())
   return true
 }
@@ -62,17 +77,19 @@ const decode = ({ topics }: SessionServices, value: Uint8Array) => {
   const reader = new RecordReader(value)
   const [clientId, topicFilter, number] = [reader.text(), reader.text(), reader.varint()]
   const [qos, retain] = [reader.varint() === 1 ? 1 : 2, reader.varint() === 1] as const
+  const maxAgeMillis = reader.varint() || Infinity
   const subscriptionIdentifiers = Array.from({ length: reader.varint() }, () => reader.varint())
   const message = messageOf(readMessage(reader), topics)
-  return { clientId, message, number, row: { qos, retain, topicFilter, subscriptionIdentifiers } }
+  return { clientId, maxAgeMillis, message, number, row: { qos, retain, topicFilter, subscriptionIdentifiers } }
 }
 
 const release = (registry: Registry, { key, value }: RecordRow): void => {
   const { services, services: { counters, journal, router } } = registry
-  const { clientId, message, number, row } = decode(services, value)
+  const { clientId, maxAgeMillis, message, number, row } = decode(services, value)
   const forget = () => void journal.deleteRecord(heldKind, key)
+  if (isInDoubt(services, message, maxAgeMillis)) return
+  // A bridge counts by itself what is too old for it.
   if (hasExpired(services, message)) {
-    if (isInDoubt(services, message)) return
     counters.deliveries_dropped_expired_total++
     return forget()
   }

@@ -549,9 +549,10 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** [MQTT5-3.3.2-5] */
   private dropsExpired(message: Message, route: Route, record: DurableDelivery | null): boolean {
-    if (!hasExpired(this.services, message)) return false
+    const isHeld = holdExpired(this.services, this.session, message, record)
+    if (!isHeld && !hasExpired(this.services, message)) return false
     this.forget(record)
-    if (!holdExpired(this.services, this.session, message, record)) this.drops.expired(message, route)
+    if (!isHeld) this.drops.expired(message, route)
     return true
   }
 
