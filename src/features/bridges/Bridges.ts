@@ -10,7 +10,7 @@ import { openSession } from "../../broker/consumer/SessionClient.ts"
 import { awaitReads } from "../../broker/consumer/WaitingMessages.ts"
 import type { Zone } from "../../broker/consumer/Zone.ts"
 import type { HookResult } from "../../broker/publish/MessageHooks.ts"
-import { later, type PublishResult } from "../../broker/publish/publish.ts"
+import { later, type PublishResult, unstorable } from "../../broker/publish/publish.ts"
 import type { Source } from "../../broker/publish/Source.ts"
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import { needsRetiring, retired, type Target } from "../../broker/session/KeptQueues.ts"
@@ -72,7 +72,8 @@ const countingDrops = (zone: Zone, { journal }: Parts<"journal">, tally: BridgeT
     const { denied, isRepeated, reasonCode } = result
     if (isRepeated) tally.count("duplicate")
     if (reasonCode < 0x80 || result === later || denied !== undefined) return result
-    // While the store takes nothing, the remote broker keeps its messages.
+    // While the store or a queue takes nothing, the remote broker keeps its messages.
+    if (result === unstorable) return result
     if (reasonCode === ReasonCode.QuotaExceeded && !journal.admission.takesMessages) return result
     tally.drop(
       "refused",

@@ -226,7 +226,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     if (this.input.breach !== undefined && !this.isBusy && this.incoming?.holdsAcks !== true) {
       return this.reject(this.input.breach, ReasonCode.PacketTooLarge)
     }
-    if (this.isDeferring && this.incoming?.isStoreClosed !== true) {
+    // The messages before the refused one get their acks first. Otherwise the remote broker would repeat them.
+    if (this.isDeferring && this.incoming?.drain() !== true && this.incoming?.isStoreClosed !== true) {
       return this.disconnect("the store takes messages again")
     }
     if (this.timer?.active === false) this.onDeadline(this.scheduler.now)
@@ -259,6 +260,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   /** A refusal would make the remote broker drop its message. The connection stays, so that our queue can shrink. */
   private defer(): void {
     this.isDeferring = true
+    this.setTimer(this.nextCheckAt)
     this.parts.core.log.warning("bridge: the store takes no messages, so those of the remote broker wait there", {
       client_id: this.clientId
     }, raisedBeside)
@@ -462,7 +464,9 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
 
   private setTimer(deadline: number): void {
     if (this.timer !== undefined) this.parts.core.wheel.cancel(this.timer)
-    this.timer = this.parts.core.wheel.schedule(deadline, this)
+    // Nothing tells a deferring bridge that there is room again, so it looks once a second.
+    const latest = this.isDeferring ? this.scheduler.now + 1_000 : Infinity
+    this.timer = this.parts.core.wheel.schedule(Math.min(deadline, latest), this)
   }
 
   private pauseUntil(time: number): void {
