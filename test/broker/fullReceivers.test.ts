@@ -1,7 +1,9 @@
 // A full shared group or a short disk refuses the publisher, and loses no message that was acknowledged.
 import { describe, expect, it, onTestFinished } from "vitest"
+import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { leave, type Node, resume, withToml } from "../features/alerts/losing.ts"
+import { BridgedBrokers } from "../support/bridgedBrokers.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
@@ -104,6 +106,20 @@ describe("a full shared group", () => {
     await member.subscribe(group, 1)
     const accepted = await fill(node)
     expect(await payloads(member, 11)).toEqual(accepted)
+  })
+
+  it("leaves the jobs of a bridge at the remote broker, and gets each of them once", async () => {
+    const both = new BridgedBrokers()
+    onTestFinished(() => both.stop())
+    const queue = { ...defaultSettings.queue, capacity: 10 }
+    const link = { from: 0, to: 1, topics: [{ filter: "t", direction: "in" }] } as const
+    await both.start(2, [link], { queue }, () => leave(both.at(0), group))
+    const [near, publisher] = [both.at(0), await both.at(1).connect(5)]
+    const jobs = Array.from({ length: 18 }, (_, number) => `${number}`)
+    for (const job of jobs) await send(publisher, job)
+    await eventually("the group is full", () => raised(near).includes(`receiver_full ${group}`))
+    expect(await payloads(await resume(near), jobs.length)).toEqual(jobs)
+    expect(raised(near).filter((alert) => alert.startsWith("bridge_dropped"))).toEqual([])
   })
 
   it("refuses the publishers of another node, until it has room", async () => {

@@ -1,7 +1,7 @@
 // Brings back what a wrong date at the start has made expire, when the clock is corrected, and lets go of it when the
 // downtime has become certain (base/otp/Downtimes.ts). What is not named here looks at the downtimes by itself.
 import { Effect, Latch } from "effect"
-import { releaseHeldMessages } from "../../broker/session/doubt/heldMessages.ts"
+import { releaseHeldMessages } from "../../broker/session/doubt/releaseHeldMessages.ts"
 import { storeTrouble } from "../../store/alerts.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"

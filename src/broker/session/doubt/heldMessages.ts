@@ -1,25 +1,17 @@
 // Keeps the queued messages that have expired in a downtime in doubt (base/otp/Downtimes.ts). Their queue has to go on,
 // so each becomes a record, which takes no memory. If the clock is corrected, they join the end of their queue again.
 // Invariant: one batch ends a delivery and writes its record, or the other way round.
-import { Effect } from "effect"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
-import { eachRecordPage } from "../../../store/eachRecord.ts"
-import type { Engine, RecordRow, StoreFailure } from "../../../store/Engine.ts"
 import { RecordReader } from "../../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../../store/records/RecordWriter.ts"
 import { readMessage, writeMessage } from "../../../store/records/rows.ts"
 import { contentOf, messageOf } from "../../../store/storedMessage.ts"
-import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { refundExpiry } from "../../refundExpiry.ts"
-import { Route } from "../../router/Route.ts"
-import { sessionLost } from "../alerts.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
-import { reportDrops } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { SessionView } from "../SessionView.ts"
 
-const heldKind = "held_message"
+export const heldKind = "held_message"
 
 interface Holder {
   /** The id of the session, or the key of the group. */
@@ -28,17 +20,12 @@ interface Holder {
   readonly client?: Pick<ClientConnection, "translation"> | null
 }
 
-interface Registry {
-  readonly services: SessionServices
-  get(clientId: string): SessionView | undefined
-}
-
 /** True if only a downtime in doubt has ended the life of the message. `maxAgeMillis` is that of its receiver. */
-const isInDoubt = (
+export const isInDoubt = (
   { scheduler: { clock: { downtimes }, now } }: SessionServices,
   message: Message,
   maxAgeMillis: number
-) => {
+): boolean => {
   const { expiresAt, receivedAt } = refundExpiry(downtimes, message)
   const deadline = Math.min(expiresAt || Infinity, receivedAt + maxAgeMillis + downtimes.refundOf(receivedAt))
   return deadline <= now && now < downtimes.keptUntil(receivedAt, deadline)
@@ -73,7 +60,7 @@ export const holdExpired = (
   return true
 }
 
-const decode = ({ topics }: SessionServices, value: Uint8Array) => {
+export const decodeHeld = ({ topics }: SessionServices, value: Uint8Array) => {
   const reader = new RecordReader(value)
   const [clientId, topicFilter, number] = [reader.text(), reader.text(), reader.varint()]
   const [qos, retain] = [reader.varint() === 1 ? 1 : 2, reader.varint() === 1] as const
@@ -81,59 +68,4 @@ const decode = ({ topics }: SessionServices, value: Uint8Array) => {
   const subscriptionIdentifiers = Array.from({ length: reader.varint() }, () => reader.varint())
   const message = messageOf(readMessage(reader), topics)
   return { clientId, maxAgeMillis, message, number, row: { qos, retain, topicFilter, subscriptionIdentifiers } }
-}
-
-const release = (registry: Registry, { key, value }: RecordRow): void => {
-  const { services, services: { counters, journal, router } } = registry
-  const { clientId, maxAgeMillis, message, number, row } = decode(services, value)
-  const forget = () => void journal.deleteRecord(heldKind, key)
-  if (isInDoubt(services, message, maxAgeMillis)) return
-  // A bridge counts by itself what is too old for it.
-  if (hasExpired(services, message)) {
-    counters.deliveries_dropped_expired_total++
-    return forget()
-  }
-  const giveUp = () => {
-    counters.deliveries_dropped_session_ended_total++
-    const reason = "their session or group ended or moved while the date was in doubt"
-    reportDrops(services, { clientId, connected: false }, { kind: sessionLost, reason })
-    forget()
-  }
-  if (number === 0) {
-    const queue = router.queues.open(clientId)
-    queue?.takeOver(message)
-    return queue === undefined ? giveUp() : forget()
-  }
-  const session = registry.get(clientId)
-  if (session?.durable?.number !== number || session.isLeaving) return giveUp()
-  const run = () => {
-    const route = Route.stored(session, row)
-    session.outgoing.takeOver(message, route, session.durable?.deliver(message, route, row.retain) ?? null)
-    forget()
-  }
-  session.command({ _tag: "Step", run, onEnded: giveUp })
-}
-
-/** Queues the messages again that have their lifetime back, and deletes those whose expiry has become certain. */
-export const releaseHeldMessages = (
-  registry: Registry,
-  engine: Engine,
-  onUndecodable: (row: RecordRow) => void
-): Effect.Effect<void, StoreFailure> => {
-  const { journal, scheduler } = registry.services
-  // The sessions take their messages in the turns before this task.
-  const afterTurns = Effect.callback<void>((resume) => scheduler.enqueue({ run: () => resume(Effect.void) }))
-  const committed = Effect.andThen(afterTurns, Effect.suspend(() => awaitBatch(journal, journal.barrier())))
-  const releaseAll = (page: ReadonlyArray<RecordRow>) => {
-    for (const row of page) {
-      try {
-        release(registry, row)
-      } catch (error) {
-        if (!(error instanceof RangeError)) throw error
-        onUndecodable(row)
-      }
-    }
-  }
-  const takePage = (page: ReadonlyArray<RecordRow>) => Effect.andThen(Effect.sync(() => releaseAll(page)), committed)
-  return eachRecordPage(engine, heldKind, takePage)
 }
