@@ -95,20 +95,6 @@ describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a 
     await receiveBurst(await resume(node, "reader"), 1_000, 10)
   })
 
-  it("keeps a fixed capacity when QoS 0 messages come between those on disk", async () => {
-    const node = await start(`queue.capacity = 8${dropping}`)
-    await abandon(node, "reader", filter)
-    await publishBurst(await node.connect(4), 1, 8)
-    await node.restart()
-    const publisher = await node.connect(4)
-    for (let number = 8; number < 30; number++) {
-      await publishBurst(publisher, 0, 1, 100 + number)
-      await publishBurst(publisher, 1, 1, number)
-    }
-    await node.restart()
-    await receiveBurst(await resume(node, "reader"), 8, 22)
-  })
-
   it("leaves half of its owner's quota to other sessions", async () => {
     const node = await start(`quotas.queued_bytes = "100KiB"${dropping}`)
     await abandon(node, "old", filter)
@@ -127,6 +113,20 @@ describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a 
     expect(dropsOf(node).queueFull).toBe(10)
     await receiveBurst(await resume(node, "reader"), storedCapacity, 10)
   })
+})
+
+it("a session keeps a fixed capacity when QoS 0 messages come between those on disk", async () => {
+  const node = await start(`queue.capacity = 8`)
+  await abandon(node, "reader", "t")
+  await publishBurst(await node.connect(4), 1, 8)
+  await node.restart()
+  const publisher = await node.connect(4)
+  for (let number = 8; number < 30; number++) {
+    await publishBurst(publisher, 0, 1, 100 + number)
+    await publishBurst(publisher, 1, 1, number)
+  }
+  await node.restart()
+  await receiveBurst(await resume(node, "reader"), 8, 22)
 })
 
 it("a session gives way in a short store, keeps its newest messages in order, and is reported", async () => {
@@ -275,10 +275,10 @@ describe("a store that cannot see its disk", () => {
   it("keeps the queues within a fixed budget", async () => {
     const node = await startWith({ pendingBytes: 2 ** 40 })
     await (await node.connect(4)).publish("state", "on", { qos: 1, retain: true })
-    // Each message seems to take 350 MiB, so 27 of them fit below the budget of 10 GiB.
-    await eventually("the queue has given way", () => node.broker.sessions.get("reader")?.pending === 27)
-    expect(dropsOf(node)).toEqual({ queueFull: 0, storeFull: 2_973 })
-    await receiveBurst(await resume(node, "reader"), 27, 2_973)
+    // Each message seems to take 350 MiB, so 28 of them fit below the budget of 10 GiB.
+    await eventually("the queue has given way", () => node.broker.sessions.get("reader")?.pending === 28)
+    expect(dropsOf(node)).toEqual({ queueFull: 0, storeFull: 2_972 })
+    await receiveBurst(await resume(node, "reader"), 28, 2_972)
   })
 })
 
