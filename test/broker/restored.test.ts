@@ -83,8 +83,9 @@ it("killed after its store had failed for hours: who was connected until then co
   await broker.start()
   // Nothing says that it lived longer than its last commit.
   const client = await broker.connect(5, { clientId: "p" })
-  while (broker.broker.sessions.get("c1") !== undefined) await client.ping()
-  expect(broker.broker.sessions.get("c2")).toBeDefined()
+  const expiryOf = (clientId: string) => broker.broker.sessions.get(clientId)?.details.expiresAt
+  expect(expiryOf("c1")).toBeLessThan(now)
+  expect(expiryOf("c2")).toBeGreaterThan(now + hour)
   const file = join(folder, "store.alive")
   expect(statSync(file).mtimeMs).toBe(0)
   full = true
@@ -95,5 +96,5 @@ it("killed after its store had failed for hours: who was connected until then co
   await Effect.runPromise(memory.commit(changes({ sessions: [row(3, hour / 2)] }), 1))
   utimesSync(file, (now - hour / 4) / 1000, (now - hour / 4) / 1000)
   await broker.restart()
-  expect(broker.broker.sessions.get("c3")).toBeDefined()
+  expect(expiryOf("c3")).toBeGreaterThan(now)
 })

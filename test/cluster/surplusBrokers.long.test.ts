@@ -44,7 +44,7 @@ it.each([
   ["jobs/#", { capacity: 5 }, 30],
   ["jobs/#", { maxBytes: 100 }, 30],
   [jobs, { capacity: 20 }, 32],
-  [jobs, { maxBytes: 100 }, 30],
+  [jobs, { maxBytes: 100, whenFull: "drop_oldest" }, 30],
   [`$local/${jobs}`, { capacity: 5 }, 32]
 ])("the queue of %s outlasts a leave to a node with %j, new messages and a restart", async (filter, queue, last) => {
   cluster = new BrokerCluster((all) => withQueue(withPeers(all), queue))
@@ -71,7 +71,8 @@ it.each(["jobs/#", jobs])("a lowered limit keeps the queue of %s, and applies on
   const [a] = await cluster.start("b")
   await away(a, filter)
   await publish(a, 1, 30)
-  await change(a, { capacity: 5 })
+  // By default, a full group would refuse the publisher.
+  await change(a, { capacity: 5, ...filter === jobs && { whenFull: "drop_oldest" } })
   await publish(a, 31, 32)
   await (await expectMessages(a, 1, 30)).disconnect()
   await until("it is away", () => a.broker.sessions.get("device")?.connected === false)
