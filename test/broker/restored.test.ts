@@ -96,5 +96,5 @@ it("killed after its store had failed for hours: who was connected until then co
   await Effect.runPromise(memory.commit(changes({ sessions: [row(3, hour / 2)] }), 1))
   utimesSync(file, (now - hour / 4) / 1000, (now - hour / 4) / 1000)
   await broker.restart()
-  expect(expiryOf("c3")).toBeGreaterThan(now)
+  expect(expiryOf("c3")).toBeGreaterThan(broker.broker.services.scheduler.now)
 })

@@ -273,9 +273,9 @@ describe("a store that cannot see its disk", () => {
   })
 
   it("keeps the queues within a fixed budget", async () => {
-    const node = await startWith({ pendingBytes: 10 * 2 ** 30 - 3_000 * 32 + 1_000 })
+    const node = await startWith({ pendingBytes: 10 * 2 ** 30 + 100 })
     await (await node.connect(4)).publish("state", "on", { qos: 1, retain: true })
-    // With 32 bytes of overhead for each message, the queue is just above the budget. A round frees 1/32 of that.
+    // The queue is just above the budget of 10 GiB. A round frees 1/32 of that.
     await eventually("the queue has given way", () => node.broker.sessions.get("reader")?.pending === 2_906)
     expect(dropsOf(node)).toEqual({ queueFull: 0, storeFull: 94 })
     await receiveBurst(await resume(node, "reader"), 2_906, 94)

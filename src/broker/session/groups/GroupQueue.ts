@@ -303,9 +303,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const isWanted = served > 0 || isOrphan || this.successor !== null
     this.subQueues.read(isWanted)
     if (isWanted) this.giveOut(present)
+    // The question reserves room for one more job, which `settle` gives back.
+    const isFull = this.others !== noOtherMembers && this.subQueues.size > 0 && this.isFull
     this.settle()
     this.noteLoad(present, hadMessages)
-    const isFull = this.others !== noOtherMembers && this.subQueues.size > 0 && this.isFull
     this.others.announceFull(this.key, isFull)
     this.respondToOffers(present)
     if (this.subQueues.isEmpty) this.releaseSuccessor()
