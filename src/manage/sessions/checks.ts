@@ -70,9 +70,9 @@ const noteExpiring = (expiring: LongestQueues, session: Session): void => {
   if (session.pending === 0 || !expiresSoon(session)) return
   const count = session.pending - (session.lazyOutgoing?.queue.qos0Size ?? 0)
   if (count === 0) return
-  const clientId = session.isOfClient ? clientKeyOf(session.clientId) : undefined
-  expiring.add(clientId === undefined ? session.clientId : shownClient(clientId), count, () => ({
-    ...clientId !== undefined && { clientId },
+  const clientId = clientKeyOf(session.clientId)
+  expiring.add(shownClient(clientId), count, () => ({
+    clientId,
     message: `The broker will delete this session with its ${counted(count, "message")} in ${timeLeft(session)}.`
   }))
 }
@@ -119,7 +119,6 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
     const { services: { groups, scheduler: { now } }, sessions } = node
     const [used, abandoned] = [new LongestQueues(node, longQueue), new LongestQueues(node, abandonedQueue)]
     const expiring = new LongestQueues(node, sessionExpiring)
-    for (const session of sessions.ofBridgesAndRules()) noteExpiring(expiring, session)
     // The iterator also returns sessions that begin during the scan, so it might never end.
     let left = sessions.clientCount
     for (const session of sessions.ofClients()) {
