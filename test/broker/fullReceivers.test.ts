@@ -24,11 +24,11 @@ const send = async (publisher: TestClient, payload: string, topic = "t"): Promis
 }
 
 /** Returns the payloads that were acknowledged before the first refusal. */
-const fill = async (node: Node, bytes = 0, topicOf = (_: number) => "t"): Promise<Array<string>> => {
+const fill = async (node: Node, bytes = 0, topics: ReadonlyArray<string> = ["t"]): Promise<Array<string>> => {
   const publisher = await node.connect(5)
   for (const accepted: Array<string> = [];;) {
     const payload = `${accepted.length}`.padEnd(bytes)
-    const reasonCode = await send(publisher, payload, topicOf(accepted.length))
+    const reasonCode = await send(publisher, payload, topics[accepted.length % topics.length])
     if (reasonCode === 0x97) return accepted
     expect(accepted.push(payload)).toBeLessThan(2_000)
   }
@@ -158,7 +158,7 @@ describe("a short disk", () => {
     const node = await start(small)
     const ids = [..."abcdefgh"]
     for (const clientId of ids) await leave(node, clientId, 4, { clientId })
-    const accepted = await fill(node, 10_000, (number) => ids[number % 8] ?? "")
+    const accepted = await fill(node, 10_000, ids)
     for (const [index, clientId] of ids.entries()) {
       const own = accepted.filter((_, number) => number % 8 === index)
       expect(await payloads(await resume(node, 4, { clientId }), own.length)).toEqual(own)

@@ -57,7 +57,7 @@ function* ofKept({ sessions }: Parts<"sessions">): Iterable<Finding> {
 
 /** The warning comes a week before the expiry. A session that has less than two weeks gets it after half of its time. */
 const expiresSoon = (session: ExpiringSession): boolean =>
-  session.expiresAt < Infinity &&
+  session.expiresAt < Infinity && deletionOf(session) > session.services.scheduler.now &&
   expiryOf(session) - session.services.scheduler.now < Math.min(weekMillis, session.expiryMillis / 2)
 
 const timeLeft = (session: ExpiringSession): string => {

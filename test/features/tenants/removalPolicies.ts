@@ -29,6 +29,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "stream_index"
   ],
   "deleted with the marker if they name the tenant (named.ts)": ["rule", "silence"],
+  "deleted within 12 hours, and not delivered without the session or group that they were for": ["held_message"],
   "revoked, and kept as proof of that": ["client_certificate", "certificate_use"],
   "kept for the last bill, under the tenant's key": ["usage"],
   "the markers of removals": ["tenant", "user_removal", "user_deletion", "removal", "cluster_record"],
